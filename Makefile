@@ -62,7 +62,8 @@ test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
 test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
-bench: $(VENV)/.test-ready ## Time the demo's walk, and measure the memory of 1,000 views
+bench: $(VENV)/.test-ready ## Time a farm's season and the demo's walk, and measure memory
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.farm_season
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk --views 1000
 

@@ -24,17 +24,16 @@ import numpy as np
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError, PairMismatchError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions, Question
-from fieldcam.tracking.tracks import Association, ClusterRecords, ClusterVisit, SizeRule, View
+from fieldcam.tracking.tracks import Association, ScanInput, SizeRule, View
 from fieldcam.types import (
-    FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     TAG_SIZE_MM,
+    UNTAGGED_ID,
     AnalysisResult,
-    BlockSummary,
     Calibration,
     Detection,
+    DetectionRef,
     Expectation,
-    FruitletRef,
     ImageU8,
     Matcher,
     Method,
@@ -53,10 +52,10 @@ from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.block_report import Progress
+    from fieldcam.dataset.forecast import Progress
     from fieldcam.report.block_forecast import BlockForecast
     from fieldcam.spreadsheets.calipers import CaliperTable
-    from fieldcam.store.read_only import ReadOnlyStore
+    from fieldcam.store.store import StoreReader
     from fieldcam.vision.pipeline import Pipeline
 
 StrPath = str | os.PathLike[str]
@@ -226,7 +225,7 @@ def size(
         raise InputError("tag and untagged cannot be used together.", "Pass only one of them.")
     known = [] if cluster_mm is None else [cluster_mm]
     expectation = Expectation(
-        FIRST_UNTAGGED_ID if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
+        UNTAGGED_ID if untagged else _check_count("tag", tag, HIGHEST_TAG_ID),
         _check_count("expect", expect),
         next(((x, y, z) for x, y, z in _check_positions("cluster_mm", known, (0, -45, 10))), None),
     )
@@ -313,7 +312,7 @@ class Scan:
         self.calibration = _check_path("calibration", calibration)
         self.day = _check_day("day", day)
         self.tag = _check_count("tag", tag, HIGHEST_TAG_ID)
-        self._earlier: tuple[ClusterVisit, ...] = ()
+        self._earlier: tuple[ScanInput, ...] = ()
         if previous is not None:
             if not isinstance(previous, Scan):
                 raise InputError(f"previous must be a Scan, not {type(previous).__name__}.")
@@ -388,13 +387,13 @@ class Scan:
         image of each call of `add`. Unknown values are None, as is the rate of an uncertain match.
         """
         centers_px = {
-            FruitletRef(view.id, each.id): each.center_px
+            DetectionRef(view.id, each.id): each.center_px
             for view in self._views
             for each in view.fruitlets
         }
         records = []
         for each in self._listed.fruitlets:
-            own_px = {ref.result: centers_px[ref] for ref in each.refs}
+            own_px = {ref.view: centers_px[ref] for ref in each.refs}
             records.append(
                 {
                     "number": each.number,
@@ -408,18 +407,15 @@ class Scan:
         return records
 
     @property
-    def visits(self) -> tuple[ClusterVisit, ...]:
+    def visits(self) -> tuple[ScanInput, ...]:
         """The internal records of this and the earlier visits. Their fields may change."""
-        return (
-            (*self._earlier, ClusterVisit(self.day, self._views)) if self._views else self._earlier
-        )
+        return (*self._earlier, ScanInput(self.day, self._views)) if self._views else self._earlier
 
     def _compute_list(self) -> FruitletList:
         from fieldcam.tracking.scans import list_fruitlets
         from fieldcam.tracking.tracker import track_fruitlets
 
-        records = ClusterRecords(self.visits)
-        return list_fruitlets(records, track_fruitlets(records), self.day)
+        return list_fruitlets(track_fruitlets(self.visits), self.day)
 
     def __repr__(self) -> str:
         listed, views = self._listed, format_count(len(self._views), "view")
@@ -665,12 +661,9 @@ class Block:
     """One stored block: one variety of one orchard in one season."""
 
     _folder: DataFolder
-    _summary: BlockSummary
-
-    @property
-    def name(self) -> str:
-        """The block's name, with its orchard or season if another block has the same one."""
-        return self._summary.name
+    _id: str
+    name: str
+    """The block's name, with its orchard or season if another block has the same one."""
 
     def to_records(self) -> list[Record]:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
@@ -679,12 +672,9 @@ class Block:
         that count, keep the rows that have a `state`.
         docs/reference/file-formats.md describes the columns.
         """
-        from fieldcam.dataset.export import iter_fruitlet_rows, list_block_captures
-        from fieldcam.io.block_tables import FRUITLET_COLUMNS
+        from fieldcam.dataset.export import FRUITLET_COLUMNS, iter_fruitlet_rows
 
-        database = self._folder.store.database
-        captures = list_block_captures(database, self._summary.id)
-        rows = iter_fruitlet_rows(database, self._summary, captures)
+        rows = iter_fruitlet_rows(self._folder.store.load_season(self._id))
         return [_to_plain({name: row.get(name) for name in FRUITLET_COLUMNS}) for row in rows]
 
     def forecast(
@@ -718,17 +708,16 @@ class Block:
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
         """
-        from fieldcam.dataset.block_report import forecast_stored_block
+        from fieldcam.dataset.forecast import forecast_block
 
         if not (progress is None or callable(progress)):
             raise InputError(f"progress must be a function or None, not {progress!r}.")
-        details = forecast_stored_block(
-            self._folder.store,
-            self._summary.id,
+        details = forecast_block(
+            self._folder.store.load_season(self._id),
             _check_interval(start, end),
-            None if associate is None else _check_choice("associate", associate, Association),
-            None if same_day is None else _check_choice("same_day", same_day, SizeRule),
-            assumptions=_check_assumptions(answers, baseline),
+            _check_assumptions(answers, baseline),
+            method=_check_choice("associate", associate or Association.GEOMETRY, Association),
+            size_rule=None if same_day is None else _check_choice("same_day", same_day, SizeRule),
             with_thumbnails=photos,
             progress=progress,
         )
@@ -743,10 +732,10 @@ class DataFolder:
     """A data folder that is open for reading. The app may keep writing to it meanwhile."""
 
     path: Path
-    _store: ReadOnlyStore | None = field(default=None)
+    _store: StoreReader | None = field(default=None)
 
     @property
-    def store(self) -> ReadOnlyStore:
+    def store(self) -> StoreReader:
         """The internal read-only store, whose interface may change.
 
         Access raises InputError after the folder has been closed.
@@ -758,9 +747,7 @@ class DataFolder:
     @property
     def blocks(self) -> tuple[Block, ...]:
         """All blocks in the folder."""
-        from fieldcam.store.queries.blocks import list_blocks
-
-        return tuple(Block(self, each) for each in list_blocks(self.store.database))
+        return tuple(Block(self, each.id, each.label) for each in self.store.load_catalog().blocks)
 
     def block(self, name: str | None = None) -> Block:
         """Return the block with this name, or by default the newest one with two visits.
@@ -768,10 +755,8 @@ class DataFolder:
         Raises:
             InputError: If no block, or more than one, has the name.
         """
-        from fieldcam.store.queries.blocks import choose_block
-
-        wanted = None if name is None else str(name)
-        return Block(self, choose_block(self.store.database, wanted, min_visits=2))
+        found = self.store.choose_season(None if name is None else str(name), min_visits=2).block
+        return Block(self, found.id, found.label)
 
     def close(self) -> None:
         """Close the database. Forecasts and records that were already computed stay usable."""
@@ -808,7 +793,7 @@ def open(path: StrPath | None = None) -> DataFolder:
         'thin_again'
     """
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.read_only import open_read_only
+    from fieldcam.store.store import open_read_only
 
     folder = resolve_data_path(None if path is None else _check_path("path", path))
     return DataFolder(folder, open_read_only(folder))

@@ -61,10 +61,6 @@ class ImageReadError(InputError):
     """An image is missing, empty, truncated, or in an unsupported format."""
 
 
-class ImageOffloadedError(ImageReadError):
-    """An image was offloaded because an office and another disk hold copies."""
-
-
 class VideoError(InputError):
     """A video cannot be read, or cannot be used as the recording of a walk."""
 
@@ -230,8 +226,8 @@ class StorageBusyError(StorageError):
 
 
 RECOVERY_EXPLANATION = (
-    "Recovery keeps the current database under another name, copies everything that is readable,"
-    " and rebuilds records from the photos. Nothing is written until you run it."
+    "Recovery keeps a damaged database under another name, and builds a new one from the journal's"
+    " log and from all that is still readable. Nothing is written until you run it."
 )
 """The explanation shown when the operator is asked whether to recover."""
 
@@ -250,11 +246,6 @@ class MissingImagesError(StorageError):
 
 class CorruptResultError(StorageError):
     """A stored result is corrupted. Its capture can be analyzed again."""
-
-    def __init__(self, message: str, hint: str = "", result_id: str = "") -> None:
-        """Store the ID of the result's row, which is empty if it is not from the database."""
-        super().__init__(message, hint)
-        self.result_id = result_id
 
 
 class DatabaseVersionError(StorageError):

@@ -7,9 +7,8 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import pairwise
-from operator import attrgetter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
@@ -17,16 +16,13 @@ from time import monotonic, sleep
 from PIL import Image, ImageGrab
 from support.tutorial import TUTORIAL, regenerate_tutorial
 
-from fieldcam.dataset.images import load_rectified_left
+from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.session.view import VisitView
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.blocks import list_blocks, list_visits
-from fieldcam.store.queries.history import list_cluster_captures
-from fieldcam.store.read_only import open_read_only
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import VisitReader
+from fieldcam.store.store import open_read_only
 from fieldcam.types import ClusterState
-from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import find_models
 
 RECORDED = 2
@@ -63,10 +59,9 @@ def save(name: str, image: Image.Image | None = None) -> None:
 
 def load_state(folder: Path, visit: int) -> WalkState | None:
     """Return the state of the demo's first or second visit, or None if it has not begun."""
-    with closing(open_read_only(folder)) as store:
-        blocks = list_blocks(store.database)
-        visits = list_visits(store.database, blocks[0].id) if blocks else ()
-        return VisitView(store, visits[visit].id).build_state() if visit < len(visits) else None
+    with open_read_only(folder) as store:
+        visits = [each for season in store.iter_seasons() for each in season.days]
+        return VisitReader(store, visits[visit]).build_state() if visit < len(visits) else None
 
 
 def record(until: Callable[[], object]) -> list[tuple[float, Image.Image]]:
@@ -118,15 +113,11 @@ def save_screens(folder: Path) -> None:
 
 def save_overlay(folder: Path) -> None:
     """Save the overlay of the first view on the second visit."""
-    with closing(open_read_only(folder)) as store:
-        block = list_blocks(store.database)[0].id
-        captures = list_cluster_captures(store.database, block, VISITS[1].tag_ids[0])
-        first = min(
-            (each for each in captures if each.day == VISITS[1].day), key=attrgetter("taken_at")
-        )
-        assert first.result is not None
-        result = fetch_result(store.database, first.result.id)
-        left = load_rectified_left(store.database, first.id, result.calibration)
+    with open_read_only(folder) as store:
+        season = store.choose_season(None)
+    first = season.get_scan(VISITS[1].tag_ids[0], VISITS[1].day).captures[0]
+    result = season.load_view(first).result
+    left = load_rectified_pair(season, first, result.calibration).left
     save("overlay.jpg", Image.fromarray(draw_overlay(left, result, find_models().notice)))
 
 

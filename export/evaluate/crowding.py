@@ -14,8 +14,8 @@ from export.evaluate.study import find_majority_name
 from export.evaluate.study_captures import identify_detections, scan_cluster, to_study_date
 from export.simulator import BlockPlan
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, View
-from fieldcam.types import FruitletRef
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import DetectionRef
 
 SHARP_MM = 105.0
 """A distance from the aiming point that includes the neighbors."""
@@ -24,13 +24,13 @@ SHARP_MM = 105.0
 def count_listed(block: BlockPlan, index: int, days: Sequence[int]) -> Iterator[tuple[int, int]]:
     """Yield each visit's counts of the cluster's own fruitlets and of others in its list."""
     views: dict[int, list[View]] = {day: [] for day in days}
-    names: dict[FruitletRef, str] = {}
+    names: dict[DetectionRef, str] = {}
     for each in scan_cluster(block, index, days, sharp_mm=SHARP_MM):
         views[each.day].append(each.view)
         ids = identify_detections(each.view.result, each.shot)
-        names |= {FruitletRef(each.view.id, own): str(true) for own, true in ids.items()}
-    visits = tuple(ClusterVisit(to_study_date(day), tuple(own)) for day, own in views.items())
-    tracks = track_fruitlets(ClusterRecords(visits)).tracks
+        names |= {DetectionRef(each.view.id, own): str(true) for own, true in ids.items()}
+    visits = tuple(ScanInput(to_study_date(day), tuple(own)) for day, own in views.items())
+    tracks = track_fruitlets(visits).tracks
     for visit in visits:
         found = [t.visits[visit.day].refs for t in tracks if visit.day in t.visits]
         is_own = [find_majority_name(refs, names) is not None for refs in found if refs]

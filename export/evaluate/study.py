@@ -8,7 +8,7 @@ simulated by adding the paper's errors to the true sizes.
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import repeat
 from pathlib import Path
 from statistics import mean
@@ -26,15 +26,14 @@ from fieldcam.evaluation.scores import (
     score_results,
 )
 from fieldcam.growth.forecast import Forecast, compute_forecast
+from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     Association,
-    ClusterRecords,
     Track,
     build_block_record,
-    make_tracked_cluster,
 )
-from fieldcam.types import BlockRecord, FruitletRef, Matcher
+from fieldcam.types import BlockRecord, DetectionRef, Matcher
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,12 +79,10 @@ def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
         score_results("RAFT", found, truth.calipers, predict_set_pct),
         score_results("SGBM", sgbm, truth.calipers, predict_set_pct, [Association.GEOMETRY]),
     )
-    tracked = [
-        make_tracked_cluster(c.tag_id, c.visits, track_fruitlets(ClusterRecords(c.visits)).tracks)
-        for c in found
-    ]
+    tracked = [track_fruitlets([replace(v, is_finished=True) for v in c.visits]) for c in found]
+    lists = {c.tag_id: list_visits(t) for c, t in zip(found, tracked, strict=True)}
     exact = compute_study_forecast(truth.exact)
-    forecast = compute_study_forecast(build_block_record(study_set.name, tracked))
+    forecast = compute_study_forecast(build_block_record(study_set.name, lists))
     assert exact.set_pct and exact.persisting and forecast.persisting  # Every block grows.
     own = sum(count_own_rates(c, t.tracks, forecast) for c, t in zip(found, tracked, strict=True))
     return SetResult(
@@ -113,7 +110,9 @@ def count_own_rates(cluster: NamedCluster, tracks: Iterable[Track], forecast: Fo
     return len(own - {None})
 
 
-def find_majority_name(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> str | None:
+def find_majority_name(
+    refs: Iterable[DetectionRef], names: Mapping[DetectionRef, str]
+) -> str | None:
     """Return the name that most of some detections have, or None if most have none."""
     return Counter(map(names.get, refs)).most_common(1)[0][0]
 

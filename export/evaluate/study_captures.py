@@ -25,10 +25,10 @@ from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, View
+from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings
 from fieldcam.types.scans import MAX_VIEWS, NextStep
-from fieldcam.types.serialization import dump_result
+from fieldcam.types.serialization import dump_json
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
@@ -87,18 +87,17 @@ def scan_cluster(
 
     After an unusable view, the operator goes halfway back to the last usable one.
     """
-    earlier: tuple[ClusterVisit, ...] = ()
+    earlier: tuple[ScanInput, ...] = ()
     for day in days:
         today, yaw_deg, used_deg = to_study_date(day), 0.0, 0.0
-        visit, expected = ClusterVisit(today, ()), Expectation(block.clusters[index].tag_id)
+        visit, expected = ScanInput(today, ()), Expectation(block.clusters[index].tag_id)
         for number in range(max_views):
             shot = render_capture(block, index, day, number, yaw_deg=yaw_deg, sharp_mm=sharp_mm)
             result = _load_pipeline().analyze(shot.pair, shot.calibration, expected)
             view = View(f"{day}/{number}", result)
             yield ScannedView(day, shot, expected, view)
-            visit = ClusterVisit(today, (*visit.views, view))
-            records = ClusterRecords((*earlier, visit))
-            listed = list_fruitlets(records, track_fruitlets(records), today)
+            visit = ScanInput(today, (*visit.views, view))
+            listed = list_fruitlets(track_fruitlets((*earlier, visit)), today)
             if listed.next_step in (NextStep.DONE, NextStep.CONFIRM):
                 break
             expected = Expectation(expected.tag_id, cluster_mm=listed.cluster_mm)
@@ -144,7 +143,7 @@ def run_job(job: Job) -> None:
         shot, sgbm = each.shot, Settings(stereo=Matcher.SGBM)
         other = _load_pipeline().analyze(shot.pair, shot.calibration, each.expectation, sgbm)
         results = {
-            str(matcher): {"result": dump_result(found), "ids": identify_detections(found, shot)}
+            str(matcher): {"result": dump_json(found), "ids": identify_detections(found, shot)}
             for matcher, found in ((Matcher.RAFT, each.view.result), (Matcher.SGBM, other))
         }
         views.append({"id": each.view.id, "day": each.day, **results})

@@ -12,11 +12,11 @@ from export.evaluate.study_captures import DAYS, Job, StudySet, to_study_date
 from export.simulator import ClusterPlan, FruitletPlan
 from fieldcam.evaluation.scores import NamedCluster
 from fieldcam.growth.rates import NOISE
-from fieldcam.tracking.tracks import ClusterVisit, View
+from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
     BlockRecord,
+    DetectionRef,
     FruitletRecord,
-    FruitletRef,
     Matcher,
     Presence,
     Sighting,
@@ -30,12 +30,12 @@ def load_study_clusters(jobs: Sequence[Job], matcher: Matcher) -> Iterator[Named
     for job in jobs:
         saved = json.loads(gzip.decompress(job.path.read_bytes()))
         views: dict[int, list[View]] = {day: [] for day in DAYS}
-        names: dict[FruitletRef, str] = {}
+        names: dict[DetectionRef, str] = {}
         for each in saved:
             view, ids = View(each["id"], load_result(each[matcher]["result"])), each[matcher]["ids"]
             views[each["day"]].append(view)
-            names |= {FruitletRef(view.id, int(own)): str(true) for own, true in ids.items()}
-        visits = tuple(ClusterVisit(to_study_date(day), tuple(own)) for day, own in views.items())
+            names |= {DetectionRef(view.id, int(own)): str(true) for own, true in ids.items()}
+        visits = tuple(ScanInput(to_study_date(day), tuple(own)) for day, own in views.items())
         yield NamedCluster(job.study_set.plan_block().clusters[job.cluster].tag_id, visits, names)
 
 

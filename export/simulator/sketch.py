@@ -41,7 +41,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.serialization import dump_result
+from fieldcam.types.serialization import dump_json
 
 NO_BALL = -1
 BACKGROUND_MM = 650.0
@@ -170,7 +170,7 @@ class ClusterSketch:
     """A sketched capture of a cluster with its synthetic result."""
 
     raw: RawPair
-    text: str
+    content: bytes
     """The serialized result."""
     fruit: tuple[FruitletPlan, ...]
     """The true fruitlet of each detection, by detection ID."""
@@ -244,7 +244,7 @@ def _sketch_visit(block: BlockPlan, cluster_index: int, visit: SketchedVisit) ->
     )
     raw = make_raw_pair((left.image, right.image), visit.day, cluster_index, 0)
     fruit = tuple(plan.fruitlets[hung.fruitlets[index].id] for index in detected)
-    return ClusterSketch(raw, dump_result(result), fruit)
+    return ClusterSketch(raw, dump_json(result), fruit)
 
 
 def _make_ball(fruitlet: SceneFruitlet, pose: CameraPose) -> Ball:

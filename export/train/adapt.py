@@ -21,7 +21,6 @@ from typing import Any
 import numpy as np
 import torch
 from platformdirs import user_cache_path
-from sqlite_utils import Database
 
 from export.common import format_comparison, run_command, split_fold
 from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
@@ -36,13 +35,12 @@ from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.cli.main import main as run_fieldcam
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.dataset.images import load_rectified_left
+from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError, StorageError
-from fieldcam.store.captures import fetch_result
+from fieldcam.journal.season import Capture
 from fieldcam.store.folder import resolve_data_path
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.read_only import run_query
-from fieldcam.types import CaptureRecord
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import open_read_only
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,
@@ -69,43 +67,41 @@ PENDING_NAME = "reprocess-pending"
 """A file that exists from a change of the network until the stored photos are analyzed with it."""
 
 
-def load_clusters(database: Database) -> dict[str, list[ClusterPhoto]]:
+def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
     """Return the usable accepted photos of each cluster, reporting unreadable ones on stderr."""
     clusters = defaultdict(list)
-    for block in list_blocks(database):
-        for record in list_accepted_captures(database, block.id):
+    with open_read_only(data) as store:
+        seasons = list(store.iter_seasons())
+    for season in seasons:
+        for capture in list_accepted_captures(season):
             try:
-                photo = _load_photo(database, record)
+                photo = _load_photo(season, capture)
             except FieldcamError as error:
-                sys.stderr.write(f"Skipped tag {record.tag_id} on {record.day}: {error.message}\n")
+                sys.stderr.write(f"Skipped {capture.name}: {error.message}\n")
                 continue
             if photo is None:
                 sys.stderr.write(
-                    f"Skipped tag {record.tag_id} on {record.day}: it has no outlined fruitlet, or"
-                    " one without an outline.\n"
+                    f"Skipped {capture.name}: it has no fruitlet, or one without an outline.\n"
                 )
             else:
-                clusters[f"{block.id} {record.tag_id}"].append(photo)
+                clusters[f"{season.block.id} {capture.tag_id}"].append(photo)
     return clusters
 
 
-def _load_photo(database: Database, record: CaptureRecord) -> ClusterPhoto | None:
+def _load_photo(season: StoredSeason, capture: Capture) -> ClusterPhoto | None:
     """Return a capture's cluster as the operator left it, or None if its labels are incomplete."""
-    result = load_reviewed_capture(database, record).result
+    reviewed, view = load_reviewed_capture(season, capture), season.load_view(capture)
+    result = reviewed.result
     ranges_mm = [each.range_mm for each in result.target if each.range_mm is not None]
     # A fruitlet that was added with calipers has no position, and would be learned as background.
-    if not ranges_mm or not result.models or (record.result and record.result.by_hand_mm):
+    if not ranges_mm or not result.models or reviewed.without_mask:
         return None
     # The operator has looked at every detection that is struck out, so it is known background.
-    assert record.result is not None
-    kept = {each.id for each in result.fruitlets}
-    struck_out = [
-        f.box_px for f in fetch_result(database, record.result.id).fruitlets if f.id not in kept
-    ]
+    struck_out = [each.box_px for each in view.result.fruitlets if each.id in view.struck_out]
     corners_px = [*(result.tag.corners_px if result.tag else ()), *np.reshape(struck_out, (-1, 2))]
     others = [each.box_px for each in result.fruitlets if not each.in_target]
     return cut_cluster(
-        load_rectified_left(database, record.id, result.calibration),
+        load_rectified_pair(season, capture, result.calibration).left,
         np.array([each.box_px for each in result.target]),
         np.reshape(corners_px, (-1, 2)),
         result.calibration.px_per_mm(float(np.median(ranges_mm))),
@@ -142,7 +138,7 @@ def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> N
             f"{data} uses a network of your own, whose mask branch would be replaced.",
             "Pass its weights, the model.safetensors of train-segmentation, with --start.",
         )
-    clusters = run_query(data, load_clusters)
+    clusters = load_clusters(data)
     if len(clusters) < MIN_CLUSTERS:
         raise InputError(
             f"{data} has accepted photos of {format_count(len(clusters), 'cluster')}, but adapting"

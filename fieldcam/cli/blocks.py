@@ -5,19 +5,17 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from dataclasses import asdict
 from shlex import quote
 from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_table
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
-from fieldcam.cli.common import choose_block, open_data
+from fieldcam.cli.common import open_data
 from fieldcam.cli.console import emit, emit_either
 from fieldcam.store.folder import resolve_data_path
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
+    from fieldcam.journal.season import Catalog
     from fieldcam.store.store import Store
 
 UNDO_HINT = "`fieldcam block undo` reverses this."
@@ -38,27 +36,36 @@ def register(commands: Subparsers[Parser]) -> None:
     add_command(actions, "undo", "undo the latest rename, merge or split", _run_undo)
 
 
-def format_likely_duplicates(database: Database) -> Iterator[str]:
+def format_likely_duplicates(catalog: Catalog) -> Iterator[str]:
     """Yield a question about each pair of similar blocks, with the command that merges them."""
     from fieldcam.dataset.teamwork import find_likely_duplicates
 
-    for one, other in find_likely_duplicates(database):
-        yield f'Are "{one.name}" and "{other.name}" the same block? If so, run:'
-        yield f"  fieldcam block merge {quote(other.name)} {quote(one.name)}"
+    for one, other in find_likely_duplicates(catalog):
+        yield f'Are "{one.label}" and "{other.label}" the same block? If so, run:'
+        yield f"  fieldcam block merge {quote(other.label)} {quote(one.label)}"
 
 
 def _run_list(arguments: argparse.Namespace) -> None:
     from fieldcam.dataset.teamwork import find_likely_duplicates
-    from fieldcam.store.queries.blocks import get_block_members, list_blocks
 
     with open_data(arguments.data) as store:
-        database = store.database
+        catalog = store.load_catalog()
         blocks = [
-            asdict(each) | {"parts": len(get_block_members(database, each.id))}
-            for each in list_blocks(database)
+            {
+                "id": season.block.id,
+                "name": season.block.label,
+                "orchard": season.block.orchard,
+                "variety": season.block.variety,
+                "season": season.block.season,
+                "trees": len(season.trees),
+                "clusters": len(season.tree_of),
+                "visits": len(season.visits),
+                "parts": len(season.block.members),
+            }
+            for season in store.iter_seasons()
         ]
-        pairs = [(one.name, other.name) for one, other in find_likely_duplicates(database)]
-        questions = list(format_likely_duplicates(database))
+    pairs = [(one.label, other.label) for one, other in find_likely_duplicates(catalog)]
+    questions = format_likely_duplicates(catalog)
     columns = "name", "orchard", "variety", "season", "clusters", "visits", "parts"
     rows = [[str(block[name] or "-") for name in columns] for block in blocks]
     lines = format_table([columns, *rows], "<<<>>>>") if rows else ["There are no blocks yet."]
@@ -71,28 +78,26 @@ def _run_rename(arguments: argparse.Namespace) -> None:
     from fieldcam.dataset.teamwork import rename_block
 
     with _open(arguments) as store:
-        rename_block(store, block := choose_block(store.database, arguments.block), arguments.name)
-    emit(f'"{block.name}" is now "{arguments.name}". {UNDO_HINT}')
+        block = store.choose_season(arguments.block).block
+        rename_block(store, block, arguments.name)
+    emit(f'"{block.label}" is now "{arguments.name}". {UNDO_HINT}')
 
 
 def _run_merge(arguments: argparse.Namespace) -> None:
     from fieldcam.dataset.teamwork import merge_blocks
 
     with _open(arguments) as store:
-        source, target = (
-            choose_block(store.database, n) for n in (arguments.block, arguments.target)
-        )
+        source, target = (store.choose_season(n).block for n in (arguments.block, arguments.target))
         merge_blocks(store, source, target)
-    emit(f'"{source.name}" is now part of "{target.name}". {UNDO_HINT}')
+    emit(f'"{source.label}" is now part of "{target.label}". {UNDO_HINT}')
 
 
 def _run_split(arguments: argparse.Namespace) -> None:
     from fieldcam.dataset.teamwork import split_block
-    from fieldcam.store.queries.blocks import get_block_name
 
     with _open(arguments) as store:
-        parts = split_block(store, choose_block(store.database, arguments.block))
-        names = [f'  "{get_block_name(store.database, each)}"' for each in parts]
+        parts = split_block(store, store.choose_season(arguments.block).block)
+        names = [f'  "{store.load_season(each).block.label}"' for each in parts]
     emit("\n".join(["The block is now:", *names, UNDO_HINT]))
 
 
@@ -104,6 +109,6 @@ def _run_undo(arguments: argparse.Namespace) -> None:
 
 
 def _open(arguments: argparse.Namespace) -> AbstractContextManager[Store]:
-    from fieldcam.dataset.numbers import open_numbered_store
+    from fieldcam.store.tables import open_with_tables
 
-    return open_numbered_store(resolve_data_path(arguments.data))
+    return open_with_tables(resolve_data_path(arguments.data))

@@ -173,17 +173,18 @@ def _is_same_file(path: Path, current: Path) -> bool:
 
 
 def _store_result(data: Path, calibration: Path, result: AccuracyResult) -> None:
-    """Record the result in the database, so that it reaches the office with the captures."""
+    """Record the result in the journal, so that it reaches the office with the captures."""
     from fieldcam._util.limits import CALIBRATION, read_untrusted
-    from fieldcam.store.queries.captures import find_accuracy_check
-    from fieldcam.store.rows.walk import AccuracyCheck
+    from fieldcam.journal.events import AccuracyChecked
     from fieldcam.store.store import open_store
 
     with open_store(data, DataKind.FIELD) as store:
-        name = store.save_calibration(read_untrusted(calibration, CALIBRATION))
-        earlier = find_accuracy_check(store.database, name)
+        name = store.save_calibration(read_untrusted(calibration, CALIBRATION)).name
+        earlier = store.load_catalog().find_accuracy_check(name)
         has_failed = earlier is not None and earlier.outcome is AccuracyOutcome.FAIL
         if has_failed and result.outcome is AccuracyOutcome.INCONCLUSIVE:
             narrate("This calibration failed an earlier check, which counts until one passes.")
         else:
-            store.append(AccuracyCheck.from_result(name, result))
+            assert result.bias_pct is not None  # It has at least one ball.
+            figures = len(result.balls), result.bias_pct.value, result.sd_pct
+            store.append(AccuracyChecked(name, result.outcome, result.true_diameter_mm, *figures))

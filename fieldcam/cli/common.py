@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from shutil import copyfile
@@ -13,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli.arguments import Parser, make_plausible_parser
-from fieldcam.cli.console import narrate
+from fieldcam.cli.console import narrate, show_progress
 from fieldcam.errors import ModelError
 from fieldcam.store.folder import find_data_path
 from fieldcam.types import TAG_SIZE_MM, Setting
@@ -21,19 +19,17 @@ from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.vision.model_registry import ModelFile, Models, find_models, verify_model
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
-    from fieldcam.store.read_only import ReadOnlyStore
-    from fieldcam.types import BlockSummary, StereoPair
+    from fieldcam.store.seasons import StoredSeason
+    from fieldcam.store.store import StoreReader
+    from fieldcam.types import StereoPair
     from fieldcam.vision.segmentation import Segmenter
     from fieldcam.vision.stereo import StereoMatcher
 
-RECOVER_HINT = "Run `fieldcam recover` to analyze their photos again."
 TAG_BLOCK_HELP = "a stored block whose tag size to use"
 
 
-def choose_block(database: Database, wanted: str | None, visits: int = 0) -> BlockSummary:
-    """Return the block named `wanted`, or else the newest with at least `visits` visits.
+def choose_season(store: StoreReader, wanted: str | None, visits: int = 0) -> StoredSeason:
+    """Return the named block's season, or else the newest with at least `visits` visits.
 
     If no block has that many visits, the newest is used. An automatic choice among several blocks
     is reported on stderr.
@@ -41,11 +37,9 @@ def choose_block(database: Database, wanted: str | None, visits: int = 0) -> Blo
     Raises:
         InputError: If no block or several blocks match.
     """
-    from fieldcam.store.queries.blocks import choose_block, list_blocks
-
-    chosen = choose_block(database, wanted, visits)
+    chosen = store.choose_season(wanted, visits)
     if wanted is None:
-        announce_default_block(chosen.name, len(list_blocks(database)))
+        announce_default_block(chosen.block.label, len(chosen.catalog.blocks))
     return chosen
 
 
@@ -55,23 +49,22 @@ def announce_default_block(name: str, block_count: int) -> None:
         narrate(f'Using "{name}", one of {block_count} blocks. Choose another with --block.')
 
 
-@contextmanager
-def open_data(data: Path | None) -> Iterator[ReadOnlyStore]:
-    """Open the `--data` folder read-only, warning on stderr about corrupted results."""
+def open_data(data: Path | None) -> StoreReader:
+    """Open the `--data` folder read-only."""
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.read_only import open_read_only
+    from fieldcam.store.store import open_read_only
 
-    with closing(open_read_only(resolve_data_path(data))) as store:
-        warn_about_corrupt_results(store)
-        yield store
+    return open_read_only(resolve_data_path(data))
 
 
-def warn_about_corrupt_results(store: ReadOnlyStore) -> None:
-    """Name the store's corrupted results on stderr, if it has any."""
-    from fieldcam.store.captures import format_corrupt_results
+def warn_about_gaps(season: StoredSeason) -> None:
+    """Say on stderr what a block's data lacks, in the words of its forecast."""
+    from fieldcam.dataset.forecast import check_records, load_clusters
+    from fieldcam.report.growth_warnings import format_warnings
 
-    if store.corrupt:
-        narrate(f"{format_corrupt_results(store.corrupt)} {RECOVER_HINT}")
+    clusters = load_clusters(season, progress=lambda tags, n: show_progress(tags, n, "cluster"))
+    for line in format_warnings(check_records(season, clusters)):
+        narrate(line)
 
 
 def load_verified_models(data: Path | None, named: Path | None = None) -> Models:
@@ -148,11 +141,7 @@ def add_tag_size(parser: Parser) -> None:
 
 def resolve_tag_size(arguments: argparse.Namespace) -> float:
     """Return the tag size in mm from `--tag-size-mm`, the named block or the default."""
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.queries.blocks import get_tag_size_mm
-    from fieldcam.store.read_only import open_read_only
-
     if arguments.tag_size_mm is not None or arguments.block is None:
         return float(arguments.tag_size_mm or TAG_SIZE_MM)
-    with closing(open_read_only(resolve_data_path(arguments.data))) as store:
-        return get_tag_size_mm(store.database, choose_block(store.database, arguments.block).id)
+    with open_data(arguments.data) as store:
+        return store.choose_season(arguments.block).tag_size_mm

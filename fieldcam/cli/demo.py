@@ -75,26 +75,25 @@ def _run_demo(arguments: argparse.Namespace) -> None:
 def _run_headless(arguments: argparse.Namespace) -> None:
     """Walk both visits without the app, and print the sizes and the recommendation."""
     from fieldcam.dataset.forecast import forecast_block
-    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.demo.block import count_sample_clusters, create_block
     from fieldcam.demo.headless import walk_block
     from fieldcam.report.growth_text import format_recommendation
+    from fieldcam.store.tables import open_with_tables
 
     models, scans = load_verified_models(arguments.data), []
     if sys.stdout.isatty() and not (arguments.headless or arguments.json):
         emit(NO_SCREEN_NOTICE)
     narrate("Playing two recorded visits to three clusters …")
     path = resolve_data_path(arguments.data, DataKind.SIMULATED)
-    with open_numbered_store(path, DataKind.SIMULATED) as store:
+    with open_with_tables(path, DataKind.SIMULATED) as store:
         block = create_block(store)
         for scan in walk_block(store, block, resolve_data_path(arguments.data)):
             scans.append(asdict(scan) | {"date": scan.date.isoformat()})
             if not arguments.json:
                 emit("\n".join(_format_scan(scan)) + "\n")
-        outcome = forecast_block(store.database, block, {}, None, lambda *_: True)
-    growth, samples = outcome.growth, count_sample_clusters()
-    advice = outcome.problem if growth is None else format_recommendation(growth, False)
-    code = growth.recommendation.code if growth else "none"
+        season = store.load_season(block)
+    growth, samples = forecast_block(season).report, count_sample_clusters()
+    advice, code = format_recommendation(growth, False), growth.recommendation.code
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}
     basis = f"With {samples} more clusters, whose sizes are samples from a table:"

@@ -7,7 +7,6 @@ import os
 import platform
 import shutil
 from collections.abc import Iterator
-from contextlib import closing
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -105,7 +104,7 @@ def _check_machine() -> Check:
 def check_clock() -> Check:
     """Check that the system date is plausible."""
     from fieldcam.session.setup import format_clock_warning, to_visit_date
-    from fieldcam.store.rows.base import now
+    from fieldcam.store.store import now
 
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())
@@ -195,15 +194,14 @@ def check_accuracy(data: Path) -> Check:
     """Report the result of `fieldcam check-accuracy` for the current calibration."""
     from fieldcam.calibration.history import find_current_calibration
     from fieldcam.store.folder import CALIBRATION_SUFFIX, find_database
-    from fieldcam.store.queries.captures import find_accuracy_check
-    from fieldcam.store.read_only import open_read_only
+    from fieldcam.store.store import open_read_only
 
     found = None
     try:
         if (path := find_current_calibration(data)) is not None and find_database(data).exists():
-            with closing(open_read_only(data)) as store:
+            with open_read_only(data) as store:
                 name = store.objects.compute_name(path.read_bytes(), CALIBRATION_SUFFIX)
-                found = find_accuracy_check(store.database, name)
+                found = store.load_catalog().find_accuracy_check(name)
     except (FieldcamError, OSError) as error:
         return Check("accuracy", Health.WARNING, str(error))
     if found is None:

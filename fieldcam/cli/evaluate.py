@@ -16,17 +16,16 @@ from fieldcam.cli.arguments import (
     add_question,
     add_roles,
 )
-from fieldcam.cli.common import choose_block, load_verified_models, open_data
+from fieldcam.cli.common import choose_season, load_verified_models, open_data, warn_about_gaps
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Assumptions, Question
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
     from fieldcam.evaluation.blocks import Reanalyzer
     from fieldcam.evaluation.scores import Evaluation, NamedCluster
     from fieldcam.spreadsheets.calipers import CaliperTable
+    from fieldcam.store.seasons import StoredSeason
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -70,9 +69,10 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
     _check_targets(arguments)
     table = None if arguments.calipers is None else _read_table(arguments)
     with open_data(arguments.data) as store:
-        block = choose_block(store.database, arguments.block)
-        by_sgbm = _make_sgbm_reanalyzer(arguments.data, store.database) if arguments.sgbm else None
-        found = evaluate_block(store, block, table, by_sgbm)
+        season = choose_season(store, arguments.block)
+    warn_about_gaps(season)
+    by_sgbm = _make_sgbm_reanalyzer(arguments.data, season) if arguments.sgbm else None
+    found = evaluate_block(season, table, by_sgbm)
     _write_files(arguments, found)
     emit_either(arguments.json, evaluation_report(found), format_evaluation(found))
 
@@ -104,7 +104,7 @@ def _read_table(arguments: argparse.Namespace) -> CaliperTable:
     return table
 
 
-def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
+def _make_sgbm_reanalyzer(data: Path | None, season: StoredSeason) -> Reanalyzer:
     """Return a function that reanalyzes clusters with the SGBM stereo matcher."""
     from fieldcam.evaluation.reanalysis import reanalyze_clusters
     from fieldcam.types import Matcher, Settings
@@ -113,7 +113,7 @@ def _make_sgbm_reanalyzer(data: Path | None, database: Database) -> Reanalyzer:
     pipeline = Pipeline.from_models(load_verified_models(data))
 
     def reanalyze(clusters: Iterable[NamedCluster], count: int) -> Iterator[NamedCluster]:
-        found = reanalyze_clusters(database, clusters, pipeline, Settings(stereo=Matcher.SGBM))
+        found = reanalyze_clusters(season, clusters, pipeline, Settings(stereo=Matcher.SGBM))
         return show_progress(found, count, "cluster")
 
     return reanalyze

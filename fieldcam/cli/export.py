@@ -9,22 +9,16 @@ from typing import TYPE_CHECKING
 
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group
-from fieldcam.cli.common import choose_block, open_data
+from fieldcam.cli.common import choose_season, open_data, warn_about_gaps
 from fieldcam.cli.console import narrate, show_progress
 from fieldcam.errors import FieldcamError, InputError
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
-    from fieldcam.io.block_tables import TableRow
-    from fieldcam.store.read_only import ReadOnlyStore
-    from fieldcam.types import (
-        BlockRecord,
-        BlockSummary,
-        CaptureRecord,
-        ImageU8,
-        ReviewedCapture,
-    )
+    from fieldcam.io.reviewed import ReviewedCapture
+    from fieldcam.journal.season import Capture
+    from fieldcam.store.seasons import StoredSeason
+    from fieldcam.store.tables import Row
+    from fieldcam.types import ImageU8
 
     FileBuilder = Callable[[Iterable[tuple[ReviewedCapture, ImageU8]]], Iterator[tuple[str, bytes]]]
 
@@ -78,31 +72,22 @@ def _run_csv(arguments: argparse.Namespace) -> None:
     Tables of annotations and of captures are also written if requested.
     """
     from fieldcam._util.atomic import check_new_targets, write_target
-    from fieldcam.dataset.export import (
-        iter_annotation_rows,
-        iter_capture_rows,
-        iter_fruitlet_rows,
-        list_block_captures,
-    )
-    from fieldcam.io.block_tables import ANNOTATION_COLUMNS, CAPTURE_COLUMNS, FRUITLET_COLUMNS
+    from fieldcam.dataset import export
     from fieldcam.io.output import format_csv_table
 
     targets = [arguments.out, arguments.annotations, arguments.captures]
     check_new_targets((each for each in targets if each is not None), ".csv", CSV_REASON)
-    rows: list[TableRow] = []
-    annotations: list[TableRow] = []
-    captures: list[TableRow] = []
-    with open_data(arguments.data) as store:
-        for block in _select_blocks(arguments, store):
-            records = list_block_captures(store.database, block.id)
-            rows += iter_fruitlet_rows(store.database, block, records)
-            if arguments.annotations is not None:
-                annotations += iter_annotation_rows(store.database, block, records)
-            if arguments.captures is not None:
-                captures += iter_capture_rows(store.database, block)
+    rows: list[Row] = []
+    annotations: list[Row] = []
+    captures: list[Row] = []
+    for season in _iter_seasons(arguments):
+        warn_about_gaps(season)
+        rows += export.iter_fruitlet_rows(season)
+        annotations += export.iter_correction_rows(season)
+        captures += export.iter_capture_rows(season)
     if not rows:
         raise InputError("No photos have been taken yet, so there is nothing to export.")
-    columns = FRUITLET_COLUMNS, ANNOTATION_COLUMNS, CAPTURE_COLUMNS
+    columns = export.FRUITLET_COLUMNS, export.CORRECTION_COLUMNS, export.CAPTURE_COLUMNS
     for target, names, written in zip(targets, columns, (rows, annotations, captures), strict=True):
         if target is not None:
             write_target(target, format_csv_table(names, written).encode())
@@ -112,13 +97,12 @@ def _run_csv(arguments: argparse.Namespace) -> None:
 def _run_wide(arguments: argparse.Namespace) -> None:
     """Export a block's tracked fruitlet sizes as a CSV in the wide caliper table layout."""
     from fieldcam._util.atomic import check_new_target, write_target
+    from fieldcam.dataset.forecast import build_record, load_clusters
     from fieldcam.report.wide_table import format_wide_table
 
     check_new_target(arguments.out, ".csv", CSV_REASON)
-    with open_data(arguments.data) as store:
-        record = _track_block(
-            store.database, choose_block(store.database, arguments.block, visits=2)
-        )
+    season = _load_measured_season(arguments)
+    record = build_record(season, load_clusters(season))
     write_target(arguments.out, format_wide_table(record).encode())
     narrate(
         f"Wrote {format_count(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
@@ -131,45 +115,34 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
     import json
 
     from fieldcam._util.atomic import check_new_target, write_target
-    from fieldcam.dataset.trees import forecast_trees
-    from fieldcam.growth.forecast import compute_forecast
+    from fieldcam.dataset.forecast import forecast_block
     from fieldcam.report.documents.growth import task_map
-    from fieldcam.types import DataKind
 
     check_new_target(arguments.out, ".geojson", GEOJSON_REASON)
-    with open_data(arguments.data) as store:
-        block = choose_block(store.database, arguments.block, visits=2)
-        record = _track_block(store.database, block)
-        found = compute_forecast(record)
-        simulated = store.folder.kind is DataKind.SIMULATED
-        trees = forecast_trees(store.database, block.id, found)
+    found = forecast_block(_load_measured_season(arguments))
+    trees, name = found.trees, found.block_name
     unplaced = [tree.label for tree in trees if tree.location is None]
     if len(unplaced) == len(trees):
         raise InputError(
-            f"No tree in block {block.name} has a known position, so there is no map to write.",
+            f"No tree in block {name} has a known position, so there is no map to write.",
             "Photos get a position when a GPS receiver is plugged in.",
         )
-    document = task_map(found, trees, simulated)
+    document = task_map(found.report.forecast, trees, found.simulated)
     write_target(arguments.out, json.dumps(document, indent=1, allow_nan=False).encode())
     placed = format_count(len(trees) - len(unplaced), "tree")
-    narrate(f"Wrote {placed} of block {block.name} to {arguments.out}.")
+    narrate(f"Wrote {placed} of block {name} to {arguments.out}.")
     if unplaced:
         narrate(f"Omitted trees without a known position: {', '.join(unplaced)}.")
 
 
-def _track_block(database: Database, block: BlockSummary) -> BlockRecord:
-    """Track a block's fruitlets as `fieldcam growth` does."""
-    from fieldcam.dataset.forecast import load_block_record, track_clusters
-    from fieldcam.store.clusters import load_block_rows
-    from fieldcam.store.queries.blocks import check_block_is_tagged
-
-    check_block_is_tagged(database, block.id)
-    rows = load_block_rows(database, block.id)
-    if not rows:
-        raise InputError(f"Block {block.name} has {NOTHING_TO_EXPORT}.")
-    known = track_clusters(database, rows, {})
-    tracked = tuple(show_progress(known, len(rows), "cluster"))
-    return load_block_record(database, block.id, tracked)
+def _load_measured_season(arguments: argparse.Namespace) -> StoredSeason:
+    """Return the season that `fieldcam growth` would use, or raise InputError if it is empty."""
+    with open_data(arguments.data) as store:
+        season = choose_season(store, arguments.block, visits=2)
+    if not any(scan.is_finished for visit in season.visits.values() for scan in visit.scans):
+        raise InputError(f"Block {season.block.label} has {NOTHING_TO_EXPORT}.")
+    warn_about_gaps(season)
+    return season
 
 
 def _run_coco(arguments: argparse.Namespace) -> None:
@@ -196,49 +169,42 @@ def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
 
     check_new_folder(arguments.out)
     skipped: list[str] = []
-    with open_data(arguments.data) as store:
-        blocks = _select_blocks(arguments, store)
-        records = [
-            each for block in blocks for each in list_accepted_captures(store.database, block.id)
-        ]
-        if not records:
-            raise InputError(f"There is {NOTHING_TO_EXPORT}.")
-        with atomic_folder(arguments.out) as write:
-            written = 0
-            for file_name, content in files_of(_iter_captures(store, records, skipped)):
-                write(file_name, content)
-                written += 1
-            if len(skipped) == len(records):
-                raise InputError(f"No photo could be exported: {skipped[0]}")
-            if not written:
-                raise InputError("None of the accepted photos has depth data.")
+    seasons = _iter_seasons(arguments)
+    captures = [(season, each) for season in seasons for each in list_accepted_captures(season)]
+    if not captures:
+        raise InputError(f"There is {NOTHING_TO_EXPORT}.")
+    with atomic_folder(arguments.out) as write:
+        written = 0
+        for file_name, content in files_of(_iter_captures(captures, skipped)):
+            write(file_name, content)
+            written += 1
+        if len(skipped) == len(captures):
+            raise InputError(f"No photo could be exported: {skipped[0]}")
+        if not written:
+            raise InputError("None of the accepted photos has depth data.")
     for each in skipped:
         narrate(f"Skipped {each}")
     narrate(f"Wrote {format_count(written, 'file')} to {arguments.out}.")
 
 
 def _iter_captures(
-    store: ReadOnlyStore, records: Sequence[CaptureRecord], skipped: list[str]
+    captures: Sequence[tuple[StoredSeason, Capture]], skipped: list[str]
 ) -> Iterator[tuple[ReviewedCapture, ImageU8]]:
     """Yield captures with their rectified left images, adding any errors to `skipped`."""
     from fieldcam.dataset.export import load_reviewed_capture
-    from fieldcam.dataset.images import load_rectified_left
-    from fieldcam.types import cluster_name
+    from fieldcam.dataset.images import load_rectified_pair
 
-    for record in show_progress(records, len(records), "photo"):
+    for season, capture in show_progress(captures, len(captures), "photo"):
         try:
-            reviewed = load_reviewed_capture(store.database, record)
-            left = load_rectified_left(store.database, record.id, reviewed.result.calibration)
+            reviewed = load_reviewed_capture(season, capture)
+            left = load_rectified_pair(season, capture, reviewed.result.calibration).left
         except FieldcamError as error:
-            where = f"{cluster_name(record.tag_id)} on {record.day}, view {record.view}"
-            skipped.append(f"{where}: {error}")
+            skipped.append(f"{capture.name}: {error}")
         else:
             yield reviewed, left
 
 
-def _select_blocks(arguments: argparse.Namespace, store: ReadOnlyStore) -> Sequence[BlockSummary]:
-    from fieldcam.store.queries.blocks import list_blocks
-
-    if arguments.block is None:
-        return list_blocks(store.database)
-    return (choose_block(store.database, arguments.block),)
+def _iter_seasons(arguments: argparse.Namespace) -> Iterator[StoredSeason]:
+    with open_data(arguments.data) as store:
+        name = arguments.block
+        yield from store.iter_seasons() if name is None else [store.choose_season(name)]

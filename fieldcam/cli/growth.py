@@ -19,7 +19,7 @@ from fieldcam.cli.arguments import (
     parse_positive_number,
     warn_if_implausible,
 )
-from fieldcam.cli.common import announce_default_block, warn_about_corrupt_results
+from fieldcam.cli.common import announce_default_block
 from fieldcam.cli.console import emit_either, narrate, show_progress
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import Question
@@ -173,7 +173,6 @@ def _forecast_stored(arguments: argparse.Namespace) -> fieldcam.Forecast:
     """Compute the fruit set forecast from a block's photos in the data folder."""
     _reject_table_options(arguments)
     with fieldcam.open(arguments.data) as data:
-        warn_about_corrupt_results(data.store)
         block = data.block(arguments.block)
         if arguments.block is None:
             announce_default_block(block.name, len(data.blocks))

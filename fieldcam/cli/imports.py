@@ -27,8 +27,6 @@ from fieldcam.errors import InputError
 from fieldcam.types import ReasonCode, Status
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
     from fieldcam.dataset.importer import ImportedScan, ImportOutcome
     from fieldcam.io.capture_folders import FolderProblem
     from fieldcam.store.store import Store
@@ -129,14 +127,16 @@ def _import_folder(arguments: argparse.Namespace) -> Imported:
     """Import a folder into the block, with a progress bar over its pairs."""
     from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
     from fieldcam.io.capture_folders import read_capture_folder
-    from fieldcam.store.rows.orchard import Block
+    from fieldcam.journal.events import BlockCreated
 
     found, results = read_capture_folder(arguments.folder), []
     models, done = load_verified_models(arguments.data), 0
     options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
     days = {capture.day for capture in found.captures}
     with _open_block(arguments, days) as (store, analysis), open_progress("capture") as update:
-        for each in import_pairs(store, Block(arguments.block), analysis, found.captures, options):
+        for each in import_pairs(
+            store, BlockCreated(arguments.block), analysis, found.captures, options
+        ):
             results.append(each)
             done += isinstance(each, ImportOutcome)
             update(done, len(found.captures))
@@ -148,10 +148,10 @@ def _import_video(arguments: argparse.Namespace) -> Imported:
     from fieldcam.dataset.importer import ImportOptions
     from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
     from fieldcam.io.capture_folders import FolderProblem
+    from fieldcam.journal.events import BlockCreated
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.rows.orchard import Block
 
-    data, block = resolve_data_path(arguments.data), Block(arguments.block)
+    data, block = resolve_data_path(arguments.data), BlockCreated(arguments.block)
     video = check_video(arguments.source, arguments.calibration, arguments.date, data)
     models, total_s = load_verified_models(arguments.data), int(video.info.duration_s or 0)
     options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
@@ -172,18 +172,18 @@ def _open_block(
     arguments: argparse.Namespace, days: set[date]
 ) -> Iterator[tuple[Store, Supervisor]]:
     """Open the data folder and start the analysis, for captures of these days."""
-    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.tables import open_with_tables
     from fieldcam.types import DataKind
     from fieldcam.types.state import WorkerConfig
 
     path = resolve_data_path(arguments.data)
     with (
-        open_numbered_store(path, DataKind.FIELD) as store,
+        open_with_tables(path, DataKind.FIELD) as store,
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
-        _check_dates(store.database, arguments.block, days)
+        _check_dates(store, arguments.block, days)
         yield store, analysis
 
 
@@ -197,7 +197,7 @@ def _split_results(
     return [each for each in results if isinstance(each, ImportOutcome)], list(scans.values())
 
 
-def _check_dates(database: Database, name: str, taken: set[date]) -> None:
+def _check_dates(store: Store, name: str, taken: set[date]) -> None:
     """Check that the captures to import belong to the season of the block `name`.
 
     Also warns about implausible dates among the days `taken` and the block's existing visits.
@@ -206,8 +206,8 @@ def _check_dates(database: Database, name: str, taken: set[date]) -> None:
     from fieldcam.report.growth_warnings import format_warning
     from fieldcam.session.blocks import check_season, get_visit_days
 
-    check_season(database, name, taken)
-    days = taken | get_visit_days(database, name)
+    check_season(store, name, taken)
+    days = taken | get_visit_days(store, name)
     for warning in check_dates(sorted(days), date.today()):
         narrate(format_warning(warning))
 
@@ -350,18 +350,18 @@ def register_route(commands: Subparsers[Parser]) -> None:
 
 def _run_route_import(arguments: argparse.Namespace) -> None:
     """Run `fieldcam route import`: store a table's tree and tag order as a block's route."""
+    from fieldcam.journal.events import BlockCreated
     from fieldcam.session.blocks import check_season, import_route
     from fieldcam.session.errors import SetupConfirmationError
     from fieldcam.spreadsheets.routes import read_route
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store
     from fieldcam.types import DataKind
 
     route = read_route(arguments.file)
     with open_store(resolve_data_path(arguments.data), DataKind.FIELD) as store:
-        check_season(store.database, arguments.block, [date.today()])
-        block = store.ensure_block(Block(arguments.block))
+        check_season(store, arguments.block, [date.today()])
+        block = store.ensure_block(BlockCreated(arguments.block))
         try:
             summary = import_route(store, block, route, confirmed=arguments.replace_trees)
         except SetupConfirmationError as pending:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -25,9 +24,7 @@ from fieldcam.store.folder import check_not_remote, is_remote
 
 if TYPE_CHECKING:
     from fieldcam.dataset.backlog import BacklogOutcome
-    from fieldcam.store.recovery.repair import RecoveryResult
-    from fieldcam.store.recovery.verify import VerifyReport
-    from fieldcam.sync.backup import MissingFromBackup
+    from fieldcam.store.recovery import VerifyReport
 
 VERIFY_SUMMARY = "check all stored files, records and results without changing them"
 REPAIR_HINT = (
@@ -77,7 +74,7 @@ def describe_problems(path: Path) -> Iterator[str]:
 
 def _verify_with_progress(path: Path) -> VerifyReport:
     """Check the data folder's files and records while showing progress on stderr."""
-    from fieldcam.store.recovery.verify import verify_folder
+    from fieldcam.store.recovery import verify_folder
     from fieldcam.sync.backup import verify_backup
 
     verify = verify_backup if is_remote(path) else verify_folder
@@ -89,11 +86,10 @@ def _format_verification(found: VerifyReport) -> Iterator[str]:
     for problem in found.problems:
         yield f"{problem.fault}: {problem.name} ({problem.belongs_to})"
     yield from found.messages
-    if found.offloaded:
-        yield f"Stored only at the office: {format_count(found.offloaded, 'image')}."
+    yield from found.notes
     checked = format_count(found.files, "file")
-    if found.rows:
-        checked += f" and {format_count(found.rows, 'record')}"
+    if found.entries:
+        checked += f" and {format_count(found.entries, 'record')}"
     yield f"Checked {checked}. {'All are intact.' if found.is_ok else ''}".rstrip()
 
 
@@ -101,19 +97,19 @@ def _verification_to_dict(found: VerifyReport) -> dict[str, object]:
     return {
         "ok": found.is_ok,
         "files": found.files,
-        "rows": found.rows,
-        "kept_on_remote": found.offloaded,
+        "rows": found.entries,
         "problems": [
             {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
             for each in found.problems
         ],
         "sentences": list(found.messages),
+        "notes": list(found.notes),
     }
 
 
 def register_recover(commands: Subparsers[Parser]) -> None:
     """Register the `recover` command."""
-    summary = "repair the data folder: database, missing records and corrupted results"
+    summary = "repair the data folder: its database, its log and corrupted results"
     parser = add_command(commands, "recover", summary, _run_recover)
     parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     add_json(parser)
@@ -125,18 +121,17 @@ def _run_recover(arguments: argparse.Namespace) -> None:
     Without `--yes`, it asks for confirmation first.
     """
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.recovery.repair import recover
+    from fieldcam.store.recovery import recover
 
     path = resolve_data_path(arguments.data)
     check_not_remote(path)
     if not arguments.yes and not _confirm_recovery(path):
         return
     narrate(f"Checking all files and records in {path}.")
-    found = recover(path)
-    outcomes = _analyze_pending(path)
-    emit_either(
-        arguments.json, _recovery_to_dict(found, outcomes), _format_recovery_result(found, outcomes)
-    )
+    messages, outcomes = recover(path), _analyze_pending(path)
+    failed = sum(bool(each.problem) for each in outcomes)
+    document = {"messages": messages, "read": len(outcomes) - failed, "unread": failed}
+    emit_either(arguments.json, document, [*messages, *_format_analyzed(outcomes)])
 
 
 def _confirm_recovery(path: Path) -> bool:
@@ -159,62 +154,30 @@ def _confirm_recovery(path: Path) -> bool:
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
-    from fieldcam.dataset.backlog import analyze_backlog, find_simulated_calibration
-    from fieldcam.dataset.numbers import update_fruitlet_numbers
+    from fieldcam.dataset.backlog import analyze_backlog, list_backlog
     from fieldcam.session.walk import start_analysis
-    from fieldcam.store.queries.walks import list_pending_captures
-    from fieldcam.store.store import open_unchecked
+    from fieldcam.store.tables import open_with_tables
     from fieldcam.sync.state import list_remotes
     from fieldcam.types.state import WorkerConfig
 
-    with open_unchecked(path) as store:
-        waiting = len(list_pending_captures(store.database))
-        if not waiting:
-            update_fruitlet_numbers(store)
+    with open_with_tables(path) as store:
+        if not (waiting := len(list_backlog(store))):
             return ()
         for target in list_remotes(path)[:1]:
             narrate(f"It is faster to restore synced results with `fieldcam sync {target} --pull`.")
             narrate("Ctrl+C stops the analysis and keeps what was recovered.")
-        setup = WorkerConfig(find_simulated_calibration(store), data=path)
-        with start_analysis(setup, path) as analysis:
-            outcomes = tuple(show_analysis_progress(analyze_backlog(store, analysis), waiting))
-        update_fruitlet_numbers(store)
-        return outcomes
+        with start_analysis(WorkerConfig(None, data=path), path) as analysis:
+            return tuple(show_analysis_progress(analyze_backlog(store, analysis), waiting))
 
 
-def _format_recovery_result(
-    found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
-) -> Iterator[str]:
-    """Yield lines on what was repaired and how many photos were or were not analyzed."""
-    from fieldcam.store.recovery.repair import format_recovery
-
-    yield from format_recovery(found)
+def _format_analyzed(outcomes: Sequence[BacklogOutcome]) -> Iterator[str]:
+    """Yield lines on how many photos were or were not analyzed."""
     done = [each for each in outcomes if not each.problem]
     if done:
         yield f"Analyzed {format_count(len(done), 'photo')}."
     for problem in sorted({each.problem for each in outcomes if each.problem}):
         which = sum(each.problem == problem for each in outcomes)
         yield f"Not analyzed: {format_count(which, 'photo')}. {problem}"
-
-
-def _recovery_to_dict(
-    found: RecoveryResult, outcomes: tuple[BacklogOutcome, ...]
-) -> dict[str, object]:
-    """Convert the repair results and the counts of analyzed photos to a JSON object."""
-    repair = found.repair
-    return {
-        "kept_as": found.backup_name,
-        "rows_salvaged": None if repair is None else repair.salvaged,
-        "rows_lost": None if repair is None else repair.lost,
-        "captures_rebuilt": found.capture_count,
-        "corrupt_results": [each.label for each in found.report.corrupt_results],
-        "read": sum(not each.problem for each in outcomes),
-        "unread": sum(bool(each.problem) for each in outcomes),
-        "files": [
-            {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
-            for each in found.files
-        ],
-    }
 
 
 def register_backup(commands: Subparsers[Parser]) -> None:
@@ -226,10 +189,9 @@ def register_backup(commands: Subparsers[Parser]) -> None:
 def _run_backup(arguments: argparse.Namespace) -> None:
     """Run `fieldcam backup`: copy the data folder's records and images to a folder."""
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.journal import get_last_seqs
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
-    from fieldcam.sync.backup import back_up, find_missing_from_backup
+    from fieldcam.sync.backup import back_up
     from fieldcam.sync.remotes import is_on_same_disk, normalize_address, open_remote
     from fieldcam.sync.transport import FolderTransport
 
@@ -239,27 +201,9 @@ def _run_backup(arguments: argparse.Namespace) -> None:
             f"{target} is not a folder.", f"Use `fieldcam sync {target}` for this kind of remote."
         )
     with open_store(data) as store:
-        files = show_updates(back_up(store.folder, store.database, Path(target)), "file")
-        gone = find_missing_from_backup(store.folder, store.database, Path(target))
-        fingerprints = ", ".join(map(format_fingerprint, get_last_seqs(store.database)))
+        files = show_updates(back_up(store, Path(target)), "file")
+        fingerprints = ", ".join(map(format_fingerprint, store.journal.list_devices()))
     narrate(f"Note these fingerprints, which a restore will ask about: {fingerprints}.")
-    what = "all records and the local photos" if gone else "all photos and records"
-    emit(f"{target} holds {what}: {format_count(files, 'file')}, all verified.")
+    emit(f"{target} holds all photos and records: {format_count(files, 'file')}, all verified.")
     if is_on_same_disk(data, target):
         emit(f"It may be on the same disk as {data} or in memory, so it is not a safe copy.")
-    if gone:
-        emit("\n".join(_format_missing(gone)))
-    hint = f"To add them, run `fieldcam --data OFFICE sync {target}` on the office's machine."
-    if any(each.was_there for each in gone):
-        raise CorruptDatabaseError(
-            f"{target} is missing images that are no longer stored on this machine.", hint
-        )
-    if gone:
-        narrate(hint)
-
-
-def _format_missing(gone: Sequence[MissingFromBackup]) -> Iterator[str]:
-    """Format the images that a backup lacks and where they are held, by tag and day."""
-    yield f"{format_count(len(gone), 'image')} stored at the office but not in this backup:"
-    for (what, remotes), count in Counter((each.belongs_to, each.held_at) for each in gone).items():
-        yield f"  {what}: {format_count(count, 'image')}, at {' and in '.join(remotes)}"

@@ -60,7 +60,7 @@ def _run_serve(arguments: argparse.Namespace) -> None:
 
 def _warn_if_unreadable(data: Path) -> None:
     """Warn if the data folder cannot be opened, since a mistyped path would wait forever."""
-    from fieldcam.store.read_only import open_read_only
+    from fieldcam.store.store import open_read_only
 
     try:
         open_read_only(data).close()

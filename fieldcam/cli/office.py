@@ -7,18 +7,16 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from fieldcam._util.text import format_count
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
-from fieldcam.cli.sync import format_pull_result, reconcile, retire_fingerprint
+from fieldcam.cli.sync import format_open_matters, format_pull_result, retire_fingerprint
 from fieldcam.errors import MissingExtraError
 
 if TYPE_CHECKING:
-    from sqlite_utils import Database
-
-    from fieldcam.store.merging import Conflict
+    from fieldcam.store.store import StoreReader
     from fieldcam.sync.office import DeviceStatus
 
 
@@ -52,7 +50,7 @@ def resolve_office_database(arguments: argparse.Namespace) -> Path:
 
 def _run_ingest(arguments: argparse.Namespace) -> None:
     """Run `fieldcam office ingest`: load the laptops' synced data into the database."""
-    from fieldcam.dataset.numbers import update_fruitlet_numbers
+    from fieldcam.store.tables import update_tables
     from fieldcam.sync.office import ingest_inbox, is_other_office, open_office
     from fieldcam.sync.remotes import normalize_existing_address, open_inbox
 
@@ -68,9 +66,9 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
                 " fingerprint."
             )
         found = ingest_inbox(store, inbox)
-        for line in (*format_pull_result(found), *reconcile(store)):
+        for line in (*format_pull_result(found), *format_open_matters(store)):
             narrate(line)
-        update_fruitlet_numbers(store)
+        update_tables(store)
     if found.receipt_error:
         narrate(
             "Could not write the receipts, so the laptops will get them later:"
@@ -105,53 +103,57 @@ def _run_status(arguments: argparse.Namespace) -> None:
 
 def _print_status(path: Path, *, as_json: bool) -> None:
     """Print the office's fingerprint, each device's status and the conflicts."""
-    from fieldcam.store.merging import find_conflicts
-    from fieldcam.store.queries.devices import get_local_device
-    from fieldcam.store.read_only import open_database_read_only
     from fieldcam.store.signing import format_fingerprint
+    from fieldcam.store.store import open_read_only
     from fieldcam.sync.office import list_device_statuses
 
-    with open_database_read_only(path) as database:
-        devices, conflicts = list_device_statuses(database, path.parent), find_conflicts(database)
-        own = format_fingerprint(get_local_device(database))
-        lines = [f"This office's fingerprint is {own}.", *_format_statuses(devices)]
-        lines += _format_conflicts(database, conflicts)
-    document = {
-        "fingerprint": own,
-        "devices": [_status_to_dict(each) for each in devices],
-        "conflicts": [asdict(each) for each in conflicts],
-    }
-    emit_either(as_json, document, lines)
-
-
-def _format_conflicts(database: Database, conflicts: tuple[Conflict, ...]) -> Iterator[str]:
-    """Yield each conflict with the ID, the device and the value of each side."""
-    from fieldcam.store.queries.blocks import list_blocks
-    from fieldcam.store.queries.devices import get_device_names, get_own_devices
-
-    names = dict.fromkeys(get_own_devices(database), "this machine") | get_device_names(database)
-    blocks = {block.id: f' in "{block.name}"' for block in list_blocks(database)}
+    with open_read_only(path.parent) as store:
+        devices, conflicts = list_device_statuses(store), list(_iter_conflicts(store))
+    own = format_fingerprint(store.own_devices[-1]) if store.own_devices else "not known yet"
+    lines = [f"This office's fingerprint is {own}.", *_format_statuses(devices)]
     for conflict in conflicts:
-        yield f"Conflict{blocks.get(conflict.block or '', '')} about {conflict.subject}:"
-        for claim in conflict.claims:
-            device = f"{names.get(claim.device, 'device')} ({claim.device[:8]})"
-            yield f"  {claim.id[:8]}  {device}: {claim.value}"
+        lines.append(f'Conflict in "{conflict["block"]}" about {conflict["subject"]}:')
+        for claim in conflict["claims"]:
+            device = f"{claim['name']} ({claim['device'][:8]})"
+            lines.append(f"  {claim['id'][:8]}  {device}: {claim['value']}")
     if conflicts:
-        yield "Run `fieldcam office resolve ID` with the ID of the side that is right."
+        lines.append("Run `fieldcam office resolve ID` with the ID of the side that is right.")
+    statuses = [_status_to_dict(each) for each in devices]
+    emit_either(as_json, {"fingerprint": own, "devices": statuses, "conflicts": conflicts}, lines)
+
+
+def _iter_conflicts(store: StoreReader) -> Iterator[dict[str, Any]]:
+    """Yield each conflict as JSON, with the ID, the device and the value of each side."""
+    from fieldcam.sync.office import get_device_names
+
+    names = dict.fromkeys(store.own_devices, "this machine") | get_device_names(store)
+    for season in store.iter_seasons():
+        for conflict in season.conflicts:
+            claims = [
+                {
+                    "id": each.entry.id,
+                    "device": each.entry.device,
+                    "name": names.get(each.entry.device, "device"),
+                    "value": each.event.describe(),
+                }
+                for each in conflict.claims
+            ]
+            yield {"block": season.block.label, "subject": conflict.subject, "claims": claims}
 
 
 def _run_resolve(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office resolve`: keep one side of a conflict and revoke the others."""
-    from fieldcam.dataset.numbers import open_numbered_store
+    """Run `fieldcam office resolve`: state one side of a conflict again, so that it counts."""
     from fieldcam.dataset.teamwork import resolve_conflict
+    from fieldcam.store.tables import open_with_tables
 
-    with open_numbered_store(resolve_office_database(arguments).parent) as store:
-        emit(f"Resolved the conflict about {resolve_conflict(store, arguments.record).subject}.")
+    with open_with_tables(resolve_office_database(arguments).parent) as store:
+        for conflict in resolve_conflict(store, arguments.record):
+            emit(f"Resolved the conflict about {conflict.subject}.")
 
 
 def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
     """Yield lines describing each laptop's synced data, or how to admit an unnamed one."""
-    from fieldcam.store.signing import format_fingerprint, has_key
+    from fieldcam.store.signing import format_fingerprint
 
     if not found:
         yield "No device has synced yet."
@@ -164,28 +166,30 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
             yield f"{each.earlier_name} is paired with another office. To accept it here, run:"
             yield f"  fieldcam office name {fingerprint} {shlex.quote(each.earlier_name)}"
             continue
-        if not each.name and has_key(each.device):
+        if not each.name:
             yield "An unknown device has synced. If `fieldcam sync --status` on one of your laptops"
             yield "shows this fingerprint, run:"
             yield f"  fieldcam office name {fingerprint} NAME"
             continue
         seen = "nothing yet"
-        if each.rows.last_at is not None:
-            seen = f"{format_count(each.rows.captures, 'photo')}, last seen"
-            seen += f" {each.rows.last_at.astimezone():%d %b %Y %H:%M}"
-        yield f"{each.name or 'A laptop of version 0.1.0'} ({fingerprint}): {seen}"
+        if each.last_at is not None:
+            seen = f"{format_count(each.captures, 'photo')}, last seen"
+            seen += f" {each.last_at.astimezone():%d %b %Y %H:%M}"
+        yield f"{each.name} ({fingerprint}): {seen}"
+        if each.is_cloned:
+            yield "  two machines have used its key; the work of both is kept"
         yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)
         if each.missing:
-            yield f"  missing: {format_count(each.missing, 'image file')}"
+            yield f"  missing: {format_count(each.missing, 'file')}"
         yield from (f"  rejected: {reason}" for reason in each.refused)
 
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
     from fieldcam.store.signing import format_fingerprint
 
-    document, at = asdict(status), status.rows.last_at
+    document, at = asdict(status), status.last_at
     document["fingerprint"] = format_fingerprint(status.device)
-    document["rows"]["last_at"] = None if at is None else at.isoformat()
+    document["last_at"] = None if at is None else at.isoformat()
     return document
 
 
@@ -221,14 +225,9 @@ def _run_authorize(arguments: argparse.Namespace) -> None:
 
 def _register_mirror(actions: Subparsers[Parser]) -> None:
     """Register the `office mirror` and `office datasette` commands."""
-    parser = add_command(actions, "mirror", "copy all new rows to PostgreSQL", _run_mirror)
+    parser = add_command(actions, "mirror", "copy the SQL tables to PostgreSQL", _run_mirror)
     parser.add_argument(
         "address", metavar="ADDRESS", help="such as postgresql://fieldcam@server/orchard"
-    )
-    parser.add_argument(
-        "--documents",
-        action="store_true",
-        help="also copy masks, point clouds and disparity, about 100 KB per photo",
     )
     add_json(parser)
     parser = add_command(
@@ -237,9 +236,8 @@ def _register_mirror(actions: Subparsers[Parser]) -> None:
 
 
 def _run_mirror(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office mirror`: copy the new database rows to PostgreSQL."""
-    from fieldcam.store.folder import open_existing_folder
-    from fieldcam.store.read_only import open_database_read_only
+    """Run `fieldcam office mirror`: copy the tables of the changed blocks to PostgreSQL."""
+    from fieldcam.store.store import open_store
 
     try:
         from fieldcam.store.postgres import SCHEMA, describe_server, update_mirror
@@ -247,26 +245,25 @@ def _run_mirror(arguments: argparse.Namespace) -> None:
         raise MissingExtraError.for_package("Mirroring", "psycopg[binary]") from error
     # Check this first, so that no other error can print a password.
     server = describe_server(arguments.address)
-    path = resolve_office_database(arguments)
-    kind = open_existing_folder(path.parent).kind
-    with open_database_read_only(path) as source:
-        found = update_mirror(source, kind, arguments.address, documents=arguments.documents)
+    with open_store(resolve_office_database(arguments).parent) as store:
+        found = update_mirror(store, arguments.address)
     if arguments.json:
-        emit_json({"rows": found.rows, "new": found.new})
+        emit_json(asdict(found))
     else:
-        emit(f"{server} has {format_count(found.rows, 'row')}, {found.new:,} of them new.")
-        narrate(f"The tables and views are in the schema {SCHEMA}: SET search_path TO {SCHEMA};")
+        updated = format_count(found.blocks, "block")
+        emit(f"{server} has {format_count(found.rows, 'row')}. Updated {updated}.")
+        narrate(f"The tables are in the schema {SCHEMA}: SET search_path TO {SCHEMA};")
 
 
 def _run_datasette(arguments: argparse.Namespace) -> None:
     """Print the Datasette metadata for browsing the office database."""
-    from fieldcam.store.queries.datasette import build_metadata
+    from fieldcam.store.datasette import build_metadata
 
     path = resolve_office_database(arguments)
     emit(build_metadata(path.stem))
     narrate(
         f"Save this to a file such as questions.json, and run: datasette {path} --metadata"
-        " questions.json --setting sql_time_limit_ms 20000"
+        " questions.json"
     )
 
 

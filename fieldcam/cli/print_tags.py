@@ -66,17 +66,17 @@ def _run_print(arguments: argparse.Namespace) -> None:
 
 def _print_for_block(arguments: argparse.Namespace, last: int) -> None:
     """Write the PDF of tags up to ID `last`, and store their size as the block's setting."""
+    from fieldcam.journal.events import BlockCreated
     from fieldcam.session.blocks import check_season, find_tag_size_mm, set_tag_size
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.rows.orchard import Block
     from fieldcam.store.store import open_store
     from fieldcam.types import DataKind
 
     with open_store(resolve_data_path(arguments.data), DataKind.FIELD) as store:
-        check_season(store.database, arguments.block, [date.today()])
-        size_mm = arguments.tag_size_mm or find_tag_size_mm(store.database, arguments.block)
+        check_season(store, arguments.block, [date.today()])
+        size_mm = arguments.tag_size_mm or find_tag_size_mm(store, arguments.block)
         _write_pdf(arguments, last, size_mm)
-        set_tag_size(store, Block(arguments.block), size_mm)
+        set_tag_size(store, BlockCreated(arguments.block), size_mm)
 
 
 def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from pathlib import Path
+from statistics import mean
 from typing import TYPE_CHECKING, Any
 
 from fieldcam._util import system
@@ -22,15 +23,19 @@ from fieldcam.cli.arguments import (
     parse_name,
     parse_positive_count,
 )
-from fieldcam.cli.common import choose_block, load_verified_models
+from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_json, narrate, show_analysis_progress
-from fieldcam.types import Settings
+from fieldcam.types import Settings, Status
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.reprocess import Activation, ReprocessOutcome
-    from fieldcam.store.queries.captures import AnalysisConfig, CaptureResults, ResultTotals
+    from fieldcam.dataset.reprocess import (
+        Activation,
+        AnalysisConfig,
+        Candidate,
+        ReprocessOutcome,
+        ResultTotals,
+    )
     from fieldcam.store.store import Store
-    from fieldcam.types import EntryId
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.batch import Pool
 
@@ -106,44 +111,50 @@ class _RunSummary:
 
 def _run_reprocess(arguments: argparse.Namespace) -> None:
     """Run `fieldcam reprocess`: reanalyze stored photos, or undo that with `--back`."""
-    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import resolve_data_path
+    from fieldcam.store.tables import open_with_tables
 
-    with open_numbered_store(resolve_data_path(arguments.data)) as store:
-        store.sign_in(OPERATOR)
-        block = arguments.block and choose_block(store.database, arguments.block).id
+    with open_with_tables(resolve_data_path(arguments.data)) as store:
+        store.operator = OPERATOR
         if arguments.back:
-            _revert(arguments, store, block)
+            _revert(arguments, store)
         else:
-            _reanalyze(arguments, store, block)
+            _reanalyze(arguments, store)
 
 
-def _revert(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+def _list_candidates(
+    store: Store, block: str | None, config: AnalysisConfig | None
+) -> list[Candidate]:
+    from fieldcam.dataset.reprocess import list_candidates
+
+    return list_candidates([store.choose_season(block)] if block else store.iter_seasons(), config)
+
+
+def _revert(arguments: argparse.Namespace, store: Store) -> None:
     """Make each capture's original analysis result active again and print what changed."""
     from fieldcam.dataset.reprocess import activate_results
-    from fieldcam.store.queries.captures import list_captures_as_first_analyzed
 
-    activation = activate_results(store, list_captures_as_first_analyzed(store.database, block))
+    activation = activate_results(store, _list_candidates(store, arguments.block, None))
     if arguments.json:
         emit_json(_activation_to_dict(activation))
     else:
         changed = f"Photos whose active result changed: {activation.captures}."
         emit(
             "\n".join(
-                [REVERTED_MESSAGE, changed, *_format_transfers(activation)]
+                [REVERTED_MESSAGE, changed, *_format_unmatched(activation)]
                 if activation.captures
                 else [ALREADY_ORIGINAL_MESSAGE]
             )
         )
 
 
-def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | None) -> None:
+def _reanalyze(arguments: argparse.Namespace, store: Store) -> None:
     """Reanalyze stored captures with the chosen networks and settings; print a summary."""
-    from fieldcam.store.queries.captures import AnalysisConfig
+    from fieldcam.dataset.reprocess import AnalysisConfig
 
     models = load_verified_models(arguments.data, arguments.models)
     config = AnalysisConfig(models.hashes, Settings(arguments.method, arguments.stereo))
-    done = _process(arguments, store, config, block)
+    done = _process(arguments, store, config)
     if arguments.json:
         narrate(models.notice)
         emit_json(_summary_to_dict(done))
@@ -151,30 +162,25 @@ def _reanalyze(arguments: argparse.Namespace, store: Store, block: EntryId | Non
         emit("\n".join([*_format_summary(done), "", models.notice]))
 
 
-def _process(
-    arguments: argparse.Namespace, store: Store, config: AnalysisConfig, block: EntryId | None
-) -> _RunSummary:
+def _process(arguments: argparse.Namespace, store: Store, config: AnalysisConfig) -> _RunSummary:
     """Analyze the captures that have no result for `config` yet and summarize the run.
 
     The new results are also made the active ones if the arguments ask for it.
     """
-    from fieldcam.dataset.reprocess import activate_results
-    from fieldcam.store.queries.captures import compute_totals, list_captures_by_config
+    from fieldcam.dataset.reprocess import activate_results, compute_totals
 
-    pending = [
-        each for each in list_captures_by_config(store.database, config, block) if each.made is None
-    ]
+    pending = [e for e in _list_candidates(store, arguments.block, config) if e.made is None]
     outcomes = tuple(_iter_outcomes(arguments, store, config.settings, pending)) if pending else ()
-    captures = list_captures_by_config(store.database, config, block)
-    both = [(each.result, each.made) for each in captures if each.result and each.made]
+    captures = _list_candidates(store, arguments.block, config)
+    both = [(e.season, e.capture.result, e.made) for e in captures if e.capture.result and e.made]
     problems = tuple(each for each in outcomes if each.problem)
     return _RunSummary(
         captures=len(captures),
         analyzed=len(outcomes) - len(problems),
         problems=problems,
-        differing=sum(before != after for before, after in both),
-        before=compute_totals(store.database, (before for before, _ in both)),
-        after=compute_totals(store.database, (after for _, after in both)),
+        differing=sum(each.made not in (None, each.capture.result) for each in captures),
+        before=compute_totals((season, before) for season, before, _ in both),
+        after=compute_totals((season, after) for season, _, after in both),
         activation=activate_results(store, captures) if arguments.use else None,
     )
 
@@ -183,16 +189,13 @@ def _iter_outcomes(
     arguments: argparse.Namespace,
     store: Store,
     settings: Settings,
-    pending: Sequence[CaptureResults],
+    pending: Sequence[Candidate],
 ) -> Iterator[ReprocessOutcome]:
     """Reanalyze the `pending` captures in a worker pool, yielding each outcome."""
-    from fieldcam.dataset.backlog import find_simulated_calibration
     from fieldcam.dataset.reprocess import reprocess_captures
     from fieldcam.types.state import WorkerConfig
 
-    setup = WorkerConfig(
-        find_simulated_calibration(store), settings, store.folder.path, arguments.models
-    )
+    setup = WorkerConfig(None, settings, store.folder.path, arguments.models)
     with _open_pool(arguments, setup, store.folder.path / "logs" / "reprocess.log") as pool:
         yield from show_analysis_progress(reprocess_captures(store, pool, pending), len(pending))
 
@@ -219,7 +222,7 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
     )
     if done.problems:
         yield "\nFailed (run the same command to retry):"
-        yield from (f"  {each.capture.name}: {each.problem}" for each in done.problems)
+        yield from (f"  {each.candidate.capture.name}: {each.problem}" for each in done.problems)
     if done.captures == len(done.problems):
         return
     yield from ("", *format_table(_compare_totals(done.before, done.after), "<>>"), "")
@@ -229,35 +232,34 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
         yield INACTIVE_MESSAGE
     else:
         yield ACTIVATED_MESSAGE
-        yield from _format_transfers(done.activation)
+        yield from _format_unmatched(done.activation)
 
 
-def _format_transfers(activation: Activation) -> Iterator[str]:
-    """Yield lines on which manual annotations were carried over to the active results."""
-    if activation.transferred:
-        yield f"Marks, names and matches transferred: {activation.transferred}."
+def _format_unmatched(activation: Activation) -> Iterator[str]:
+    """Yield the photos whose corrections find no fruit in the active result."""
     if activation.unmatched:
         yield (
-            "In these photos, a marked, named or matched fruitlet is missing from the active"
-            " result:"
+            "In these photos, a fruitlet that was struck out or matched by hand is missing from the"
+            " active result:"
         )
         yield from (f"  {each.name}" for each in activation.unmatched)
 
 
-def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, str, str]]:
+def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, ...]]:
     """Return table rows of verdict counts and size totals before and after reanalysis."""
+    both = _totals_to_dict(before), _totals_to_dict(after)
+    labels = {status.value: status.name for status in Status} | {"sized": "fruitlets sized"}
     return [
         ("photos with both results", "before", "new"),
-        ("ACCEPT", str(before.accept), str(after.accept)),
-        ("CONFIRM", str(before.confirm), str(after.confirm)),
-        ("RETAKE", str(before.retake), str(after.retake)),
-        ("fruitlets sized", str(before.sized), str(after.sized)),
-        (
-            "mean diameter mm",
-            format_optional(before.mean_mm, ".2f"),
-            format_optional(after.mean_mm, ".2f"),
-        ),
+        *((label, *(str(each[key]) for each in both)) for key, label in labels.items()),
+        ("mean diameter mm", *(format_optional(each["mean_mm"], ".2f") for each in both)),
     ]
+
+
+def _totals_to_dict(totals: ResultTotals) -> dict[str, Any]:
+    sizes_mm = totals.sizes_mm
+    counts = {status.value: totals.verdicts[status] for status in Status}
+    return counts | {"sized": len(sizes_mm), "mean_mm": mean(sizes_mm) if sizes_mm else None}
 
 
 def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
@@ -266,24 +268,16 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
         "captures": done.captures,
         "analyzed": done.analyzed,
         "problems": [
-            {"capture": each.capture.name, "text": each.problem} for each in done.problems
+            {"capture": each.candidate.capture.name, "text": each.problem} for each in done.problems
         ],
-        "before": asdict(done.before),
-        "after": asdict(done.after),
+        "before": _totals_to_dict(done.before),
+        "after": _totals_to_dict(done.after),
         "in_use": done.activation is not None,
         **_activation_to_dict(done.activation),
     }
 
 
 def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
-    """Convert the counts of switched results and transferred annotations to JSON.
-
-    None, meaning that no results were activated, gives zero counts.
-    """
-    return {
-        "changed": 0 if activation is None else activation.captures,
-        "annotations_transferred": 0 if activation is None else activation.transferred,
-        "annotations_not_transferred": []
-        if activation is None
-        else [each.name for each in activation.unmatched],
-    }
+    """Convert an activation to JSON. None means that no results were activated."""
+    unmatched = [each.name for each in activation.unmatched] if activation else []
+    return {"changed": activation.captures if activation else 0, "unmatched": unmatched}

@@ -119,13 +119,13 @@ def _format_trust_command(store: Store) -> str:
 
 def _explain_restored_offices(store: Store) -> Iterator[str]:
     """Yield how a folder that was restored from an office's backup takes that office's place."""
-    from fieldcam.store.queries.devices import list_device_namings
-    from fieldcam.store.signing import format_fingerprint, has_key
+    from fieldcam.journal.events import DeviceNamed
+    from fieldcam.store.signing import format_fingerprint
     from fieldcam.sync.state import read_trusted_offices
 
-    offices = {row["office"] for row in list_device_namings(store.database)}
+    offices = (each.entry.device for each in store.load_catalog().facts.select(DeviceNamed))
     known = {format_fingerprint(store.identity.device), *read_trusted_offices(store.folder.path)}
-    for office in sorted({format_fingerprint(each) for each in offices if has_key(each)} - known):
+    for office in sorted(set(map(format_fingerprint, offices)) - known):
         yield "This includes an office's data. If this folder replaces that office, pair it again:"
         yield f"  here, to take over its laptops: fieldcam office retire {office}"
         yield f"  on each laptop: {_format_trust_command(store)}"
@@ -179,7 +179,7 @@ def _push(data: Path, target: str) -> None:
 
     transport = open_remote(target)
     with open_store(data) as store:
-        sent = show_updates(push_folder(store.folder, store.database, transport, target), "photo")
+        sent = show_updates(push_folder(store, transport, target), "photo")
     state = load_remote_state(data, target, transport)
     which = "all intact photos from this machine" if state.lacking else "all photos"
     if state.sent != state.log_bytes.keys():
@@ -196,10 +196,10 @@ def _push(data: Path, target: str) -> None:
 
 def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
     """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
-    from fieldcam.dataset.numbers import open_numbered_store
     from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
-    from fieldcam.store.ingest import RowOutcome, Trust
     from fieldcam.store.signing import format_fingerprint
+    from fieldcam.store.tables import open_with_tables
+    from fieldcam.sync.logs import check_remote_format
     from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
     from fieldcam.sync.push import refresh_remote_state
     from fieldcam.sync.remotes import load_remote_state, open_remote
@@ -208,24 +208,23 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
 
     transport = open_remote(target)
     load_remote_state(data, target, transport)
+    check_remote_format(transport, target)
     kind = read_data_kind(data) or detect_data_kind(transport) or DataKind.FIELD
     if kind is DataKind.SIMULATED and data == find_data_path(None):
         raise InputError(
             f"The photos on the remote are simulated, but {data} is for real photos.",
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
-    with open_numbered_store(data, kind) as store:
-        trust = Trust(_make_confirmation(store, confirmed))
+    with open_with_tables(data, kind) as store:
+        admits, known = _make_confirmation(store, confirmed), store.journal.list_devices().keys()
         # The receipts say which devices were retired, and after the pull, what is confirmed.
         if read_trusted_offices(data):
-            refresh_remote_state(store.folder.path, store.database, transport, target)
-        found = pull_remote(store, transport, trust)
-        refresh_remote_state(store.folder.path, store.database, transport, target)
-        has_new_device = any(
-            log.first == 1 and each.rows[RowOutcome.NEW] for log, each in found.ingested.items()
-        )
+            refresh_remote_state(store, transport, target)
+        found = pull_remote(store, transport, admits)
+        refresh_remote_state(store, transport, target)
+        has_new_device = store.journal.list_devices().keys() != known
         restored = _explain_restored_offices(store) if has_new_device else ()
-        for line in (*format_pull_result(found), *reconcile(store), *restored):
+        for line in (*format_pull_result(found), *format_open_matters(store), *restored):
             narrate(line)
     unknown = {
         format_fingerprint(log.device) for log, why in found.refused.items() if why == NOT_ADMITTED
@@ -241,15 +240,14 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
 
 def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
     """Return a predicate for trusted devices, which asks the user once about each new one."""
-    from fieldcam.store.journal import get_last_seqs
-    from fieldcam.store.queries.devices import get_admitted_devices
     from fieldcam.store.signing import format_fingerprint
+    from fieldcam.sync.office import get_admitted_devices
     from fieldcam.sync.state import load_all_states, read_trusted_offices
 
     data = store.folder.path
     # After a recovery, only the sync state remembers this folder's earlier identity.
     pushed = (path.split("/")[1] for state in load_all_states(data) for path in state.sent)
-    devices = *get_last_seqs(store.database), *get_admitted_devices(store.database), *pushed
+    devices = *store.journal.list_devices(), *get_admitted_devices(store), *pushed
     known = {*map(format_fingerprint, devices), *confirmed, *read_trusted_offices(data)}
 
     @cache
@@ -261,35 +259,22 @@ def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[Ent
     return is_trusted
 
 
-def reconcile(store: Store) -> Iterator[str]:
-    """Transfer late corrections after rows have arrived, and yield what needs attention."""
+def format_open_matters(store: Store) -> Iterator[str]:
+    """Yield what needs attention after entries have arrived."""
     from fieldcam.cli.blocks import format_likely_duplicates
-    from fieldcam.dataset.reprocess import transfer_late_annotations
-    from fieldcam.dataset.teamwork import redate_late_sizes
-    from fieldcam.store.queries.devices import count_missing_rows
 
-    if moved := redate_late_sizes(store):
-        yield f"Moved {format_count(moved, 'caliper size')} to the corrected date of their visit."
-    if missing := count_missing_rows(store.database):
+    if missing := store.journal.count_missing():
         yield f"Warning: {format_count(missing, 'record')} missing. Sync the laptops again."
-    transferred, unmatched = transfer_late_annotations(store)
-    if transferred:
-        yield f"Transferred {format_count(transferred, 'correction')} to reprocessed results."
-    if unmatched:
-        corrections = format_count(unmatched, "correction")
-        yield f"Not transferred: {corrections} of fruitlets that the reprocessed results lack."
-    yield from format_likely_duplicates(store.database)
+    yield from format_likely_duplicates(store.load_catalog())
 
 
 def _load_status(data: Path) -> SyncStatus:
     """Open the data folder read-only and return how much of it has been synced."""
-    from fieldcam.store.folder import find_database, open_existing_folder
-    from fieldcam.store.read_only import open_database_read_only
+    from fieldcam.store.store import open_read_only
     from fieldcam.sync.status import compute_sync_status
 
-    folder = open_existing_folder(data)
-    with open_database_read_only(find_database(folder.path)) as database:
-        return compute_sync_status(database, folder.path)
+    with open_read_only(data) as store:
+        return compute_sync_status(store)
 
 
 def format_status(status: SyncStatus) -> Iterator[str]:
@@ -328,27 +313,21 @@ def format_status(status: SyncStatus) -> Iterator[str]:
             yield "  office shows this fingerprint, run:"
             yield f"    fieldcam sync --trust-office {office}"
         if each.lacking:
-            files = format_count(each.lacking, "image file")
+            files = format_count(each.lacking, "file")
             yield (
                 f"  {files} missing or corrupted on the remote. The next sync resends files that"
                 " are"
             )
             yield "  intact on this machine, and `fieldcam verify` lists the others."
-        if each.let_go:
-            files = format_count(each.let_go, "image file")
-            yield f"  {files} missing on the remote (now stored only at the office)"
 
 
 def format_pull_result(found: PullResult) -> Iterator[str]:
     """Format the outcome of a pull."""
-    yield f"Received {format_count(found.new, 'record')} and {format_count(found.files, 'image')}."
+    yield f"Received {format_count(found.new, 'record')} and {format_count(found.files, 'file')}."
     if not found.devices:
         yield "No laptop has synced there. Is this the folder that the laptops sync to?"
-    if found.conflicts:
-        rows = format_count(found.conflicts, "record")
-        yield f"Skipped {rows} because of conflicts with existing ones."
     if found.corrupt:
-        images = format_count(len(found.corrupt), "image")
+        images = format_count(len(found.corrupt), "file")
         yield f"{images} arrived corrupted. On a machine that has an intact copy, run"
         yield "`fieldcam backup` to that folder, or `fieldcam sync` to another remote."
     for (device, reason), logs in _group_rejected(found.refused).items():
@@ -357,7 +336,7 @@ def format_pull_result(found: PullResult) -> Iterator[str]:
     for log, which in found.partial.items():
         yield f"Skipped from device {log.device[:8]}: {which}."
     if found.incomplete:
-        yield f"{format_count(len(found.incomplete), 'image')} incomplete; the next run will retry."
+        yield f"{format_count(len(found.incomplete), 'file')} incomplete; the next run will retry."
 
 
 def _group_rejected(refused: Mapping[LogName, str]) -> dict[tuple[str, str], list[LogName]]:

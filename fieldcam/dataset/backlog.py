@@ -1,19 +1,13 @@
-"""Analysis of all stored captures that have no result, in all blocks and days."""
+"""Analysis of all stored captures that have no readable result, in all blocks and days."""
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass
 
-from fieldcam.errors import CorruptResultError
 from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.results import CaptureAnalyzer, ResultRecorder
-from fieldcam.session.view import WalkView
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.captures import list_active_results
-from fieldcam.store.queries.walks import list_pending_captures
-from fieldcam.store.store import Store
-from fieldcam.types import Calibration, DataKind, Expectation
-from fieldcam.types.events import AnalysisFailed
+from fieldcam.session.messages import AnalysisFailed
+from fieldcam.session.results import CaptureAnalyzer, analyze_capture, recall_expectation
+from fieldcam.store.store import Store, StoreReader
+from fieldcam.types import DataKind, Expectation, SavedCapture
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,35 +19,27 @@ class BacklogOutcome:
     """The reason why it still has no result."""
 
 
-def analyze_backlog(store: Store, reader: CaptureAnalyzer) -> Iterator[BacklogOutcome]:
-    """Analyze each stored capture that has no result yet, and yield its outcome.
+def list_backlog(store: StoreReader) -> list[tuple[SavedCapture, Expectation]]:
+    """Return the captures whose result is absent, missing or corrupted. This hashes all results."""
+    return [
+        (season.locate_files(each), recall_expectation(each))
+        for season in store.iter_seasons()
+        for each in season.captures.values()
+        if each.result is None or not store.objects.is_intact(each.result.file.name)
+    ]
+
+
+def analyze_backlog(store: Store, analyzer: CaptureAnalyzer) -> Iterator[BacklogOutcome]:
+    """Analyze each capture of `list_backlog`, and yield its outcome.
 
     No capture is accepted automatically, because it may have been rejected before. Field captures
     without a calibration use the current one.
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
-    for pending in list_pending_captures(store.database):
-        saved = pending.saved if calibration is None else calibration.attach_to(pending.saved)
-        if calibration is not None and saved is None:
-            yield BacklogOutcome(pending.tag_expected, calibration.problem)
-        if saved is None:
+    for saved, expected in list_backlog(store):
+        if (complete := calibration.attach_to(saved) if calibration else saved) is None:
+            yield BacklogOutcome(expected.tag_id, calibration.problem if calibration else "")
             continue
-        view = None if pending.visit is None else WalkView(store, pending.visit)
-        recorder = ResultRecorder(store, view, deduplicate=True)
-        expected = Expectation(pending.tag_expected)
-        event = recorder.analyze(reader, saved, expected)
-        problem = event.error.message if isinstance(event, AnalysisFailed) else ""
-        yield BacklogOutcome(pending.tag_expected, problem)
-
-
-def find_simulated_calibration(store: Store) -> Calibration | None:
-    """Return the calibration of the newest intact result if the data is simulated.
-
-    An early version stored no calibration with simulated captures, which are all rectified.
-    """
-    if store.folder.kind is not DataKind.SIMULATED:
-        return None
-    for result_id in list_active_results(store.database):
-        with suppress(CorruptResultError):
-            return fetch_result(store.database, result_id).calibration
-    return None
+        outcome = analyze_capture(store, analyzer, complete, expected)
+        problem = outcome.error.message if isinstance(outcome, AnalysisFailed) else ""
+        yield BacklogOutcome(expected.tag_id, problem)

@@ -15,10 +15,9 @@ from fieldcam._util import system
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
-from fieldcam.store.folder import check_not_offloaded
+from fieldcam.session.state import DisplayedCapture
 from fieldcam.types import ImageU8, PixelFormat, Region
 from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
-from fieldcam.types.state import DisplayedCapture
 
 TIMEOUT_S = 20.0
 """Decoding takes half a second on an idle machine."""
@@ -41,9 +40,7 @@ def load_stored_image(path: Path) -> ImageU8:
     Raises:
         OSError: If the file cannot be read.
         ImageReadError: If it is corrupted.
-        ImageOffloadedError: If it exists only on a remote.
     """
-    check_not_offloaded(path)
     if path.suffix in RAW_SUFFIXES:
         return decode_raw(path.read_bytes(), path.name)
     path.stat()
@@ -53,8 +50,8 @@ def load_stored_image(path: Path) -> ImageU8:
 
 def load_raw_image(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
     """Load a capture's first or second image as in `RawPair`, raising as `load_stored_image`."""
-    image = load_stored_image(shown.right if is_second else shown.left)
-    pixel_format = shown.record.pixel_format
+    image = load_stored_image(shown.files.right if is_second else shown.files.left)
+    pixel_format = shown.files.exposure.pixel_format
     return split_frame(image, pixel_format)[is_second] if pixel_format.is_side_by_side else image
 
 
@@ -64,12 +61,12 @@ def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
     The result is (h, w, 3) RGB at full resolution, and black outside the image. See
     `load_stored_image` for the errors.
     """
-    raw, pixel_format = load_raw_image(shown), shown.record.pixel_format
+    raw, pixel_format = load_raw_image(shown), shown.files.exposure.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
     found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
     if not (inside.width and inside.height):
         return found
-    file = shown.calibration
+    file = shown.files.calibration
     sources = None if file is None else _load_source_pixels(file, whole.width, whole.height)
     if sources is None:
         found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)

@@ -1,113 +1,105 @@
-"""The data of stored blocks for export, with all annotations applied."""
+"""The data of stored blocks for export, with all corrections applied."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 
-from sqlite_utils import Database
-
-from fieldcam.dataset.forecast import load_block_tracks
-from fieldcam.io.block_tables import BlockRows, TableRow
-from fieldcam.store.captures import fetch_packed_result, fetch_result
-from fieldcam.store.clusters import load_numbers
-from fieldcam.store.queries.blocks import get_tree_by_tag, list_visits
-from fieldcam.store.queries.calipers import list_caliper_sizes
-from fieldcam.store.queries.history import (
-    list_annotations,
-    list_capture_rows,
-    list_other_notes,
-    list_visit_captures,
+from fieldcam.errors import CorruptResultError
+from fieldcam.io.reviewed import ReviewedCapture
+from fieldcam.journal.season import Capture, Season
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.tables import (
+    TABLES,
+    Row,
+    build_capture_row,
+    build_correction_rows,
+    build_detection_rows,
+    build_fruitlet_rows,
 )
-from fieldcam.store.queries.measurements import get_fruit_names
-from fieldcam.tracking.tracks import Track
-from fieldcam.types import Action, BlockSummary, CaptureRecord, EntryId, MarkKind, ReviewedCapture
+from fieldcam.types import Action, Presence
+
+FRUITLET_COLUMNS = (
+    "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
+    "latitude_deg", "longitude_deg", "accuracy_m",
+    "decision", "answer", "verdict", "reasons", "tag_expected", "tag_read", "notes",
+    "fruitlet", "detection", "in_target", "is_struck", "marks",
+    "diameter_mm", "sd_mm", "measured_by", "calipers_mm",
+    "flags", "visible_fraction", "score", "range_mm",
+    "x_px", "y_px", "method", "stereo", "software_version", "simulated",
+    "capture", "result", "left_file", "right_file",
+    "state", "scan_diameter_mm", "scan_sd_mm",
+)  # fmt: skip
+"""The columns of the table with one row per detection, and per fruitlet that no view shows."""
+CAPTURE_COLUMNS, CORRECTION_COLUMNS = (
+    tuple("cluster" if name == "tag" else name for name in TABLES[table] if name != "block_id")
+    for table in ("captures", "corrections")
+)
+"""The columns of the SQL tables, under the name that caliper tables give to a tag."""
 
 
-def list_block_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
-    """Return all captures of a block in date order, with the numbers of their fruitlets."""
-    visits = list_visits(database, block)
-    records = [record for visit in visits for record in list_visit_captures(database, visit.id)]
-    numbers = {tag: load_numbers(database, block, tag) for tag in {each.tag_id for each in records}}
-    return tuple(record.with_numbers(numbers[record.tag_id]) for record in records)
+def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
+    """Join the SQL tables' rows: one for each detection, and for whatever has none.
 
-
-def list_accepted_captures(database: Database, block: EntryId) -> tuple[CaptureRecord, ...]:
-    """Return a block's accepted captures that have a result."""
-    return tuple(
-        record
-        for record in list_block_captures(database, block)
-        if record.action is Action.ACCEPT and record.result is not None
-    )
-
-
-def load_reviewed_capture(database: Database, record: CaptureRecord) -> ReviewedCapture:
-    """Load an accepted capture's full result with the operator's corrections applied.
-
-    The result includes masks, point clouds and disparity. Detections marked as not a fruitlet are
-    removed.
-
-    Raises:
-        CorruptResultError: If the stored result is corrupted.
+    A capture whose result is unreadable has one row, like a capture without a result.
     """
-    assert record.result is not None  # Only captures with a result are passed.
-    result = fetch_result(database, record.result.id)
-    seen = {each.id: each for each in record.result.fruitlets}
-    fruitlets = tuple(
-        replace(each, in_target=seen[each.id].in_target)
-        for each in result.fruitlets
-        if MarkKind.NOT_A_FRUITLET not in seen[each.id].marks
-    )
-    names = get_fruit_names(database, record.result.id)
-    return ReviewedCapture(record, replace(result, fruitlets=fruitlets), names)
+    for tag_id in (*season.clusters, None):
+        scans = [] if tag_id is None else list(build_fruitlet_rows(season, tag_id))
+        listed = {(row["date"], row["number"]): _to_scan_cells(row) for row in scans}
+        captures = (each for each in season.captures.values() if each.tag_id == tag_id)
+        for capture in sorted(captures, key=lambda each: each.day):
+            cells = build_capture_row(season, capture) | {"cluster": tag_id}
+            numbered = season.load_list(tag_id, capture.day)
+            rows: list[Row] = []
+            with suppress(CorruptResultError):
+                rows += build_detection_rows(season, capture, numbered) if capture.result else ()
+            for row in rows:
+                own = {"fruitlet": row["number"], "in_target": row["number"] is not None}
+                source = {"measured_by": row["diameter_mm"] and "camera"}
+                yield cells | row | own | listed.get((row["date"], row["number"]), {}) | source
+            yield from [] if rows else [cells]
+        yield from _iter_rows_without_view(season, tag_id, scans) if tag_id is not None else ()
 
 
-def iter_fruitlet_rows(
-    database: Database,
-    block: BlockSummary,
-    records: Sequence[CaptureRecord],
-) -> Iterator[TableRow]:
-    """Yield a table row for each fruitlet in these captures, unseen, or measured with calipers."""
-    clusters = load_block_tracks(database, block.id)
-    tracks: dict[tuple[int | None, int | None], Track] = {
-        (each.tag_id, track.number): track for each in clusters for track in each.tracks
-    }
-    builder = replace(_make_row_builder(database, block), tracks=tracks)
-    for record in records:
-        if record.result is None:
-            yield from builder.fruitlet_rows(record)
-        else:
-            parsed = fetch_packed_result(database, record.result.id)
-            names = get_fruit_names(database, record.result.id)
-            yield from builder.fruitlet_rows(record, parsed, names)
-    for cluster in clusters:
-        for track in cluster.tracks:
-            yield from builder.rows_without_photo(cluster.tag_id, track)
+def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row]) -> Iterator[Row]:
+    """Yield a row for each visit on which no view shows a fruitlet, until it has fallen."""
+    lists = season.load_lists(tag_id).by_day.values()
+    for each, row in zip(
+        (each for listed in lists for each in listed.fruitlets), scans, strict=True
+    ):
+        if each.is_listed and not each.refs:
+            own = {"cluster": tag_id, "fruitlet": each.number, "in_target": True}
+            yield row | _to_scan_cells(row) | own | {"decision": Action.ACCEPT}
 
 
-def iter_annotation_rows(
-    database: Database, block: BlockSummary, records: Sequence[CaptureRecord]
-) -> Iterator[TableRow]:
-    """Yield a table row for each active annotation on a block's clusters, captures and visits."""
-    builder = _make_row_builder(database, block)
-    for tag_id in builder.tags(records):
-        numbers = load_numbers(database, block.id, tag_id)
-        for annotation in list_annotations(database, block.id, tag_id, numbers):
-            yield builder.annotation_row(tag_id, annotation)
-    for note in list_other_notes(database, block.id):
-        yield builder.annotation_row(None, note)
+def _to_scan_cells(row: Row) -> Row:
+    """Return the columns that a fruitlet has from all views of a finished scan."""
+    sizes = {name: row[name] for name in ("diameter_mm", "sd_mm")}
+    scan = {f"scan_{k}": round(mm, 3) if isinstance(mm, float) else None for k, mm in sizes.items()}
+    return {name: row[name] for name in ("state", "answer", "marks", "calipers_mm")} | scan
 
 
-def iter_capture_rows(database: Database, block: BlockSummary) -> Iterator[TableRow]:
-    """Return a table row for each capture of a block."""
-    return map(
-        _make_row_builder(database, block).capture_row, list_capture_rows(database, block.id)
-    )
+def iter_capture_rows(season: StoredSeason) -> Iterator[Row]:
+    """Yield a row for each capture, by day, including rejected and unanalyzed ones."""
+    for capture in (each for visit in season.visits.values() for each in visit.captures):
+        yield build_capture_row(season, capture) | {"cluster": capture.tag_id}
 
 
-def _make_row_builder(database: Database, block: BlockSummary) -> BlockRows:
-    """Create a builder of export table rows with a block's trees and caliper sizes."""
-    sizes = list_caliper_sizes(database, block.id)
-    return BlockRows(
-        block,
-        get_tree_by_tag(database, block.id),
-        {(size.tag_id, size.day, size.fruit): size.diameter_mm for size in sizes},
-    )
+def iter_correction_rows(season: StoredSeason) -> Iterator[Row]:
+    """Yield a row for each decision, mark, match and note that was not undone."""
+    return (row | {"cluster": row["tag"]} for row in build_correction_rows(season))
+
+
+def list_accepted_captures(season: Season) -> list[Capture]:
+    """Return a block's accepted captures that have a result, by day."""
+    captures = (each for visit in season.visits.values() for each in visit.captures)
+    return [each for each in captures if each.action is Action.ACCEPT and each.result]
+
+
+def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCapture:
+    """Load an accepted capture with the operator's corrections, or raise CorruptResultError."""
+    view, listed = season.load_view(capture), season.load_list(capture.tag_id, capture.day)
+    numbers = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == capture.id}
+    detections = tuple(replace(each, in_target=each.id in numbers) for each in view.fruitlets)
+    present = (Presence.SIZED, Presence.SEEN)
+    by_hand = sum(each.presence in present and not each.refs for each in listed.fruitlets)
+    return ReviewedCapture(capture, replace(view.result, fruitlets=detections), numbers, by_hand)

@@ -1,243 +1,194 @@
-"""The forecast of a stored block, shared by the screens and the command line.
+"""The forecast of a stored block. The screen, the command and the API all get it here."""
 
-Loading results and tracking fruitlets take nearly all the time, at least 0.1 s per cluster. Each
-cluster is therefore tracked separately and cached, also between runs in the user's cache folder. A
-cache entry includes its input rows and is recomputed when they change.
-"""
-
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, replace
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from datetime import date
-from functools import cache
-from hashlib import sha256
 from pathlib import Path
 
-import msgspec
-from sqlite_utils import Database
-
-import fieldcam.tracking
 from fieldcam._util.atomic import write_durably
-from fieldcam._util.paths import UserFolder, get_user_folder
-from fieldcam.errors import InputError, StorageError
+from fieldcam._util.paths import get_documents_folder
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.report import Between, GrowthReport, compute_growth_report
-from fieldcam.growth.warnings import WarningCode, warn_of
-from fieldcam.store.clusters import (
-    ClusterRows,
-    load_block_rows,
-    load_cluster_rows,
-    load_records,
-    track_records,
-)
-from fieldcam.store.merging import find_conflicts
-from fieldcam.store.queries.blocks import (
-    check_block_is_tagged,
-    get_block_name,
-    get_settings,
-    get_tree_by_tag,
-    get_trees,
-    list_sprays,
-)
-from fieldcam.store.queries.captures import count_analyzed_differently
-from fieldcam.store.queries.measurements import count_unanalyzed_clusters, count_undecided_clusters
-from fieldcam.tracking.tracks import (
-    Association,
-    SizeRule,
-    TrackedCluster,
-    build_block_record,
-    make_tracked_cluster,
-)
-from fieldcam.types import BlockRecord, EntryId
+from fieldcam.growth.report import Between, compute_growth_report
+from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
+from fieldcam.journal.season import Season
+from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.store.seasons import ClusterLists, StoredSeason
+from fieldcam.store.store import open_read_only
+from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
+from fieldcam.types import Action, BlockRecord, EntryId, Position, TreeLocation
 
+MAX_SPREAD_M = 30.0
+"""A larger spread means that the positions are wrong or belong to different trees."""
 
-@dataclass(frozen=True, slots=True, eq=False)
-class CachedCluster:
-    """A cluster's input rows and its tracks."""
-
-    rows: ClusterRows
-    tracked: TrackedCluster
-
-
-def track_clusters(
-    database: Database,
-    rows: Sequence[ClusterRows],
-    before: Mapping[int, CachedCluster],
-    method: Association = Association.GEOMETRY,
-    size_rule: SizeRule | None = None,
-) -> Iterator[CachedCluster]:
-    """Yield each cluster's fruitlet tracks, computed lazily.
-
-    `before` holds cached clusters by tag. An entry is reused if the cluster's rows have not
-    changed.
-    """
-    for each in rows:
-        known = before.get(each.tag_id)
-        if known is not None and known.rows == each:
-            yield known
-            continue
-        records = load_records(database, each)
-        tracks = track_records(records, method, size_rule).tracks
-        yield CachedCluster(each, make_tracked_cluster(each.tag_id, records.visits, tracks))
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class ForecastOutcome:
-    """A block's growth report, or the reason why there is none."""
-
-    growth: GrowthReport | None
-    problem: str = ""
+Progress = Callable[[Iterable[int], int], Iterable[int]]
+"""Passes the clusters' tags through while showing progress. The second argument is their number."""
 
 
 def forecast_block(
-    database: Database,
-    block: EntryId,
-    before: Mapping[int, CachedCluster],
-    today: date | None,
-    on_progress: Callable[[CachedCluster, int, int], bool],
-    assumptions: Assumptions = NO_ASSUMPTIONS,
-) -> ForecastOutcome:
-    """Track all clusters with the app's method and compute the block's report.
-
-    `before` holds cached clusters by tag. `on_progress` receives each newly tracked cluster, the
-    number done and the total, and returns False to cancel.
-    """
-    try:
-        rows, known = load_block_rows(database, block), []
-        for cluster in track_clusters(database, rows, before):
-            known.append(cluster)
-            is_new = cluster is not before.get(cluster.rows.tag_id)
-            if is_new and not on_progress(cluster, len(known), len(rows)):
-                return ForecastOutcome(None)
-        return ForecastOutcome(
-            build_block_report(database, block, known, today=today, assumptions=assumptions)
-        )
-    except InputError as error:
-        return ForecastOutcome(None, str(error))
-
-
-def build_block_report(
-    database: Database,
-    block: EntryId,
-    known: Sequence[CachedCluster],
+    season: StoredSeason,
     between: Between = (None, None),
-    today: date | None = None,
     assumptions: Assumptions = NO_ASSUMPTIONS,
-) -> GrowthReport:
-    """Compute the growth report of a block from its tracked clusters.
+    *,
+    method: Association = Association.GEOMETRY,
+    size_rule: SizeRule | None = None,
+    with_thumbnails: bool = False,
+    progress: Progress | None = None,
+) -> BlockForecast:
+    """Compute a block's forecast from its fruitlet lists, with all warnings about its data.
 
-    `today` is the current date, or None for simulated data.
+    Args:
+        season: The block's season.
+        between: A day of each of the two visits, or None for the default.
+        assumptions: The user's answers to what the measurements leave open.
+        method: How to match fruitlets. Only the default's lists are cached.
+        size_rule: Which of a day's sizes counts; by default, the method's own rule.
+        with_thumbnails: Whether to render a small photo of each cluster, which loads OpenCV.
+        progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
-        InputError: If the block has no tags, the requested visits do not exist, or nothing grew
-            between them.
+        InputError: If there is no forecast for these visits.
     """
-    check_block_is_tagged(database, block)
-    record = load_block_record(database, block, known)
-    plan, sprays = load_crop_plan(database, block), list_sprays(database, block)
-    report = compute_growth_report(record, between, plan, sprays, today, assumptions)
-    subjects = [each.subject for each in find_conflicts(database, block)]
-    return replace(report, problems=(*warn_of(WarningCode.CONFLICTS, subjects), *report.problems))
+    # This loads SciPy, which the app must not do at startup.
+    from fieldcam.growth.trees import compute_tree_forecasts
+
+    clusters = load_clusters(season, method, size_rule, progress)
+    record, today = build_record(season, clusters), None if season.is_simulated else date.today()
+    every = list(map(season.get_settings, season.trees)) or [season.get_settings()]
+    plan = CropPlan.from_trees(every, season.get_settings())
+    report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
+    questions = _check_questions(clusters, report.forecast.end.days[-1])
+    problems = *check_records(season, clusters), *questions, *report.problems
+    report = replace(report, problems=problems)
+    plans = {
+        tree: CropPlan.from_trees([own], own)
+        for tree, own in zip(season.trees, every, strict=False)
+    }
+    known = {tree: each for tree, each in plans.items() if each is not None}
+    trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
+    thumbnails = None
+    if with_thumbnails:
+        from fieldcam.dataset.images import render_thumbnails
+
+        thumbnails = render_thumbnails(season, clusters, report.forecast.end.days[-1])
+    return BlockForecast(report, tuple(_iter_notes(season)), season.is_simulated, trees, thumbnails)
 
 
-def load_block_record(
-    database: Database, block: EntryId, known: Sequence[CachedCluster]
-) -> BlockRecord:
-    """Build the growth model's input for a block."""
+def load_clusters(
+    season: StoredSeason,
+    method: Association = Association.GEOMETRY,
+    size_rule: SizeRule | None = None,
+    progress: Progress | None = None,
+) -> dict[int, ClusterLists]:
+    """Return by tag the lists of the clusters that have a finished scan. See `forecast_block`."""
+    scans = (scan for visit in season.visits.values() for scan in visit.scans)
+    tags = sorted({scan.tag_id for scan in scans if scan.is_finished})
+    is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
+    return {
+        tag: season.load_lists(tag) if is_default else season.track(tag, None, method, size_rule)
+        for tag in (progress(tags, len(tags)) if progress and tags else tags)
+    }
+
+
+def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockRecord:
+    """Build the growth model's input from the lists, with the counts of what was left out."""
+    unanalyzed, undecided, methods = Counter[date](), Counter[date](), Counter[object]()
+    for day, visit in season.visits.items():
+        # A capture whose tag is unknown counts as a cluster.
+        named = [(each.id if each.tag_id is None else each.tag_id, each) for each in visit.captures]
+        accepted = {key for key, each in named if each.action is Action.ACCEPT and each.result}
+        undecided[day] = len(
+            {key for key, each in named if each.result and not each.action} - accepted
+        )
+        unanalyzed[day] = len(
+            {key for key, e in named if not e.result and e.action is not Action.RETAKE}
+        )
+        results = (each.result for each in visit.captures if each.action is Action.ACCEPT)
+        methods.update(
+            (*sorted(e.models.items()), e.method, e.stereo) for e in results if e and e.models
+        )
     return replace(
-        build_block_record(get_block_name(database, block), (each.tracked for each in known)),
-        tree_of=get_tree_by_tag(database, block),
-        unanalyzed=count_unanalyzed_clusters(database, block),
-        undecided=count_undecided_clusters(database, block),
-        analyzed_differently=count_analyzed_differently(database, block),
+        build_block_record(
+            season.block.label, {tag: each.by_day for tag, each in clusters.items()}
+        ),
+        tree_of={tag: tree for tag, tree in season.tree_of.items() if tree is not None},
+        unanalyzed=+unanalyzed,
+        undecided=+undecided,
+        analyzed_differently=methods.total() - max(methods.values(), default=0),
     )
 
 
-def load_crop_plan(database: Database, block: EntryId) -> CropPlan | None:
-    """Return the bloom count and target of the average tree, or None without a bloom count."""
-    every = [get_settings(database, block, tree) for tree in get_trees(database, block)]
-    common = get_settings(database, block)
-    return CropPlan.from_trees(every or [common], common)
+def check_records(
+    season: StoredSeason, clusters: Mapping[int, ClusterLists]
+) -> Iterator[ForecastWarning]:
+    """Warn about what the journal lacks or disputes, and about unreadable results."""
+    unreadable = [
+        season.captures[key].name for each in clusters.values() for key in each.unreadable
+    ]
+    yield from warn_of_count(WarningCode.CORRUPT_RECORDS, season.corrupt)
+    yield from warn_of_count(WarningCode.MISSING_RECORDS, season.missing or season.waiting)
+    yield from warn_of_count(WarningCode.UNKNOWN_RECORDS, season.unknown)
+    yield from warn_of(WarningCode.CORRUPT_RESULTS, unreadable)
+    yield from warn_of(
+        WarningCode.CONFLICTS, list(dict.fromkeys(e.subject for e in season.conflicts))
+    )
 
 
-def forecast_block_cached(
-    database: Database,
-    block: EntryId,
-    before: Mapping[int, CachedCluster],
-    today: date | None,
-    on_progress: Callable[[CachedCluster, int, int], bool],
-    assumptions: Assumptions = NO_ASSUMPTIONS,
-) -> ForecastOutcome:
-    """Run `forecast_block` with the on-disk cache, and update the cache."""
-    known = {**before, **load_cache(block)}
-    new: dict[int, CachedCluster] = {}
-
-    def collect(cluster: CachedCluster, done: int, clusters: int) -> bool:
-        new[cluster.rows.tag_id] = cluster
-        return on_progress(cluster, done, clusters)
-
-    outcome = forecast_block(database, block, known, today, collect, assumptions)
-    if new:
-        save_cache(block, {**known, **new}.values())
-    return outcome
+def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterator[ForecastWarning]:
+    asking = []
+    for tag_id, lists in clusters.items():
+        earlier = [listed for day, listed in lists.by_day.items() if day <= end]
+        asking += [tag_id] if earlier and earlier[-1].has_question else []
+    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, asking)
 
 
-def load_block_tracks(database: Database, block: EntryId) -> list[TrackedCluster]:
-    """Return a block's tracked clusters by tag, using and updating the on-disk cache."""
-    cached = load_cache(block)
-    known = list(track_clusters(database, load_block_rows(database, block), cached))
-    if known != list(cached.values()):
-        save_cache(block, known)
-    return [each.tracked for each in known]
+def _iter_notes(season: StoredSeason) -> Iterator[str]:
+    if season.is_simulated:
+        yield "The captures are simulated."
+    used = (each.taken.calibration for each in season.captures.values())
+    for name in dict.fromkeys(each.name for each in used if each):
+        if check := season.catalog.find_accuracy_check(name):
+            yield f"Camera accuracy check: {check.label}."
 
 
-def precompute_cluster(database: Database, block: EntryId, tag_id: int) -> None:
-    """Track one cluster's fruitlets and cache them on disk to speed up later forecasts."""
-    known = load_cache(block)
-    rows = load_cluster_rows(database, block, tag_id)
-    for cluster in track_clusters(database, [rows], known):
-        if cluster is not known.get(tag_id):
-            save_cache(block, {**known, tag_id: cluster}.values())
+def _locate_trees(season: Season) -> dict[str, TreeLocation]:
+    """Return each tree's location by its accepted captures, unless they scatter too far."""
+    positions: dict[str, list[Position]] = {}
+    for each in season.captures.values():
+        tree = None if each.tag_id is None else season.tree_of.get(each.tag_id)
+        if tree and each.taken.position and each.action is Action.ACCEPT:
+            positions.setdefault(tree, []).append(each.taken.position)
+    locations = {tree: TreeLocation.from_positions(own) for tree, own in positions.items()}
+    return {tree: each for tree, each in locations.items() if each.spread_m <= MAX_SPREAD_M}
 
 
-def load_cache(block: EntryId) -> Mapping[int, CachedCluster]:
-    """Load a block's tracked clusters by tag from the on-disk cache.
+def write_block_report(
+    data: Path, block: EntryId, assumptions: Assumptions = NO_ASSUMPTIONS
+) -> Path:
+    """Write the HTML report of a data folder's block to the user's documents, and return its path.
 
-    The result is empty if the cache is missing, unreadable or from another version of the tracking
-    code.
+    Raises:
+        InputError: If the block has no forecast yet.
+        StorageError: If the file cannot be written.
     """
-    file = _get_cache_path(block)
-    try:
-        content = b"" if file is None else file.read_bytes()
-        known = msgspec.json.decode(content, type=tuple[CachedCluster, ...])
-    except (OSError, msgspec.DecodeError):
-        return {}
-    return {each.rows.tag_id: each for each in known}
+    with open_read_only(data) as store:
+        season = store.load_season(block)
+    forecast = forecast_block(season, assumptions=assumptions, with_thumbnails=True)
+    return write_report(get_documents_folder(), forecast.block_name, forecast)
 
 
-def save_cache(block: EntryId, known: Iterable[CachedCluster]) -> None:
-    """Replace a block's cache, ignoring write errors, which only cost time."""
-    if (file := _get_cache_path(block)) is not None:
-        with suppress(StorageError):
-            write_durably(file, msgspec.json.encode(tuple(known)))
+def write_report(folder: Path, name: str, forecast: BlockForecast) -> Path:
+    """Write or replace a file such as "Gala fruit set 2026-05-26.html", or raise StorageError.
 
+    The date is that of the last visit. `folder` should not be hidden, because a browser that is
+    installed as a snap cannot read hidden folders.
+    """
+    from fieldcam.report.growth_page import render_forecast_page
 
-def _get_cache_path(block: EntryId) -> Path | None:
-    """Return a block's cache file for this version of the code, or None without a cache folder."""
-    base = get_user_folder(UserFolder.CACHE)
-    return (
-        None
-        if base is None
-        else base / "fieldcam" / "growth" / _hash_tracking_source() / f"{block}.json"
-    )
-
-
-@cache
-def _hash_tracking_source() -> str:
-    """Hash the source of the tracking package, which changes even between releases."""
-    (folder,) = fieldcam.tracking.__path__
-    found = sha256()
-    for file in sorted(Path(folder).rglob("*.py")):
-        found.update(file.read_bytes())
-    return found.hexdigest()[:16]
+    words = [" ".join(re.findall(r"[\w-]+", name))[:60], "simulated" * forecast.simulated]
+    last_visit = forecast.report.recommendation.evidence.visits[1]
+    path = folder / " ".join(filter(None, [*words, f"fruit set {last_visit}.html"]))
+    write_durably(path, render_forecast_page(forecast).encode())
+    return path

@@ -10,24 +10,19 @@ from datetime import date
 from enum import StrEnum
 from itertools import groupby
 
+from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.pair_files import PairFiles, read_pair_files
-from fieldcam.session.actions.scans import StoredScan
+from fieldcam.journal import events
+from fieldcam.session.actions.scans import record_finish
 from fieldcam.session.blocks import set_tag_size
-from fieldcam.session.results import CaptureAnalyzer, ResultRecorder, RetryableErrors
-from fieldcam.session.view import WalkView
-from fieldcam.store.captures import check_data_kind
-from fieldcam.store.connection import write_transaction
-from fieldcam.store.queries.blocks import find_block
-from fieldcam.store.queries.captures import KnownPair, find_known_pairs, has_cluster, is_visit_empty
-from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.rows.walk import Capture, Event, EventKind
+from fieldcam.session.messages import VerdictReady
+from fieldcam.session.results import CaptureAnalyzer, RetryableErrors, analyze_capture
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.captures import check_data_kind, save_file
 from fieldcam.store.store import Store
-from fieldcam.types import Action, EntryId, Expectation, SavedCapture, Status, Verdict
-from fieldcam.types.events import VerdictReady
+from fieldcam.types import Expectation, Exposure, SavedCapture, Status, Verdict, cluster_name
 from fieldcam.types.scans import FruitletList
 
 OPERATOR = "import"
@@ -60,95 +55,60 @@ class PairWriter:
     """A writer of pairs to one block, which is created when the first pair is added."""
 
     store: Store
-    block: Block
+    block: events.BlockCreated
 
     def add(self, file: CaptureFile, pair: PairFiles) -> StoredPair:
         """Durably store a pair unless it is already known."""
         self.store.space.check()
         objects = self.store.objects
-        images = [
-            (objects.compute_name(image.content, image.suffix), image)
-            for image in (pair.left, pair.right)
-        ]
-        repaired = sum(objects.is_corrupt(name) for name in dict(images))
-        left, right = (objects.save(image.content, image.suffix).name for _, image in images)
-        return replace(self._add_rows(file, pair, left, right), repaired=repaired)
-
-    def _add_rows(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> StoredPair:
-        """Record a pair in the database unless it is already stored.
-
-        `left` and `right` are the names of its saved image files.
-        """
+        names = {
+            objects.compute_name(each.content, each.suffix) for each in (pair.left, pair.right)
+        }
+        repaired = sum(map(objects.is_corrupt, names))
+        left, right = (
+            save_file(objects, each.content, each.suffix) for each in (pair.left, pair.right)
+        )
         # Hold the write lock, so that concurrent imports add each pair only once.
-        with write_transaction(self.store.database):
-            known = find_known_pairs(self.store.database, left, right)
-            block = find_block(self.store.database, self.block.name)
-            for each in known:
-                if block and each.belongs_to(block.id, file.day, file.tag_id):
-                    return self._describe_known(each)
-            for each in known:
-                if each.is_active:
-                    where = f"tag {each.tag_expected} on {each.day} in block {each.block_name}"
-                    names = f"{file.left.name} and {file.right.name} are"
-                    names = f"{file.left.name} is" if pair.is_side_by_side else names
-                    problem = f"{names} already stored as {where}."
-                    return StoredPair(StorageOutcome.SKIPPED, problem=problem)
-            self._discard_orphans(known)
-            self._ensure_cluster(file.tag_id)
-            capture = self._build_capture(file, pair, left, right)
-            return StoredPair(StorageOutcome.ADDED, self.store.add_capture(capture))
+        stored = self.store.transact(self._record, file, pair, left, right)
+        return replace(stored, repaired=repaired)
 
-    def ensure_visit(self, day: date) -> EntryId:
-        """Return the block's visit on this day. A visit created by the import is ended at once."""
-        visit = self.store.ensure_visit(self.store.ensure_block(self.block), day)
-        if is_visit_empty(self.store.database, visit):
-            self.store.append(Event(EventKind.VISIT_ENDED, visit))
-        return visit
-
-    def _describe_known(self, pair: KnownPair) -> StoredPair:
-        """Return the outcome for an already stored pair, noting if it still needs analysis."""
-        if pair.analyzed or pair.discarded:
-            return StoredPair(StorageOutcome.KNOWN)
-        return StoredPair(
-            StorageOutcome.KNOWN, find_saved_capture(self.store.database, pair.capture)
+    def open_visit(self, day: date) -> OpenVisit:
+        """Return the block's visit on this day, creating both if necessary."""
+        return OpenVisit(
+            self.store, self.store.ensure_visit(self.store.ensure_block(self.block), day)
         )
 
-    def _discard_orphans(self, known: tuple[KnownPair, ...]) -> None:
-        """Discard the untagged captures that crash recovery created from these files."""
-        left_over = (each.capture for each in known if not each.discarded)
-        for capture in left_over:
-            self.store.append(Decision(capture, Action.DISCARD), why="it was imported")
-
-    def _ensure_cluster(self, tag_id: int) -> None:
-        block = self.store.ensure_block(self.block)
-        if not has_cluster(self.store.database, block, tag_id):
-            self.store.append(Cluster(block, tag_id))
-
-    def _build_capture(self, file: CaptureFile, pair: PairFiles, left: str, right: str) -> Capture:
-        """Build the database row for an imported pair, creating its day's visit if needed.
-
-        `left` and `right` are the names of its saved image files.
-        """
-        return Capture(
-            visit=self.ensure_visit(file.day),
-            tag_expected=file.tag_id,
-            view=file.view,
-            retake_of=None,
-            left_file=left,
-            right_file=right,
-            left_bytes=len(pair.left.content),
-            right_bytes=len(pair.right.content),
-            pixel_format=pair.pixel_format.value,
-            taken_at=file.local_time.isoformat(),
-            left_timestamp_ns=0,
-            right_timestamp_ns=0,
-            left_serial="",
-            right_serial="",
-            trigger_ordinal=0,
-            simulated=False,
-            source=str(file.left.absolute()),
+    def _record(
+        self, file: CaptureFile, pair: PairFiles, left: events.StoredFile, right: events.StoredFile
+    ) -> StoredPair:
+        """Record a pair whose files are saved, unless a capture has the same two."""
+        if (key := self.store.journal.find_capture(left.name, right.name)) is not None:
+            season, known = (
+                self.store.load_season(self.store.find_block_of(key) or ""),
+                self.store.load_capture(key),
+            )
+            is_same_block = season.block == season.catalog.find_block(self.block.name)
+            if is_same_block and (known.day, known.taken.tag_expected) == (file.day, file.tag_id):
+                pending = None if known.result else season.locate_files(known)
+                return StoredPair(StorageOutcome.KNOWN, pending)
+            where = f"{cluster_name(known.tag_id)} on {known.day} in block {season.block.name}"
+            names = f"{file.left.name} and {file.right.name} are"
+            names = f"{file.left.name} is" if pair.is_side_by_side else names
+            return StoredPair(StorageOutcome.SKIPPED, problem=f"{names} already stored as {where}.")
+        visit = self.open_visit(file.day)
+        if file.tag_id not in (season := visit.now.season).tree_of:
+            self.store.append(events.TagAssigned(season.block.id, file.tag_id))
+        taken = events.Captured(
+            visit.id,
+            left,
+            right,
+            Exposure(pair.pixel_format, file.local_time),
+            file.tag_id,
+            file.view,
             calibration=self.store.save_calibration(pair.calibration),
+            source=escape_surrogates(str(file.left.absolute())),
         )
+        return StoredPair(StorageOutcome.ADDED, self.store.add_capture(taken))
 
 
 @dataclass(frozen=True, slots=True)
@@ -198,7 +158,7 @@ class IncomingPair:
 
 def import_pairs(
     store: Store,
-    block: Block,
+    block: events.BlockCreated,
     reader: CaptureAnalyzer,
     files: Iterable[CaptureFile | IncomingPair],
     options: ImportOptions | None = None,
@@ -209,7 +169,7 @@ def import_pairs(
     Storage errors and a permanently stopped worker end the import.
     """
     check_data_kind(store.folder, simulated=False)
-    store.sign_in(OPERATOR)
+    store.operator = OPERATOR
     options = options or ImportOptions()
     if options.tag_size_mm is not None:
         set_tag_size(store, block, options.tag_size_mm)
@@ -251,14 +211,15 @@ def _import_views(
 
 def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
     """Finish a scan, since no further view can come, unless a photo's warning needs a decision."""
-    scan = StoredScan.at(WalkView(intake.store, intake.ensure_visit(file.day)), file.tag_id)
-    listed, statuses = (
-        scan.load_list(),
-        [r.result and r.result.status for r in scan.list_undecided()],
+    visit = intake.open_visit(file.day)
+    listed, scan = (
+        visit.now.load_list(file.tag_id),
+        visit.now.season.get_scan(file.tag_id, file.day),
     )
+    statuses = [each.result.status for each in scan.undecided if each.result]
     has_warning = Status.CONFIRM in statuses and not accepts_confirm
     if not has_warning:
-        intake.store.transact(scan.finish)
+        intake.store.transact(record_finish, visit, file.tag_id, file.day)
     return ImportedScan(file, listed, bool(listed.used) and not has_warning)
 
 
@@ -276,15 +237,13 @@ def _analyze_pair(
     """
     if stored.pending is None:
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
-    view = WalkView(intake.store, intake.ensure_visit(file.day))
-    cluster_mm = view.get_list(file.tag_id).cluster_mm
+    cluster_mm = intake.open_visit(file.day).now.load_list(file.tag_id).cluster_mm
     expected = Expectation(file.tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
-    recorder = ResultRecorder(intake.store, view, deduplicate=True)
-    event = recorder.analyze(reader, stored.pending, expected, retryable)
-    if isinstance(event, VerdictReady):
-        return ImportOutcome(file, stored.storage, event.verdict, repaired=stored.repaired)
-    problem = f"The pair was stored but not analyzed: {event.error.message}"
-    failed = isinstance(event.error, AnalysisError)
+    outcome = analyze_capture(intake.store, reader, stored.pending, expected, retryable)
+    if isinstance(outcome, VerdictReady):
+        return ImportOutcome(file, stored.storage, outcome.verdict, repaired=stored.repaired)
+    problem = f"The pair was stored but not analyzed: {outcome.error.message}"
+    failed = isinstance(outcome.error, AnalysisError)
     return ImportOutcome(
         file, stored.storage, problem=problem, analysis_failed=failed, repaired=stored.repaired
     )

@@ -15,7 +15,7 @@ import msgspec
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.dataset.block_report import write_report
+from fieldcam.dataset.forecast import write_report
 from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan

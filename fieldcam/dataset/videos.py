@@ -27,11 +27,11 @@ from fieldcam.errors import CalibrationError, VideoError
 from fieldcam.io.capture_folders import CaptureFile, recording_day
 from fieldcam.io.images_raw import validate_image
 from fieldcam.io.pair_files import PairFiles
+from fieldcam.journal.events import BlockCreated
+from fieldcam.session.blocks import find_season
 from fieldcam.session.capture import CaptureMachine, MoveTo, TakePhoto, TakePreview
+from fieldcam.session.messages import PassEnded
 from fieldcam.session.results import CaptureAnalyzer
-from fieldcam.store.queries.blocks import find_block, get_tag_size_mm
-from fieldcam.store.queries.walks import is_planned, list_route_clusters
-from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import Store
 from fieldcam.types import (
     TAG_SIZE_MM,
@@ -44,7 +44,6 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.aiming import Guide, PreviewResult
-from fieldcam.types.events import PassEnded
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import WorkerConfig
 from fieldcam.types.videos import VideoInfo
@@ -222,21 +221,20 @@ class ViewChooser:
 
 
 def prepare_chooser(
-    store: Store, block: Block, video: Video, tag_size_mm: float | None = None
+    store: Store, block: BlockCreated, video: Video, tag_size_mm: float | None = None
 ) -> ViewChooser:
     """Return a chooser with a block's planned route and, by default, its tag size."""
-    database, found = store.database, find_block(store.database, block.name)
-    if found is None:
-        return ViewChooser(video, WalkRoute("", "", ()), tag_size_mm or TAG_SIZE_MM)
-    tags = (tag_id for _, tag_id in list_route_clusters(database, found.id))
-    stops = tuple(Stop(tag_id, None, "", ClusterState.TODO, ()) for tag_id in tags)
-    route = WalkRoute(found.id, "", stops, is_planned(database, found.id))
-    return ViewChooser(video, route, tag_size_mm or get_tag_size_mm(database, found.id))
+    if (season := find_season(store, block.name)) is None:
+        return ViewChooser(video, WalkRoute(), tag_size_mm or TAG_SIZE_MM)
+    stops = tuple(Stop(tag_id, None, ClusterState.TODO) for tag_id in season.route)
+    return ViewChooser(
+        video, WalkRoute(stops, season.is_planned), tag_size_mm or season.tag_size_mm
+    )
 
 
 def import_video(
     store: Store,
-    block: Block,
+    block: BlockCreated,
     analyzer: CaptureAnalyzer,
     chooser: ViewChooser,
     options: ImportOptions,

@@ -13,7 +13,6 @@ from textual.binding import Binding, BindingType
 
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.dataset.videos import Video
 from fieldcam.demo.block import (
     OPERATOR,
@@ -25,22 +24,23 @@ from fieldcam.demo.block import (
     open_visit,
 )
 from fieldcam.demo.headless import finish_visit
+from fieldcam.journal.events import BlockCreated
+from fieldcam.session import messages
+from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.view import WalkView
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.queries.blocks import choose_block
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.orchard import Block
+from fieldcam.store.recovery import run_startup_check
 from fieldcam.store.store import Store
+from fieldcam.store.tables import open_with_tables
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.notices import Notice
-from fieldcam.types import DataKind, EntryId, events
-from fieldcam.types.events import Listener
-from fieldcam.types.state import WalkState
+from fieldcam.types import DataKind
 from fieldcam.vision.model_registry import find_models
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
@@ -56,7 +56,6 @@ class DemoRun:
     store: Store
     networks: Path
     """The data folder that may hold custom networks."""
-    block: EntryId = ""
     visit_index: int = 0
     playback: Playback = field(default_factory=Playback)
     setup: WalkSetup = field(init=False)
@@ -72,16 +71,15 @@ class DemoRun:
 
     def begin(self, visit_index: int) -> None:
         """Prepare a visit. The first starts a new block."""
-        if visit_index == 0:
-            self.block = create_block(self.store)
-        self.visit_index, self.setup.block = visit_index, self.block
-        self.setup.visit = open_visit(self.store, self.block, self.today)
+        block = (self.setup.block if visit_index else None) or create_block(self.store)
+        self.visit_index, self.setup.block = visit_index, block
+        self.setup.visit = open_visit(self.store, block, self.today)
 
     def resume_season(self) -> None:
         """Go to the last visit of the newest block that was walked twice."""
-        self.block = choose_block(self.store.database, None, len(VISITS)).id
-        self.visit_index, self.setup.block = len(VISITS) - 1, self.block
-        self.setup.visit = self.store.ensure_visit(self.block, self.today)
+        block = self.store.choose_season(None, len(VISITS)).block.id
+        self.visit_index, self.setup.block = len(VISITS) - 1, block
+        self.setup.visit = self.store.ensure_visit(block, self.today)
 
     def start_walk(self, listener: Listener) -> LiveWalk:
         """Start the current visit's walk, from the beginning of its video."""
@@ -114,12 +112,12 @@ class DemoApp(FieldcamApp):
         """Keep the caption on whichever screen is shown."""
         self.screen_change_signal.subscribe(self, lambda _: self.call_after_refresh(self._caption))
 
-    def _handle_walk_event(self, event: events.LiveEvent) -> None:
+    def _handle_walk_message(self, event: messages.Message) -> None:
         """Linger after a pass until its verdict is there, as an operator would."""
-        super()._handle_walk_event(event)
+        super()._handle_walk_message(event)
         is_waiting = self.state is not None and self.state.waiting > 0
-        playback, has_ended = self._run.playback, isinstance(event, events.PassEnded)
-        is_between_passes = playback.is_slow and not isinstance(event, events.PassStarted)
+        playback, has_ended = self._run.playback, isinstance(event, messages.PassEnded)
+        is_between_passes = playback.is_slow and not isinstance(event, messages.PassStarted)
         playback.is_slow = is_waiting and (has_ended or is_between_passes)
 
     def _show_state(self, state: WalkState) -> None:
@@ -194,13 +192,13 @@ class DemoApp(FieldcamApp):
 
     def _walk_on(self) -> None:
         assert self._run.setup.visit is not None
-        finish_visit(WalkView(self._run.store, self._run.setup.visit))
+        finish_visit(OpenVisit(self._run.store, self._run.setup.visit))
 
 
 def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
     """Run the demo until the user quits. A season is opened instead of being walked."""
-    with open_numbered_store(path, DataKind.SIMULATED) as store:
-        lines = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
+    with open_with_tables(path, DataKind.SIMULATED) as store:
+        lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
         run = DemoRun(store, networks)
         run.resume_season() if is_season else run.begin(0)
         create = partial(DemoApp, run, is_season)
@@ -209,15 +207,15 @@ def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
 
 def run_replay(path: Path, networks: Path, video: Video) -> None:
     """Play any video into the walk of a new block that is named after it, until the user quits."""
-    with open_numbered_store(path, DataKind.FIELD) as store:
-        lines = (*run_startup_check(store).messages, *iter_gps_notices(os.environ))
-        store.sign_in(OPERATOR)
+    with open_with_tables(path, DataKind.FIELD) as store:
+        lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
+        store.operator = OPERATOR
         name = choose_new_name(store, f"Replay of {video.path.stem}")
-        visit = store.ensure_visit(store.ensure_block(Block(name)), video.day)
+        visit = store.ensure_visit(store.ensure_block(BlockCreated(name)), video.day)
 
         def start(listener: Listener) -> LiveWalk:
             # The end is reported for each preview after the last, and is announced only once.
-            playback = Playback(on_end=cache(partial(listener, events.Done(ENDED))))
+            playback = Playback(on_end=cache(partial(listener, messages.Done(ENDED))))
             camera = partial(RecordedCamera, video.path, video.started_at, playback)
             config = configure_video_walk(store, camera, video.calibration, networks)
             return config.start_walk(store, visit, listener)

@@ -14,13 +14,10 @@ from pathlib import Path
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.demo.truth import load_truth
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
+from fieldcam.journal import events
 from fieldcam.session.blocks import import_route
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.queries.blocks import find_block
-from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperAbsence, CaliperedCluster, CaliperSize
-from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
 from fieldcam.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting
 from fieldcam.types.state import WorkerConfig
@@ -77,7 +74,7 @@ def choose_new_name(store: Store, name: str) -> str:
     Nothing is ever deleted from a data folder, so each run of a video gets a block of its own.
     """
     names = (name if run == 1 else f"{name} {run}" for run in count(1))
-    return next(each for each in names if find_block(store.database, each) is None)
+    return next(each for each in names if store.load_catalog().find_block(each) is None)
 
 
 def create_block(store: Store) -> EntryId:
@@ -88,21 +85,23 @@ def create_block(store: Store) -> EntryId:
     route = PlannedRoute(tuple(dict.fromkeys((*recorded, *sampled))), ())
 
     def write() -> EntryId:
-        block = store.ensure_block(Block(name, "A simulated orchard", "Gala", DAYS[0].year))
+        block = store.ensure_block(
+            events.BlockCreated(name, "A simulated orchard", "Gala", DAYS[0].year)
+        )
         import_route(store, block, route)
-        settings = (BlockSetting(block, *each) for each in CROP_PLAN.items())
+        settings = (events.SettingChanged(block, *each) for each in CROP_PLAN.items())
         sprayed_on = DAYS[-1] - timedelta(days=SPRAY_ACTS_AFTER_DAYS)
-        store.append(*settings, Spray(block, sprayed_on, "6-BA", "150 ppm"))
+        store.append(*settings, events.Sprayed(block, sprayed_on, "6-BA", "150 ppm"))
         return block
 
-    store.sign_in(OPERATOR)
+    store.operator = OPERATOR
     return store.transact(write)
 
 
 def open_visit(store: Store, block: EntryId, day: date) -> EntryId:
     """Create a visit on which the sample clusters are already measured, as if with calipers."""
     visit = store.ensure_visit(block, day)
-    store.append(*_iter_sample_rows(block, visit, day))
+    store.append(*_iter_sample_events(visit, day))
     return visit
 
 
@@ -111,16 +110,16 @@ def count_sample_clusters() -> int:
     return len({row["tag"] for row in _read_samples()})
 
 
-def _iter_sample_rows(block: EntryId, visit: EntryId, day: date) -> Iterator[Row]:
+def _iter_sample_events(visit: EntryId, day: date) -> Iterator[events.Event]:
     samples = _read_samples()
     for row in samples:
-        tag_id, cell = int(row["tag"]), row[str(day)]
+        tag_id, number, cell = int(row["tag"]), int(row["fruit"]), row[str(day)]
         if cell == Answer.FALLEN:
-            yield CaliperAbsence(visit, tag_id, row["fruit"], Answer.FALLEN)
+            yield events.Missing(visit, tag_id, number=number, answer=Answer.FALLEN)
         else:
-            yield CaliperSize(block, tag_id, day, row["fruit"], float(cell))
+            yield events.Calipered(visit, tag_id, number=number, diameter_mm=float(cell))
     for tag_id in dict.fromkeys(int(row["tag"]) for row in samples):
-        yield CaliperedCluster(visit, tag_id)
+        yield events.CalipersFinished(visit, tag_id)
 
 
 def _read_samples() -> list[dict[str, str]]:

@@ -12,19 +12,18 @@ from shutil import rmtree
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
-from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
+from fieldcam.session import messages
 from fieldcam.session.actions.scans import walk_on
-from fieldcam.session.view import VisitView, WalkView
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.history import list_cluster_captures
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit, Standpoint
 from fieldcam.store.store import Store
-from fieldcam.types import DataKind, EntryId, FruitletRef, Presence, events
-from fieldcam.types.commands import StartPreview
+from fieldcam.store.tables import open_with_tables
+from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.scans import NextStep
-from fieldcam.types.state import AnalysisState, WalkState
+from fieldcam.types.state import AnalysisState
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,15 +59,15 @@ def walk_block(store: Store, block: EntryId, networks: Path) -> Iterator[Compare
         FieldcamError: If the video cannot be played, or a photo cannot be saved.
     """
     for recorded in VISITS:
-        view = WalkView(store, open_visit(store, block, recorded.day))
-        _play(view, recorded, networks)
-        finish_visit(view)
-        yield from (_compare_scan(view, recorded, tag_id) for tag_id in recorded.tag_ids)
+        visit = OpenVisit(store, open_visit(store, block, recorded.day))
+        _play(visit, recorded, networks)
+        finish_visit(visit)
+        yield from (_compare_scan(visit.now, recorded, tag_id) for tag_id in recorded.tag_ids)
 
 
-def finish_visit(view: WalkView) -> None:
+def finish_visit(visit: OpenVisit) -> None:
     """Walk on from the last cluster of a closed walk, which finishes its scan."""
-    view.store.transact(walk_on, view, view.get_current_tag())
+    visit.store.transact(walk_on, visit, visit.now.tag_id)
 
 
 def write_season(path: Path, networks: Path) -> None:
@@ -81,7 +80,7 @@ def write_season(path: Path, networks: Path) -> None:
         raise InputError(f"{path} is not empty.", "Choose a new folder with --data.")
     temp_path = make_temp_path(path)
     try:
-        with open_numbered_store(temp_path, DataKind.SIMULATED) as store:
+        with open_with_tables(temp_path, DataKind.SIMULATED) as store:
             list(walk_block(store, create_block(store), networks))
         if path.exists():
             path.rmdir()  # Windows cannot rename onto an empty folder.
@@ -91,33 +90,33 @@ def write_season(path: Path, networks: Path) -> None:
         rmtree(temp_path, ignore_errors=True)
 
 
-def _play(view: WalkView, recorded: RecordedVisit, networks: Path) -> None:
+def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
     """Play a video until it has ended and all its views are analyzed."""
-    heard: SimpleQueue[events.LiveEvent | None] = SimpleQueue()
+    heard: SimpleQueue[messages.Message | None] = SimpleQueue()
     playback = Playback(on_end=lambda: heard.put(None), is_real_time=False)
-    config = recorded.configure_walk(view.store, networks, playback)
+    config = recorded.configure_walk(visit.store, networks, playback)
     state: WalkState | None = None
-    with closing(config.start_walk(view.store, view.visit, heard.put)) as walk:
-        walk.submit(StartPreview())
+    with closing(config.start_walk(visit.store, visit.id, heard.put)) as walk:
+        walk.set_preview(True)
         while (event := heard.get()) is not None or state is None or state.waiting:
             match event:
-                case events.Changed(changed) if changed.analysis.state is AnalysisState.STOPPED:
+                case messages.Changed(changed) if changed.analysis.state is AnalysisState.STOPPED:
                     raise AnalysisError(f"The analysis stopped. {changed.analysis.last_error}")
-                case events.Changed(changed):
+                case messages.Changed(changed):
                     state = changed
                 case (
-                    events.AnalysisFailed(error=error)
-                    | events.CameraFailed(error)
-                    | events.StorageFailed(error)
-                    | events.TaskFailed(error)
-                    | events.WalkCrashed(error)
+                    messages.AnalysisFailed(error=error)
+                    | messages.CameraFailed(error)
+                    | messages.StorageFailed(error)
+                    | messages.TaskFailed(error)
+                    | messages.WalkCrashed(error)
                 ):
                     raise error
 
 
-def _compare_scan(view: WalkView, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
-    listed = view.get_list(tag_id)
-    at = identify_detections(view, recorded.video, recorded.started_at, tag_id)
+def _compare_scan(now: Standpoint, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
+    listed = now.load_list(tag_id)
+    at = identify_detections(now, recorded.video, recorded.started_at, tag_id)
     first = next(each for each in load_truth(VISITS[0].video).passes if each.tag_id == tag_id)
     first_mm, days = {e.id: e.diameter_mm for e in first.fruitlets}, (recorded.day - DAYS[0]).days
     rows = []
@@ -140,15 +139,12 @@ def _compare_scan(view: WalkView, recorded: RecordedVisit, tag_id: int) -> Compa
 
 
 def identify_detections(
-    view: VisitView, video: Path, started_at: datetime, tag_id: int
-) -> dict[FruitletRef, TrueFruitlet | None]:
+    now: Standpoint, video: Path, started_at: datetime, tag_id: int
+) -> dict[DetectionRef, TrueFruitlet | None]:
     """Return the true fruitlet at the position of each detection of a rendered scan."""
-    database, truth = view.store.database, load_truth(video)
-    found = {}
-    for record in list_cluster_captures(database, view.get_route().block, tag_id):
-        if record.visit == view.visit and record.result is not None:
-            time_s = (record.taken_at - started_at).total_seconds()
-            for each in fetch_result(database, record.result.id).fruitlets:
-                ref = FruitletRef(record.result.id, each.id)
-                found[ref] = truth.find_fruitlet(time_s, each.center_px)
+    truth, found = load_truth(video), {}
+    for capture in now.season.get_scan(tag_id, now.day).captures:
+        time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
+        for each in now.season.load_view(capture).fruitlets if capture.result else ():
+            found[DetectionRef(capture.id, each.id)] = truth.find_fruitlet(time_s, each.center_px)
     return found

@@ -1,10 +1,9 @@
 """Evaluation of a stored block against caliper measurements."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from datetime import date
-
-from sqlite_utils import Database
 
 from fieldcam.errors import InputError
 from fieldcam.evaluation.agreement import MIN_CLUSTERS
@@ -26,17 +25,14 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
+from fieldcam.journal import events
+from fieldcam.journal.season import Season
 from fieldcam.report.growth_warnings import format_choice, format_warnings
-from fieldcam.session.caliper_sheet import load_caliper_record
+from fieldcam.session.caliper_sheet import build_caliper_record
 from fieldcam.spreadsheets.calipers import CaliperTable
-from fieldcam.store.clusters import load_block_rows, load_records
-from fieldcam.store.queries.blocks import list_visits
-from fieldcam.store.queries.calipers import list_caliper_sizes
-from fieldcam.store.queries.measurements import list_named_fruitlets
-from fieldcam.store.queries.walks import compute_visit_times
-from fieldcam.store.read_only import ReadOnlyStore
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
-from fieldcam.types import BlockRecord, BlockSummary, DataKind, EntryId, FruitletRef, is_pause
+from fieldcam.types import BlockRecord, is_pause, parse_fruit_number
 
 SAME_MM = 0.005
 """Differences up to this are due to rounding."""
@@ -45,8 +41,7 @@ Reanalyzer = Callable[[Iterable[NamedCluster], int], Iterable[NamedCluster]]
 
 
 def evaluate_block(
-    store: ReadOnlyStore,
-    block: BlockSummary,
+    season: StoredSeason,
     table: CaliperTable | None = None,
     by_sgbm: Reanalyzer | None = None,
 ) -> Evaluation:
@@ -58,35 +53,37 @@ def evaluate_block(
     Raises:
         InputError: If the camera and the calipers have no fruit in common.
     """
-    database = store.database
-    table = table or _load_entered_table(database, block)
+    table, name = table or _load_entered_table(season), season.block.label
     calipers, choices = fill_blanks(table.observed, table.assumptions)
+    calipers = _number_named_fruitlets(calipers)
     typos = find_season_typos(calipers)
-    calipers = replace(exclude_sizes(calipers, (each.size for each in typos)), name=block.name)
-    days = [v.day for v in list_visits(database, block.id) if v.accepted]
-    photographed = frozenset(r.tag_id for r in load_block_rows(database, block.id) if r.visits)
+    calipers = replace(exclude_sizes(calipers, (each.size for each in typos)), name=name)
+    days = [v.day for v in season.visits.values() if v.accepted]
+    photographed = frozenset(
+        s.tag_id for v in season.visits.values() for s in v.scans if s.is_finished and s.views
+    )
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)
-    clusters = iter_named_clusters(database, block.id)
+    clusters = iter_named_clusters(season)
     scores = [score_results("stored results", clusters, calipers, forecasts.predict_set_pct)]
     if not any(pair.shown and pair.calipers_mm is not None for pair in scores[0].pairs):
         raise InputError(
-            f"No fruit in block {block.name} has the same tag, name and date in the photos"
+            f"No fruit in block {name} has the same tag, number and date in the photos"
             " and in the caliper table.",
             format_year_hint(set(calipers.visits), set(days))
-            or "On the Cluster screen, give the fruitlets the names used in the table.",
+            or "On the Cluster screen, give the fruitlets the numbers used in the table.",
         )
     if by_sgbm is not None:
-        again = by_sgbm(iter_named_clusters(database, block.id), len(photographed))
-        name, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
-        scores.append(score_results(name, again, calipers, forecasts.predict_set_pct, methods))
+        again = by_sgbm(iter_named_clusters(season), len(photographed))
+        label, methods = "reanalyzed with SGBM", (Association.GEOMETRY,)
+        scores.append(score_results(label, again, calipers, forecasts.predict_set_pct, methods))
     notes = (
         *format_warnings(check_dates(calipers.visits, date.today())),
         *table.notes,
         *(f"{format_choice(each)}." for each in choices),
         *format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos)),
         _describe_unshared_tags(photographed, measured),
-        _describe_entered_sizes(database, block.id, calipers),
+        _describe_entered_sizes(season, calipers),
         *forecasts.reasons,
     )
     refused = (
@@ -95,22 +92,35 @@ def evaluate_block(
         *explain_unmatched_days(calipers.visits, days),
     )
     return Evaluation(
-        block.name,
+        name,
         forecasts.predict_set_pct(calipers),
         tuple(scores),
-        _summarize_times(database, block.id),
-        store.folder.kind is DataKind.SIMULATED,
+        _summarize_times(season),
+        season.is_simulated,
         tuple(note for note in notes if note),
         refused,
     )
 
 
-def _load_entered_table(database: Database, block: BlockSummary) -> CaliperTable:
+def _number_named_fruitlets(calipers: BlockRecord) -> BlockRecord:
+    """Replace the names that a table gives in a cluster (king, L1, L2) by numbers, in order."""
+    named = {
+        each.tag_id for each in calipers.fruitlets if parse_fruit_number(each.fruitlet) is None
+    }
+    counts, fruitlets = Counter[int](), []
+    for each in calipers.fruitlets:
+        counts[each.tag_id] += 1
+        number = str(counts[each.tag_id]) if each.tag_id in named else each.fruitlet
+        fruitlets.append(replace(each, fruitlet=number))
+    return replace(calipers, fruitlets=tuple(fruitlets))
+
+
+def _load_entered_table(season: Season) -> CaliperTable:
     """Return the caliper sizes that were entered in the app, or raise InputError if none were."""
-    record = load_caliper_record(database, block.id)
+    record = build_caliper_record(season)
     if not record.fruitlets:
         raise InputError(
-            f"No caliper sizes were entered for block {block.name}.",
+            f"No caliper sizes were entered for block {season.block.label}.",
             "Enter them on the app's Calipers screen, or name a table with --calipers.",
         )
     return CaliperTable(record, ())
@@ -153,25 +163,32 @@ class _Forecasts:
             return None
 
 
-def iter_named_clusters(database: Database, block: EntryId) -> Iterator[NamedCluster]:
-    """Yield a block's clusters with the fruit names given on the Cluster screen."""
-    names: dict[int, dict[FruitletRef, str]] = {}
-    for each in list_named_fruitlets(database, block):
-        names.setdefault(each.tag_id, {})[FruitletRef(each.result, each.fruitlet)] = each.fruit
-    for rows in load_block_rows(database, block):
-        if rows.visits:
-            found = names.get(rows.tag_id, {})
+def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
+    """Yield a block's clusters, with the numbers that the operator confirmed as the truth.
+
+    The tracker gets no stored numbers, because it is what is being judged.
+    """
+    for tag_id in season.clusters:
+        scans = [scan for scan in season.load_scans(tag_id) if scan.calipers is None]
+        rows = (
+            each
+            for listed in season.load_lists(tag_id).by_day.values()
+            for each in listed.fruitlets
+        )
+        names = {ref: str(each.number) for each in rows if each.is_confirmed for ref in each.refs}
+        if scans:
             yield NamedCluster(
-                rows.tag_id, load_records(database, rows).visits, found, rows.matches
+                tag_id, tuple(replace(s, numbers={}, added={}) for s in scans), names
             )
 
 
-def _describe_entered_sizes(database: Database, block: EntryId, table: BlockRecord) -> str:
+def _describe_entered_sizes(season: Season, table: BlockRecord) -> str:
     """Describe the caliper sizes entered in the field that differ from a table, if any."""
     known = {(each.tag_id, each.fruitlet): each.sightings for each in table.fruitlets}
     other = missing = 0
-    for size in list_caliper_sizes(database, block):
-        seen = known.get((size.tag_id, size.fruit), {}).get(size.day)
+    scans = (scan for visit in season.visits.values() for scan in visit.scans)
+    for scan, size in ((s, each) for s in scans for each in s.facts.all(events.Calipered)):
+        seen = known.get((scan.tag_id, str(size.number)), {}).get(scan.day)
         if seen is None or seen.diameter_mm is None:
             missing += 1
         elif abs(seen.diameter_mm - size.diameter_mm) > SAME_MM:
@@ -194,12 +211,9 @@ def _describe_unshared_tags(photographed: Set[int], measured: Set[int]) -> str:
     return f"Excluded from both forecasts: {'; '.join(parts)}." if parts else ""
 
 
-def _summarize_times(database: Database, block: EntryId) -> dict[str, Timing]:
+def _summarize_times(season: Season) -> dict[str, Timing]:
     """Summarize the times per cluster over all visits, excluding pauses."""
-    clusters = [
-        cluster for visit in list_visits(database, block)
-        for cluster in compute_visit_times(database, visit.id).clusters
-    ]  # fmt: skip
+    clusters = [each for visit in season.visits.values() for each in visit.compute_times().clusters]
     timed = {
         "from the first photo to acceptance": [c.at_cluster_s for c in clusters],
         "from one cluster to the next, including walking": [c.since_last_s for c in clusters],

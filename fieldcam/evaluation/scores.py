@@ -18,26 +18,24 @@ from fieldcam.evaluation.agreement import (
     score_sizes,
 )
 from fieldcam.growth.rates import is_uncertain_match
+from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     Association,
-    ClusterRecords,
-    ClusterVisit,
+    ScanInput,
     Track,
-    TrackedCluster,
     build_block_record,
     combine_views,
-    make_tracked_cluster,
 )
 from fieldcam.types import (
     BlockRecord,
     Detection,
+    DetectionRef,
     FruitletRecord,
-    FruitletRef,
-    MatchAnnotation,
     Presence,
     Sighting,
 )
+from fieldcam.types.scans import FruitletList
 
 CALIPERS_S = 30.0
 """The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""
@@ -50,27 +48,27 @@ class NamedCluster:
     """A cluster whose detections are labeled with the caliper table's fruit names."""
 
     tag_id: int
-    visits: tuple[ClusterVisit, ...]
-    names: Mapping[FruitletRef, str]
+    visits: tuple[ScanInput, ...]
+    names: Mapping[DetectionRef, str]
     """Labels from a person or the simulator.
 
     In a labeled capture, an unlabeled detection is none of the named fruit.
     """
-    annotations: tuple[MatchAnnotation, ...] = ()
-    """The operator's manual matches across days."""
 
     @property
     def unnamed(self) -> int:
         """The number of detections that have no name."""
         views = (view for visit in self.visits for view in visit.views)
-        return sum(FruitletRef(v.id, each.id) not in self.names for v in views for each in v.target)
+        return sum(
+            DetectionRef(v.id, each.id) not in self.names for v in views for each in v.target
+        )
 
     def seen_on(self, day: date) -> dict[str, list[Detection]]:
         """Return the detections of each named fruit on one day."""
         found: dict[str, list[Detection]] = {}
         for view in (view for visit in self.visits if visit.day == day for view in visit.views):
             for each in view.fruitlets:
-                if (name := self.names.get(FruitletRef(view.id, each.id))) is not None:
+                if (name := self.names.get(DetectionRef(view.id, each.id))) is not None:
                     found.setdefault(name, []).append(each)
         return found
 
@@ -194,7 +192,7 @@ def _score_days(
 ) -> AssociationScore:
     """Count the correct, made and possible fruitlet matches between two visit days."""
     possible = _sized_names(cluster, one) & _sized_names(cluster, other)
-    named = {ref.result for ref in cluster.names}
+    named = {ref.view for ref in cluster.names}
     right, made = set(), 0
     for track in tracks:
         ends = [track.visits.get(day) for day in (one, other)]
@@ -202,7 +200,7 @@ def _score_days(
         if ends[1] and is_uncertain_match(ends[1].sighting):
             continue  # It gives no growth rate.
         names = [_lookup_names(here, cluster.names) for here in refs]
-        judged = all(any(p.result in named for p in here) for here in refs)
+        judged = all(any(p.view in named for p in here) for here in refs)
         if len(refs) < 2 or not judged or not any(names):
             continue
         made += 1
@@ -213,7 +211,7 @@ def _score_days(
 
 def _score_fate(
     track: Track,
-    names: Mapping[FruitletRef, str],
+    names: Mapping[DetectionRef, str],
     truth: Mapping[str, FruitletRecord],
     skipped: Container[tuple[str, date]],
 ) -> FateScore:
@@ -248,7 +246,7 @@ def _sized_names(cluster: NamedCluster, day: date) -> set[str]:
     return {name for name, seen in shown.items() if any(s.diameter_mm is not None for s in seen)}
 
 
-def _lookup_names(refs: Iterable[FruitletRef], names: Mapping[FruitletRef, str]) -> set[str]:
+def _lookup_names(refs: Iterable[DetectionRef], names: Mapping[DetectionRef, str]) -> set[str]:
     return {names[ref] for ref in refs if ref in names}
 
 
@@ -322,18 +320,18 @@ def score_results(
     predicted fruit set, and `methods` lists the matching methods to compare.
     """
     known: list[FruitletRecord] = []
-    photographed: list[TrackedCluster] = []
+    visited: dict[int, dict[date, FruitletList]] = {}
     runs = [_Run(method) for method in methods]
     unnamed = 0
     for cluster in clusters:
         fruit = get_caliper_fruit(calipers, cluster.tag_id)
         known += build_ground_truth_records(cluster, fruit)
-        photographed.append(make_tracked_cluster(cluster.tag_id, cluster.visits, ()))
+        visited[cluster.tag_id] = {visit.day: FruitletList() for visit in cluster.visits}
         unnamed += cluster.unnamed
         for run in runs:
             run.add(cluster, fruit)
     pairs = pair_sizes(known, calipers.fruitlets)
-    block = replace(build_block_record(calipers.name, photographed), fruitlets=tuple(known))
+    block = replace(build_block_record(calipers.name, visited), fruitlets=tuple(known))
     days = sorted({pair.day for pair in pairs})
     return ResultSetScore(
         name,
@@ -366,16 +364,14 @@ class _Run:
     """The running totals of one association method."""
 
     method: Association
-    clusters: list[TrackedCluster] = field(default_factory=list)
+    clusters: dict[int, dict[date, FruitletList]] = field(default_factory=dict)
     association: AssociationScore = NO_MATCHES
     fates: FateScore = NO_FATES
 
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
-        tracks = track_fruitlets(
-            ClusterRecords(cluster.visits, cluster.annotations), self.method
-        ).tracks
-        self.clusters.append(make_tracked_cluster(cluster.tag_id, cluster.visits, tracks))
+        tracking = track_fruitlets(cluster.visits, self.method)
+        tracks, self.clusters[cluster.tag_id] = tracking.tracks, list_visits(tracking)
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
 

@@ -31,6 +31,7 @@ class WarningCode(StrEnum):
 
     CORRUPT_RECORDS = "corrupt_records"
     MISSING_RECORDS = "missing_records"
+    UNKNOWN_RECORDS = "unknown_records"
     CORRUPT_RESULTS = "corrupt_results"
     CONFLICTS = "conflicts"
     FUTURE_DATES = "future_dates"
@@ -39,6 +40,7 @@ class WarningCode(StrEnum):
     ANALYZED_DIFFERENTLY = "analyzed_differently"
     UNANALYZED_CAPTURES = "unanalyzed_captures"
     UNDECIDED_CAPTURES = "undecided_captures"
+    UNANSWERED_QUESTIONS = "unanswered_questions"
     BARE_TREE = "bare_tree"
     IMPOSSIBLE_SIZES = "impossible_sizes"
     SUSPECT_TREE = "suspect_tree"

@@ -14,7 +14,8 @@ import numpy as np
 from fieldcam._version import __version__
 from fieldcam.io.images import encode_png
 from fieldcam.io.output import Json, round_optional
-from fieldcam.types import Detection, Flag, ImageU8, Mask, ReviewedCapture
+from fieldcam.io.reviewed import ReviewedCapture
+from fieldcam.types import Detection, Flag, ImageU8, Mask
 
 ANNOTATIONS = "annotations/instances_default.json"
 IMAGES = "images/default"
@@ -53,21 +54,21 @@ def coco_files(captures: Iterable[tuple[ReviewedCapture, ImageU8]]) -> Iterator[
 
 def _image_entry(capture: ReviewedCapture) -> Json:
     """Return the COCO image fields for a capture: size, date and identifying attributes."""
-    record, region = capture.record, capture.region
+    record, region = capture.capture, capture.region
     attributes = {
         "cluster": record.tag_id,
         "date": str(record.day),
-        "view": record.view,
+        "view": record.taken.view,
         "capture": record.id,
-        "simulated": record.simulated,
+        "simulated": record.taken.exposure.simulated,
         "x0_px": region.x0,
         "y0_px": region.y0,
-        "without_mask": 0 if record.result is None else len(record.result.by_hand_mm),
+        "without_mask": capture.without_mask,
     }
     return {
         "width": region.width,
         "height": region.height,
-        "date_captured": record.taken_at.isoformat(),
+        "date_captured": record.taken.exposure.taken_at.isoformat(),
         "attributes": attributes,
     }
 
@@ -90,10 +91,9 @@ def _annotations(capture: ReviewedCapture) -> Iterator[Json]:
 
 
 def _fruitlet_attributes(capture: ReviewedCapture, fruitlet: Detection) -> Json:
-    """Return a fruitlet's number, name, target membership, diameter and score for COCO."""
+    """Return a fruitlet's number, target membership, diameter and score for COCO."""
     return {
-        "fruitlet": capture.record.get_number(fruitlet.id),
-        "fruit": capture.names.get(fruitlet.id, ""),
+        "fruitlet": capture.numbers.get(fruitlet.id),
         "in_target": fruitlet.in_target,
         "manual": Flag.MANUAL in fruitlet.flags,
         "diameter_mm": round_optional(fruitlet.diameter_mm, 2),

@@ -6,7 +6,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.types import DisparityWindow, ImageU8, ReviewedCapture
+from fieldcam.io.reviewed import ReviewedCapture
+from fieldcam.types import DisparityWindow, ImageU8
 from fieldcam.vision.clustering import CloudParameters, back_project, find_depth_edges
 
 NO_FRUITLET = -1
@@ -68,15 +69,14 @@ def encode_ply(vertices: npt.NDArray[Any], comments: Iterable[str]) -> bytes:
 
 def _comments(capture: ReviewedCapture) -> Iterator[str]:
     """Yield the PLY header comments that describe the capture, its axes and fruitlets."""
-    record = capture.record
-    yield f"cluster {record.tag_id} on {record.day}, view {record.view}, capture {record.id}"
-    if record.simulated:
+    record = capture.capture
+    yield f"cluster {record.tag_id} on {record.day}, view {record.taken.view}, capture {record.id}"
+    if record.taken.exposure.simulated:
         yield "simulated"
     yield "millimeters from the left camera: x right, y down, z forward"
     for each in capture.result.fruitlets:
         size = "not sized" if each.diameter_mm is None else f"{each.diameter_mm:.2f} mm"
-        name = f" ({capture.names[each.id]!a})" if each.id in capture.names else ""
         where = "target" if each.in_target else "other cluster"
-        number = record.get_number(each.id)
+        number = capture.numbers.get(each.id)
         tracked = "not tracked" if number is None else f"number {number}"
-        yield f"fruitlet {each.id} is {tracked}{name}: {size}, {where}"
+        yield f"fruitlet {each.id} is {tracked}: {size}, {where}"

@@ -22,7 +22,11 @@ _FIX_DATE = "Correct the date."
 _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.CORRUPT_RECORDS: ("The checksum fails for {records}.", "Run `fieldcam verify`."),
     Code.MISSING_RECORDS: ("This data folder lacks {records}.", "Sync the laptops again."),
-    Code.CORRUPT_RESULTS: ("{items}", "Run `fieldcam recover`."),
+    Code.UNKNOWN_RECORDS: (
+        "This version does not understand {records}.",
+        "Update fieldcam on this machine.",
+    ),
+    Code.CORRUPT_RESULTS: ("Unreadable results were left out: {items}.", "Run `fieldcam recover`."),
     Code.CONFLICTS: ("Two crews disagree about {items}.", "Run `fieldcam office status`."),
     Code.FUTURE_DATES: ("A visit is in the future: {items}.", _FIX_DATE),
     Code.ODD_YEAR: ("A visit is far in the past: {items}.", _FIX_DATE),
@@ -38,6 +42,10 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     Code.UNDECIDED_CAPTURES: (
         "The scans of {clusters} were never finished ({items}).",
         "Finish or retake them.",
+    ),
+    Code.UNANSWERED_QUESTIONS: (
+        "Tag {items} has a fruitlet that was not seen, and nobody has said why.",
+        "Say whether it had fallen.",
     ),
     Code.BARE_TREE: (
         "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",

@@ -1,34 +1,27 @@
-"""The background tasks of a walk: syncing, GPS and verification of old images.
+"""The background tasks of a walk: syncing, GPS, the SQL tables and verification of old files.
 
-Syncing runs in a low-priority thread, and verification checks only a few files per second, so that
-neither delays input, capture or analysis.
+Each runs in a thread of its own, so that none delays input, capture or analysis.
 """
 
+import logging
 import threading
 from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import partial
 from pathlib import Path
 from time import monotonic
-
-from sqlite_utils import Database
 
 from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import Receiver, Source
-from fieldcam.errors import FieldcamError, StorageError
+from fieldcam.errors import CorruptDatabaseError, FieldcamError, StorageError
+from fieldcam.session import messages
 from fieldcam.session.errors import CommandRefusedError
-from fieldcam.store.connection import connect_read_only
-from fieldcam.store.folder import DataFolder, Objects, find_database, get_objects
-from fieldcam.store.recovery.integrity import FileProblem, rehash_old
-from fieldcam.sync.push import push_folder
-from fieldcam.sync.remotes import open_remote
-from fieldcam.sync.state import list_remotes
-from fieldcam.sync.status import compute_sync_status
-from fieldcam.types import GpsStatus, Position, events
-from fieldcam.types.events import (
+from fieldcam.session.messages import (
     CorruptionFound,
     Listener,
     SyncEnded,
@@ -36,12 +29,27 @@ from fieldcam.types.events import (
     SyncResult,
     TaskFailed,
 )
-from fieldcam.types.state import SyncProgress
+from fieldcam.session.state import SyncProgress
+from fieldcam.store.connection import check_pages, connect_read_only
+from fieldcam.store.folder import DataFolder, find_database
+from fieldcam.store.recovery import check_file, format_file_problems
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store, StoreReader, open_read_only
+from fieldcam.store.tables import update_tables
+from fieldcam.sync.push import push_folder
+from fieldcam.sync.remotes import open_remote
+from fieldcam.sync.state import list_remotes
+from fieldcam.sync.status import compute_sync_status
+from fieldcam.types import EntryId, GpsStatus, Position
 
 SYNC_NICENESS = 19
 PROGRESS_INTERVAL_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
+TABLES_DELAY_S = 0.15
+"""The time that the screen has the interpreter to itself, to show what was just stored."""
 VERIFY_PAUSE_S = 0.1
+VERIFY_DELAY_PAUSES = 50
+"""The first screen and the networks come first."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,9 +70,9 @@ class SyncSummary:
     """The number of records, such as caliper sizes, that exist only on this disk."""
 
 
-def summarize_sync(database: Database) -> SyncSummary:
+def summarize_sync(store: StoreReader) -> SyncSummary:
     """Summarize the sync status from the saved states of the remotes."""
-    found = compute_sync_status(database, get_objects(database).folder)
+    found = compute_sync_status(store)
     last = found.targets[0] if found.targets else None
     return SyncSummary(
         captures=found.captures,
@@ -144,8 +152,8 @@ class BackgroundSync:
         if self._closed.is_set():
             return SyncResult(target, SyncOutcome.CANCELED)
         reported_s, expected, sent = monotonic(), 0, 0
-        with closing(connect_read_only(find_database(self._folder.path))) as database:
-            for step in push_folder(self._folder, database, open_remote(target), target):
+        with open_read_only(self._folder.path) as store:
+            for step in push_folder(store, open_remote(target), target):
                 if self._closed.is_set():
                     return SyncResult(target, SyncOutcome.CANCELED)
                 # The last step counts only the photos that arrived intact.
@@ -171,7 +179,7 @@ class GpsTracker:
         self,
         find: Callable[[], Source | None],
         changed: Callable[[], None],
-        notify: events.Listener,
+        notify: messages.Listener,
     ) -> None:
         """Call `changed` from the receiver's thread whenever `poll_status` has an update."""
         self._find, self._changed, self._notify = find, changed, notify
@@ -191,10 +199,10 @@ class GpsTracker:
         found = self._receiver.status()
         if found.position is not None and self._error:
             self._error = ""
-            self._notify(events.Done("The GPS receiver has regained its position."))
+            self._notify(messages.Done("The GPS receiver has regained its position."))
         elif found.error not in ("", self._error):
             self._error = found.error
-            self._notify(events.PositionLost(found.error))
+            self._notify(messages.PositionLost(found.error))
         return found
 
     def close(self) -> None:
@@ -203,8 +211,44 @@ class GpsTracker:
             self._receiver.close()
 
 
+class BackgroundTables:
+    """A thread that keeps a block's SQL tables current, and prepares the tracking of a scan."""
+
+    def __init__(self, store: Store, notify: Listener) -> None:
+        self._store, self._notify = store, notify
+        self._closed = threading.Event()
+        self._executor = ThreadPoolExecutor(1, thread_name_prefix="tables")
+        self._update: Future[None] | None = None
+
+    def update(self, block: EntryId) -> None:
+        """Queue an update of the tables, unless one is still waiting to begin."""
+        if self._update is None or self._update.running() or self._update.done():
+            self._update = self._executor.submit(self._run, partial(self._update_later, block))
+
+    def _update_later(self, block: EntryId) -> None:
+        if not self._closed.wait(TABLES_DELAY_S):
+            update_tables(self._store, block, self._closed.is_set)
+
+    def prepare(self, season: StoredSeason, tag_id: int) -> None:
+        """Fuse a cluster's earlier views now, so that the first result of its scan need not."""
+        self._executor.submit(self._run, partial(season.track, tag_id))
+
+    def close(self) -> None:
+        """Stop after the current cluster. Whoever closes the store completes the tables."""
+        self._closed.set()
+        self._executor.shutdown(cancel_futures=True)
+
+    def _run(self, task: Callable[[], object]) -> None:
+        try:
+            task()
+        except FieldcamError as error:  # Nothing is lost, and the walk reports a full disk itself.
+            logging.getLogger(__name__).warning("The SQL tables were not updated: %s", error)
+        except Exception as error:
+            self._notify(TaskFailed(as_fieldcam_error(error)))
+
+
 class BackgroundVerifier:
-    """A thread that verifies the older images once, because startup has no time for them."""
+    """A thread that verifies the database and all files once, because startup has no time."""
 
     def __init__(self, folder: Path, notify: Listener) -> None:
         self._closed = threading.Event()
@@ -225,23 +269,26 @@ class BackgroundVerifier:
 def verify_old_files(
     folder: Path, notify: Listener, closed: threading.Event, pause_s: float = VERIFY_PAUSE_S
 ) -> None:
-    """Report each corrupted or missing old file, until all are checked or `closed` is set."""
+    """Report corrupted pages, missing files and then changed ones, until `closed` is set."""
     try:
+        if closed.wait(VERIFY_DELAY_PAUSES * pause_s):
+            return
         with closing(connect_read_only(find_database(folder))) as database:
-            for found in rehash_old(database, Objects(folder)):
+            check_pages(database)
+        with open_read_only(folder) as store:
+            files = {each.name: each.entry for each in store.journal.list_files()}
+            missing = files.keys() - {path.name for path in store.objects.iter_paths()}
+            found = [check_file(store, name, files.pop(name)) for name in sorted(missing)]
+            for message in format_file_problems(list(filter(None, found))):
+                notify(CorruptionFound(message))
+            for name, entry in files.items():
                 if closed.wait(pause_s):
                     return
-                if found is not None:
-                    notify(CorruptionFound(_format_problem(found)))
+                if (problem := check_file(store, name, entry)) is not None:
+                    notify(CorruptionFound(next(format_file_problems([problem]))))
+    except CorruptDatabaseError as error:
+        notify(CorruptionFound(str(error)))
     except StorageError:
-        return  # The writer reports database errors.
+        return  # The writer reports such errors.
     except Exception as error:
         notify(TaskFailed(as_fieldcam_error(error)))
-
-
-def _format_problem(problem: FileProblem) -> str:
-    """Return the message that tells the operator about a missing or corrupted old image."""
-    return (
-        f"An old image file ({problem.belongs_to}) is {problem.fault}."
-        " Restore it from a copy of this data folder. The measured sizes are kept."
-    )

@@ -4,27 +4,13 @@ from collections.abc import Collection, Iterable, Mapping
 from datetime import date
 from functools import partial
 
-from sqlite_utils import Database
-
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
+from fieldcam.journal import events
+from fieldcam.journal.season import Season
 from fieldcam.session.errors import SetupConfirmationError
-from fieldcam.store.queries.blocks import (
-    find_block,
-    get_cluster_entries,
-    get_tag_size_mm,
-    get_tree_members,
-    get_tree_settings,
-    get_trees,
-    list_visits,
-)
-from fieldcam.store.queries.calipers import list_caliper_entries
-from fieldcam.store.queries.history import list_captured_tags
-from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import Draft, new_id
-from fieldcam.store.rows.orchard import Block, BlockSetting, Cluster, Route, Tree, TreeRename
-from fieldcam.store.store import Store
+from fieldcam.store.store import Store, StoreReader
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Setting
 
 MAX_LISTED_TREES = 6
@@ -53,50 +39,39 @@ def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
 
 def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
-    """Write the rows for `import_route` within its transaction and return the summary."""
-    database = store.database
-    label_of_tag = {stop.tag_id: stop.tree for stop in route.stops}
+    season = store.load_season(block)
+    label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}
     labels = dict.fromkeys(label_of_tag.values())
-    existing = {tree: normalize_name(label) for tree, label in get_trees(database, block).items()}
-    tree_ids = {label: tree for tree, label in existing.items()}
-    new = {label: new_id() for label in labels if label not in tree_ids}
-    tree_ids |= new
-
-    clusters = get_cluster_entries(database, block)
-    tree_of_tag = {cluster.tag_id: cluster.tree for cluster in clusters.values()}
-    calipered = (each.tag_id for each in list_caliper_entries(database, block))
-    kept_tags = {*list_captured_tags(database, block), *calipered} - label_of_tag.keys()
-    kept_trees = {tree_of_tag.get(tag_id) for tag_id in kept_tags}
-    removed = {
-        tree: label
-        for tree, label in existing.items()
-        if label not in labels and tree not in kept_trees
-    }
-    predecessors = _match_renamed_trees(removed, new, tree_of_tag, label_of_tag)
-    effects = _describe_effect_on_settings(database, removed, predecessors)
+    new = [label for label in labels if label not in season.trees]
+    measured = (
+        tag_id
+        for tag_id, cluster in season.clusters.items()
+        if any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
+    )
+    kept_tags = set(measured) - label_of_tag.keys()
+    kept_trees = {season.tree_of.get(tag_id) for tag_id in kept_tags}
+    removed = [label for label in season.trees if label not in labels and label not in kept_trees]
+    successors = _match_renamed_trees(removed, new, season.tree_of, label_of_tag)
+    effects = _describe_effect_on_settings(season, removed, successors)
     if effects and not confirmed:
-        warning = f"This route replaces {_format_trees(removed.values())}."
+        warning = f"This route replaces {_format_trees(removed)}."
         raise SetupConfirmationError(
             " ".join([warning, *effects]),
             partial(import_route, store, block, route, confirmed=True),
         )
 
-    block_tags = kept_tags | label_of_tag.keys()
-    dropped = [entry for entry, cluster in clusters.items() if cluster.tag_id not in block_tags]
-    # Undo reverts the rows of one append together.
+    dropped = [tag for tag in season.tree_of if tag not in kept_tags and tag not in label_of_tag]
     store.append(
-        *(Draft(Tree(block, label), tree) for label, tree in new.items()),
-        *(TreeRename(tree, new[label]) for label, tree in predecessors.items()),
-        *(Undo(each) for tree in removed for each in get_tree_members(database, tree)),
-        *map(Undo, dropped),
-        *(Cluster(block, tag_id, tree_ids[label]) for tag_id, label in label_of_tag.items()),
-        Route(block, tuple(label_of_tag)),
+        events.RoutePlanned(block, tuple(label_of_tag)),
+        *(events.TreeListed(block, label) for label in new),
+        *(events.TreeListed(block, label, True, successors.get(label)) for label in removed),
+        *(events.TagAssigned(block, tag_id, is_removed=True) for tag_id in dropped),
+        *(events.TagAssigned(block, tag_id, label) for tag_id, label in label_of_tag.items()),
     )
-
     size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(labels), 'tree')}"
     summary = [f"The route has {size}.", *route.notes]
     if removed:
-        summary += [f"Removed {_format_trees(removed.values())}.", *effects]
+        summary += [f"Removed {_format_trees(removed)}.", *effects]
     if kept_tags:
         summary.append(
             f"Kept {format_count(len(kept_tags), 'measured tag')} that the route does not list."
@@ -105,19 +80,19 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
 
 def _match_renamed_trees(
-    removed: Mapping[EntryId, str],
+    removed: Collection[str],
     new_labels: Collection[str],
-    old_tree_of_tag: Mapping[int, EntryId | None],
+    old_tree_of_tag: Mapping[int, str | None],
     new_label_of_tag: Mapping[int, str],
-) -> dict[str, EntryId]:
-    """Return the removed tree that each new tree replaces, by the new tree's label.
+) -> dict[str, str]:
+    """Return the label of the new tree that replaces each removed one, if any does.
 
     A new tree replaces the one removed tree that its tags come from. Trees that were only
     numbered in Setup have no tags; if the route names none of them, they are paired in order.
     """
     is_all_new = len(new_labels) == len(set(new_label_of_tag.values()))
-    if is_all_new and removed.keys().isdisjoint(old_tree_of_tag.values()):
-        return dict(zip(new_labels, removed, strict=False))
+    if is_all_new and set(removed).isdisjoint(old_tree_of_tag.values()):
+        return dict(zip(removed, new_labels, strict=False))
     pairs = {
         (label, tree)
         for tag_id, label in new_label_of_tag.items()
@@ -125,7 +100,7 @@ def _match_renamed_trees(
     }
     labels, origins = [label for label, _ in pairs], [tree for _, tree in pairs]
     return {
-        label: tree
+        tree: label
         for label, tree in pairs
         if label in new_labels
         and tree in removed
@@ -134,17 +109,12 @@ def _match_renamed_trees(
 
 
 def _describe_effect_on_settings(
-    database: Database, removed: Mapping[EntryId, str], predecessors: Mapping[str, EntryId]
+    season: Season, removed: Iterable[str], successors: Mapping[str, str]
 ) -> list[str]:
-    """Describe which removed trees' settings move to a new tree and which are left unused.
-
-    `removed` maps tree IDs to labels. `predecessors` maps each new label to the ID of the tree that
-    it replaces.
-    """
-    successors = {tree: label for label, tree in predecessors.items()}
-    measured = [tree for tree in removed if get_tree_settings(database, tree)]
-    moved = [f"{removed[tree]} to {successors[tree]}" for tree in measured if tree in successors]
-    unused = [removed[tree] for tree in measured if tree not in successors]
+    """Describe which removed trees' settings move to a new tree and which are left unused."""
+    measured = [tree for tree in removed if season.settings.get(tree)]
+    moved = [f"{tree} to {successors[tree]}" for tree in measured if tree in successors]
+    unused = [tree for tree in measured if tree not in successors]
     messages = []
     if moved:
         messages.append(f"Bloom counts and girths are carried over from {_format_trees(moved)}.")
@@ -163,15 +133,21 @@ def _format_trees(labels: Iterable[str]) -> str:
     return f"{'tree' if len(names) == 1 else 'trees'} {', '.join(names[:MAX_LISTED_TREES])}{more}"
 
 
-def get_visit_days(database: Database, name: str) -> set[date]:
+def find_season(store: StoreReader, name: str) -> Season | None:
+    """Return the season of the block with a name, or None if it is new."""
+    block = store.load_catalog().find_block(name)
+    return None if block is None else store.load_season(block.id)
+
+
+def get_visit_days(store: StoreReader, name: str) -> set[date]:
     """Return the dates of a named block's visits. A new block has none."""
-    block = find_block(database, name)
-    return {visit.day for visit in list_visits(database, block.id)} if block else set()
+    season = find_season(store, name)
+    return set(season.visits) if season else set()
 
 
-def check_season(database: Database, name: str, days: Iterable[date]) -> None:
+def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
     """Raise InputError if one of the days is outside the named block's season."""
-    known = get_visit_days(database, name)
+    known = get_visit_days(store, name)
     for day in sorted(days) if known else ():
         if min(abs(day - walked) for walked in known) > MAX_SEASON:
             last = max(known)
@@ -183,14 +159,14 @@ def check_season(database: Database, name: str, days: Iterable[date]) -> None:
             )
 
 
-def find_tag_size_mm(database: Database, name: str) -> float:
+def find_tag_size_mm(store: StoreReader, name: str) -> float:
     """Return a named block's tag size, or the default for a new block."""
-    block = find_block(database, name)
-    return TAG_SIZE_MM if block is None else get_tag_size_mm(database, block.id)
+    season = find_season(store, name)
+    return season.tag_size_mm if season else TAG_SIZE_MM
 
 
-def set_tag_size(store: Store, block: Block, size_mm: float) -> None:
+def set_tag_size(store: Store, block: events.BlockCreated, size_mm: float) -> None:
     """Set a block's tag size, creating the block if necessary."""
     key = store.ensure_block(block)
-    if size_mm != get_tag_size_mm(store.database, key):
-        store.append(BlockSetting(key, Setting.TAG_SIZE_MM, size_mm))
+    if size_mm != store.load_season(key).tag_size_mm:
+        store.append(events.SettingChanged(key, Setting.TAG_SIZE_MM, size_mm))

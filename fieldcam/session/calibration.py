@@ -13,6 +13,7 @@ from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.history import find_current_calibration
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.errors import CalibrationError, FieldcamError, StorageError
+from fieldcam.journal.events import StoredFile
 from fieldcam.store.store import Store
 from fieldcam.types import Calibration, SavedCapture
 
@@ -29,8 +30,8 @@ FileVersion = tuple[Path, int, int]
 class CalibrationState:
     """The state of the newest calibration."""
 
-    name: str | None = None
-    """The object name, or None if there is no usable calibration."""
+    stored: StoredFile | None = None
+    """The file, or None if there is no usable calibration."""
     problem: str = ""
     serials: tuple[str, str] | None = None
     """The serial numbers of the left and right cameras, if the file has them."""
@@ -45,9 +46,9 @@ class LatestCalibration:
         self._state = CalibrationState(problem=UNCALIBRATED_MESSAGE)
 
     @property
-    def name(self) -> str | None:
-        """The stored calibration file's name in the object store, or None if none is usable."""
-        return self._refresh().name
+    def stored(self) -> StoredFile | None:
+        """The file that captures refer to, or None if no calibration is usable."""
+        return self._refresh().stored
 
     @property
     def problem(self) -> str:
@@ -57,8 +58,8 @@ class LatestCalibration:
     @property
     def file(self) -> Path | None:
         """The stored, immutable calibration file, or None if there is no usable one."""
-        name = self.name
-        return None if name is None else self._store.objects.path(name)
+        stored = self.stored
+        return None if stored is None else self._store.objects.path(stored.name)
 
     def check_serials(self, serials: tuple[str, str]) -> str:
         """Return a warning if the calibration is for other (left, right) serials, or else ""."""
@@ -108,8 +109,7 @@ class LatestCalibration:
 class FixedCalibration:
     """A calibration that is known in advance, such as that of a simulated camera."""
 
-    name: str
-    """The object name."""
+    stored: StoredFile
     file: Path
     problem: str = ""
 
@@ -138,8 +138,8 @@ def store_fixed_calibration(
         content = None if camera is None else _read(camera)
     if content is None:
         return None
-    name = store.save_calibration(content)
-    return FixedCalibration(name, store.objects.path(name))
+    stored = store.save_calibration(content)
+    return FixedCalibration(stored, store.objects.path(stored.name))
 
 
 def _format_problem(error: FieldcamError) -> str:

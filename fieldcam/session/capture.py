@@ -13,10 +13,10 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from fieldcam.session.messages import PassEnded, PassStarted
 from fieldcam.session.passes import MIN_STEP_DEG, Aim, Arc, Pass
 from fieldcam.types import OPEN_STATES, ClusterState, TagPose, WalkRoute
 from fieldcam.types.aiming import ArcProgress, Cue, Guide, PreviewResult
-from fieldcam.types.events import PassEnded, PassStarted
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 

@@ -1,22 +1,20 @@
 """The status of the camera, disk, calibration and batteries, for the Device screen."""
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from sqlite_utils import Database
-
 from fieldcam.calibration.drift import TagSizes, collect_tag_sizes
+from fieldcam.errors import CorruptResultError
+from fieldcam.journal import events
 from fieldcam.session.background import SyncSummary, summarize_sync
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.folder import DiskSpace, get_objects
-from fieldcam.store.queries.captures import (
-    estimate_bytes_per_capture,
-    find_last_camera,
-    list_recent_results,
-)
-from fieldcam.types import EntryId, LastCamera
+from fieldcam.session.visit import estimate_capture_bytes
+from fieldcam.store.captures import read_result
+from fieldcam.store.store import open_read_only
+from fieldcam.types import Exposure
 
+SEARCHED_CAPTURES = 200
 MAX_CHECKED_RESULTS = 10
 """The number of recent results that the calibration check uses."""
 SUPPLIES = Path("/sys/class/power_supply")
@@ -37,25 +35,45 @@ class Disk:
 class Equipment:
     """The status that is available without decoding any result."""
 
-    camera: LastCamera | None
+    camera: Exposure | None
+    """The latest exposure of a camera that reported serial numbers."""
     disk: Disk
-    results: tuple[EntryId, ...]
+    results: tuple[Path, ...]
     """The results to use for the calibration check."""
     sync: SyncSummary
 
 
-def load_equipment(database: Database) -> Equipment:
+def load_equipment(folder: Path) -> Equipment:
     """Load the last camera used, the disk space and recent results for a data folder."""
-    each, space = estimate_bytes_per_capture(database), DiskSpace(get_objects(database).folder)
-    left = None if each is None else space.captures_left(each)
-    disk = Disk(space.free_bytes, space.reserve_bytes, left)
-    results = list_recent_results(database, MAX_CHECKED_RESULTS)
-    return Equipment(find_last_camera(database), disk, results, summarize_sync(database))
+    with open_read_only(folder) as store:
+        size, space = estimate_capture_bytes(store), store.space
+        left = None if size is None else space.captures_left(size)
+        newest = [
+            entry.events[0]
+            for kind in (events.Captured, events.Analyzed)
+            for entry in store.journal.read_newest(kind, SEARCHED_CAPTURES)
+        ]
+        exposures = (each.exposure for each in newest if isinstance(each, events.Captured))
+        results = [
+            store.objects.path(each.file.name)
+            for each in newest
+            if isinstance(each, events.Analyzed) and each.tag_read is not None
+        ]
+        return Equipment(
+            next((each for each in exposures if each.left_serial), None),
+            Disk(space.free_bytes, space.reserve_bytes, left),
+            tuple(results[:MAX_CHECKED_RESULTS]),
+            summarize_sync(store),
+        )
 
 
-def measure_tag_sizes(database: Database, results: Iterable[EntryId]) -> TagSizes:
+def measure_tag_sizes(results: Iterable[Path]) -> TagSizes:
     """Measure tag sizes for the calibration check. Takes about 30 ms per result."""
-    return collect_tag_sizes(fetch_result(database, key) for key in results)
+    readable = []
+    for path in results:
+        with suppress(CorruptResultError):  # The walk reports those.
+            readable.append(read_result(path))
+    return collect_tag_sizes(readable)
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from fieldcam.errors import InputError
-from fieldcam.types.events import Alternative, DateChange
+from fieldcam.session.messages import Alternative, DateChange
 
 
 class CommandRefusedError(InputError):

@@ -2,21 +2,19 @@
 
 import threading
 from collections.abc import Callable
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from time import time
 
 from fieldcam.errors import FieldcamError
+from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.previews import PreviewFile, get_preview_folder
-from fieldcam.session.view import VisitView
-from fieldcam.store.queries.walks import load_resume_state
-from fieldcam.store.read_only import ReadOnlyStore, open_read_only
-from fieldcam.types.events import Previewed, PreviewStopped
-from fieldcam.types.state import WalkState
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import VisitReader, find_last_walk
+from fieldcam.store.store import StoreReader, open_read_only
 
 POLL_S = 0.3
-"""Checking for changes reads no database page, so it is cheap."""
+"""Checking for changes reads one number, so it is cheap."""
 RETRY_S = 2.0
 STALE_PREVIEW_S = 5.0
 """A preview this old was left by a crash."""
@@ -68,25 +66,23 @@ class WalkMonitor:
     def _open_and_poll(self) -> None:
         """Open the data folder and poll it; on an error, report it and wait before a retry."""
         try:
-            with closing(open_read_only(self._data)) as store:
+            with open_read_only(self._data) as store:
                 self._poll(store)
         except (FieldcamError, OSError) as error:
             self._notify(NoWalk(str(error)))
             self._closed.wait(self._retry_s)
 
-    def _poll(self, store: ReadOnlyStore) -> None:
-        """Report each change of the walk until closed or the database file is replaced.
+    def _poll(self, store: StoreReader) -> None:
+        """Report each change of the walk until closed or the store must be opened again.
 
         Raises an error if the database becomes unreadable.
         """
-        file, seen = store.get_loaded_file_id(), -1
-        view: VisitView | None = None
-        while not self._closed.is_set() and store.get_file_id() == file:
-            if (changes := store.get_data_version()) != seen:
-                seen, view = changes, _get_current_view(store, view)
-                self._notify(
-                    NoWalk("No walk has been started yet.") if view is None else view.build_state()
-                )
+        seen = -1
+        while not self._closed.is_set() and not store.is_outdated():
+            if (version := store.journal.version) != seen:
+                seen, walk = version, find_last_walk(store)
+                state = VisitReader(store, walk.visit).build_state() if walk else None
+                self._notify(state or NoWalk("No walk has been started yet."))
             self._poll_preview()
             self._closed.wait(self._poll_s)
 
@@ -100,15 +96,3 @@ class WalkMonitor:
         elif written_s != self._preview_time_s and (seen := self._preview.load()) is not None:
             self._preview_time_s = written_s
             self._notify(seen)
-
-
-def _get_current_view(store: ReadOnlyStore, before: VisitView | None) -> VisitView | None:
-    """Return a reader of the current visit's state, or None if there is no such visit.
-
-    `before` is reused, with its decoded result, if it is for the same visit.
-    """
-    found = load_resume_state(store.database)
-    if found is None:
-        return None
-    same = before is not None and before.visit == found.visit
-    return before if same else VisitView(store, found.visit)

@@ -18,9 +18,9 @@ import msgspec
 from fieldcam._util import system
 from fieldcam.errors import ImageReadError
 from fieldcam.io.images_raw import decode_raw, encode_raw
+from fieldcam.session.messages import Listener, Previewed
 from fieldcam.types import ImageU8
 from fieldcam.types.aiming import Cue
-from fieldcam.types.events import Listener, Previewed
 
 IMAGE_NAME, CUE_NAME = "preview.pnm", "preview.json"
 RUNTIME_DIR_VARIABLE = "XDG_RUNTIME_DIR"

@@ -1,30 +1,32 @@
 """Submitting saved captures for analysis and storing the outcomes."""
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import perf_counter
 from typing import Protocol
 
+from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
-from fieldcam.session.actions.context import learn_cluster, require_result
-from fieldcam.session.actions.fruit import add_fruitlet, add_spanned_fruitlet
+from fieldcam.journal import events
+from fieldcam.journal.season import Capture
+from fieldcam.session.actions.captures import add_outline
 from fieldcam.session.actions.scans import finish_if_done, walk_on
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.view import WalkView
-from fieldcam.store.captures import build_result_row, fetch_result
-from fieldcam.store.queries.captures import has_same_failure, may_receive_result
-from fieldcam.store.queries.history import find_capture_record
-from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import MIN_LOGICAL_TIME, Draft, EntryReason, new_id
-from fieldcam.store.rows.walk import AnalysisFailure
+from fieldcam.session.messages import (
+    AnalysisFailed,
+    CorruptionFound,
+    Done,
+    Listener,
+    Refused,
+    VerdictReady,
+)
+from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import AnalysisResult, EntryId, Expectation, SavedCapture
-from fieldcam.types.events import AnalysisFailed, Done, Listener, Refused, VerdictReady
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
@@ -75,98 +77,64 @@ class AnalysisWorker(CaptureAnalyzer, Protocol):
         """Stop the worker."""
 
 
-@dataclass(frozen=True, slots=True)
-class ResultRecorder:
-    """A writer of analysis outcomes, used by walks, imports and backlog runs."""
+def record_analysis(
+    store: Store,
+    saved: SavedCapture,
+    done: Future[EncodedResult],
+    started: float,
+    retryable: RetryableErrors = (),
+) -> VerdictReady | AnalysisFailed:
+    """Wait for a capture's analysis, store its result or failure, and return the message.
 
-    store: Store
-    view: WalkView | None
-    """The view of the capture's block, or None if the capture has no visit."""
-    deduplicate: bool = False
-    """Whether to skip recording a failure that is already recorded."""
-
-    def analyze(
-        self,
-        analyzer: CaptureAnalyzer,
-        saved: SavedCapture,
-        expectation: Expectation,
-        retryable: RetryableErrors = (),
-    ) -> VerdictReady | AnalysisFailed:
-        """Analyze a capture, wait, store the outcome with `record` and return its event.
-
-        WorkerStoppedError and the
-        `retryable` errors are raised without storing anything.
-        """
-        started = perf_counter()
-        done = analyzer.submit(saved, expectation)
-        return self.record(saved, expectation, started, done, retryable)
-
-    def record(
-        self,
-        saved: SavedCapture,
-        expectation: Expectation,
-        started: float,
-        done: Future[EncodedResult],
-        retryable: RetryableErrors = (),
-    ) -> VerdictReady | AnalysisFailed:
-        """Store the result or failure of the analysis future `done`, and return its event.
-
-        `started` is the `perf_counter` time of submission. WorkerStoppedError and the `retryable`
-        errors are raised without storing anything, so the capture stays pending.
-        """
-        try:
-            result = done.result()
-        except FieldcamError as error:
-            if isinstance(error, (WorkerStoppedError, *retryable)):
-                raise
-            self._record_failure(saved, error)
-            return AnalysisFailed(saved, expectation.tag_id, error)
-        duration_ms = (perf_counter() - started) * 1000
-        new = () if self.view is None else learn_cluster(self.view, saved.key, result)
-        # Use one transaction, so that a crash cannot separate a result from its new tag.
-        self.store.append(self._build_draft(saved.key, result, duration_ms), *new)
-        tag_id = new[0].tag_id if new else expectation.tag_id
-        return VerdictReady(saved, tag_id, result.parsed.verdict, duration_ms)
-
-    def _build_draft(self, capture: EntryId, result: EncodedResult, duration_ms: float) -> Draft:
-        """Build the database row for an analysis result, ready to append.
-
-        If another device's original result may still arrive by sync, the row gets the lowest
-        logical time so that the original wins. The operator's annotations refer to the original
-        result.
-        """
-        late = may_receive_result(self.store.database, capture, self.store.identity.device)
-        row = build_result_row(capture, result, duration_ms)
-        return Draft(row, new_id(), logical_time=MIN_LOGICAL_TIME if late else None)
-
-    def _record_failure(self, saved: SavedCapture, error: FieldcamError) -> None:
-        """Store an analysis failure, skipping an identical one if `deduplicate` is set."""
-        cause = type(error).__name__
-        if not (
-            self.deduplicate
-            and has_same_failure(self.store.database, saved.key, cause, error.message)
-        ):
-            self.store.append(AnalysisFailure(saved.key, cause, error.message))
-
-
-def store_inactive_result(store: Store, capture: EntryId, result: EncodedResult) -> EntryId:
-    """Store an inactive result, which affects neither growth nor screens until activated.
-
-    Raises:
-        StorageFullError: If the remaining space is needed for captures.
+    `started` is the `perf_counter` time of submission. WorkerStoppedError and the `retryable`
+    errors are raised without storing anything, so the capture stays pending.
     """
-    store.space.check()
-    row = build_result_row(capture, result, result.parsed.timing_ms.get("total", 0.0))
-    draft = Draft(row, new_id())
-    store.append(draft, Undo(draft.id), why=EntryReason.COMPARISON)
-    return draft.id
+    try:
+        verdict = (result := done.result()).decoded.verdict
+    except FieldcamError as error:
+        if isinstance(error, (WorkerStoppedError, *retryable)):
+            raise
+        failure = events.AnalysisFailure(
+            saved.key, type(error).__name__, escape_surrogates(error.message)
+        )
+        if (
+            store.load_capture(saved.key).facts.all(events.AnalysisFailure).count(failure)
+            < MAX_ATTEMPTS
+        ):
+            store.append(failure)
+        return AnalysisFailed(saved, store.load_capture(saved.key).tag_id, error)
+    duration_ms = (perf_counter() - started) * 1000
+    store.save_result(saved.key, result, duration_ms)
+    return VerdictReady(saved, store.load_capture(saved.key).tag_id, verdict, duration_ms)
+
+
+def analyze_capture(
+    store: Store,
+    analyzer: CaptureAnalyzer,
+    saved: SavedCapture,
+    expectation: Expectation,
+    retryable: RetryableErrors = (),
+) -> VerdictReady | AnalysisFailed:
+    """Analyze a capture outside a walk, and store the outcome as `record_analysis` does."""
+    started = perf_counter()
+    return record_analysis(store, saved, analyzer.submit(saved, expectation), started, retryable)
+
+
+def recall_expectation(capture: Capture) -> Expectation:
+    """Return what to expect when a capture is analyzed again."""
+    is_followed = any(each.is_followed for each in capture.facts.all(events.Analyzed))
+    tag_id = capture.tag_id
+    if capture.facts.last(events.TagCorrected) and capture.result is not None:
+        # The operator has said which cluster it is, so accept whichever tag it shows.
+        tag_id = tag_id if capture.result.tag_read is None else capture.result.tag_read
+    return Expectation(tag_id, is_followed=is_followed)
 
 
 @dataclass(frozen=True, slots=True)
 class AnalysisQueue:
     """The analysis requests of a walk. `post` returns their outcomes to the walk's thread."""
 
-    view: WalkView
+    visit: OpenVisit
     analysis: AnalysisWorker
     post: Callable[[Callable[[], None]], None]
     notify: Listener
@@ -178,6 +146,8 @@ class AnalysisQueue:
     """The captures currently submitted to the worker."""
     _timed_out: set[EntryId] = field(default_factory=set)
     """The captures that have timed out once."""
+    _repaired: set[EntryId] = field(default_factory=set)
+    """The captures that were analyzed again because their result was unreadable."""
     _views: dict[int, deque[tuple[SavedCapture, bool]]] = field(default_factory=dict)
     """The new views that await their result, by tag. Only the first of each is at the worker."""
 
@@ -204,7 +174,7 @@ class AnalysisQueue:
         """Hand a cluster's oldest view to the worker. If that fails, its views stay pending."""
         (saved, is_followed), is_submitted = self._views[tag_id][0], False
         try:
-            cluster_mm = self.view.get_list(tag_id).cluster_mm
+            cluster_mm = self.visit.now.load_list(tag_id).cluster_mm
             expected = Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
             is_submitted = self.submit(saved, expected, urgent=True)
         finally:
@@ -248,52 +218,48 @@ class AnalysisQueue:
             lambda done: self.post(partial(self._handle_outcome, saved, expectation, started, done))
         )
 
-    def reanalyze(self, tag_id: int) -> None:
-        """Analyze a cluster's last capture again, now that its tag was corrected."""
-        shown = self.view.get_displayed(tag_id, self.view.get_route())
-        if shown is None:
-            return
-        expected, summary = Expectation(tag_id), shown.record.result
-        if summary is not None and summary.tag_read is not None:
-            # Accept whichever tag the capture shows.
-            expected = replace(expected, tag_id=summary.tag_read)
-        saved = SavedCapture(shown.id, shown.left, shown.right, self.view.store.database_path)
-        self.submit(saved, expected, urgent=True)
+    def reanalyze(self, capture: Capture) -> None:
+        """Analyze a capture again, because its tag was corrected or its result is unreadable."""
+        saved = self.visit.now.season.locate_files(capture)
+        self.submit(saved, recall_expectation(capture), urgent=True)
 
-    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
+    def repair(self, unreadable: Iterable[EntryId]) -> None:
+        """Report each capture whose result is unreadable, and analyze it again, once."""
+        for key in set(unreadable) - self._repaired:
+            self._repaired.add(key)
+            capture = self.visit.now.season.captures[key]
+            message = (
+                f"The result for {capture.name} is corrupted. The photo will be analyzed again."
+            )
+            self.notify(CorruptionFound(message))
+            self.reanalyze(capture)
+
+    def measure_at(self, key: EntryId, at_px: PointPx | SpanPx) -> None:
         """Have the worker measure the fruit at a point or span, which is then added to the capture.
 
         Raises:
             CommandRefusedError: If the capture has no result.
         """
-        database = self.view.store.database
-        result = fetch_result(database, require_result(self.view, capture)[1].id)
-        saved = find_saved_capture(database, capture)
-        assert saved is not None  # It has a result.
+        season = self.visit.now.season
+        if (capture := season.captures.get(key)) is None or capture.result is None:
+            raise CommandRefusedError("This photo has not been analyzed.")
+        saved, result = season.locate_files(capture), season.load_view(capture).result
         attached = None if self.calibration is None else self.calibration.attach_to(saved)
         self.analysis.measure_at(attached or saved, result, at_px).add_done_callback(
-            lambda done: self.post(
-                partial(self._handle_measurement, capture, len(at_px) == 4, done)
-            )
+            lambda done: self.post(partial(self._handle_measurement, key, len(at_px) == 4, done))
         )
 
-    def _handle_measurement(
-        self, capture: EntryId, is_span: bool, done: Future[EncodedResult]
-    ) -> None:
+    def _handle_measurement(self, key: EntryId, is_span: bool, done: Future[EncodedResult]) -> None:
         """Store the fruitlet that the worker measured, or report why there is none."""
         try:
-            found = next(iter(done.result().decode().fruitlets), None)
+            found = next(iter(done.result().decoded.fruitlets), None)
         except FieldcamError as error:
             self.notify(Refused(str(error)))
             return
-
-        def add() -> str:
-            message = (add_spanned_fruitlet if is_span else add_fruitlet)(self.view, capture, found)
-            finish_if_done(self.view)
-            return message
-
         try:
-            self.notify(Done(self.view.store.transact(add)))
+            self.notify(
+                Done(self.visit.store.transact(add_outline, self.visit, key, found, is_span))
+            )
         except CommandRefusedError as refusal:
             self.notify(Refused(refusal.message, refusal.alternative))
 
@@ -302,13 +268,12 @@ class AnalysisQueue:
 
         Captures that failed `MAX_ATTEMPTS` times are skipped unless `again` is true.
         """
-        for pending in self.view.list_pending():
-            if pending.saved.key in self.in_progress:
-                continue
-            if again or pending.failures < MAX_ATTEMPTS:
-                self.submit(
-                    pending.saved, Expectation(pending.tag_expected), urgent=False, again=again
-                )
+        season = self.visit.now.season
+        for each in season.captures.values():
+            is_due = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
+            if each.result is None and each.id not in self.in_progress and is_due:
+                saved, expected = season.locate_files(each), Expectation(each.taken.tag_expected)
+                self.submit(saved, expected, urgent=False, again=again)
 
     def _handle_outcome(
         self,
@@ -321,9 +286,8 @@ class AnalysisQueue:
         self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
         retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)
-        recorder = ResultRecorder(self.view.store, self.view)
         try:
-            event = recorder.record(saved, expectation, started, done, retryable)
+            message = record_analysis(self.visit.store, saved, done, started, retryable)
         except WorkerStoppedError:
             return  # The worker's status reports this.
         except AnalysisTimeoutError:
@@ -332,16 +296,18 @@ class AnalysisQueue:
             return
         finally:
             self._release_view(saved, expectation.tag_id)
-        self.notify(self._continue_scan(event) if isinstance(event, VerdictReady) else event)
+        self.notify(self._continue_scan(message) if isinstance(message, VerdictReady) else message)
 
-    def _continue_scan(self, event: VerdictReady) -> VerdictReady:
-        """Add the next step to an event, and finish its scan if that is done or was left."""
-        record = find_capture_record(self.view.store.database, event.capture.key)
-        if record is None or record.visit != self.view.visit or self.is_passing(record.tag_id):
-            return event
-        if record.tag_id == self.view.get_current_tag():
-            self.view.store.transact(finish_if_done, self.view)
-            step = self.view.get_list(record.tag_id).next_step
-            return event if record.tag_id in self._views else replace(event, next_step=step)
-        self.view.store.transact(walk_on, self.view, record.tag_id)
-        return event
+    def _continue_scan(self, message: VerdictReady) -> VerdictReady:
+        """Add the next step to a message, and finish its scan if that is done or was left."""
+        visit, tag_id = self.visit, message.tag_id
+        if visit.now.season.captures[message.capture.key].day != visit.now.day or self.is_passing(
+            tag_id
+        ):
+            return message
+        if tag_id != visit.now.tag_id:
+            visit.store.transact(walk_on, visit, tag_id)
+            return message
+        visit.store.transact(finish_if_done, visit)
+        step = visit.now.load_list(tag_id).next_step
+        return message if tag_id in self._views else replace(message, next_step=step)

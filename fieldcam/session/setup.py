@@ -4,10 +4,10 @@ Every change is written immediately. Methods that change something return a stat
 InputError before writing anything.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
-from datetime import date, datetime, timedelta
+from dataclasses import dataclass, replace
+from datetime import date
 from functools import partial
 
 from fieldcam._util.text import format_count, normalize_name
@@ -17,48 +17,17 @@ from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
 from fieldcam.io.capture_folders import recording_day
+from fieldcam.journal import events
+from fieldcam.journal.entries import Moment
+from fieldcam.journal.season import Block, Season, Visit
 from fieldcam.report.growth_warnings import format_warnings
+from fieldcam.session.actions.undo import filter_undoable, revoke
 from fieldcam.session.blocks import import_route
 from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
-from fieldcam.store.journal import get_logical_time
-from fieldcam.store.queries.blocks import (
-    find_block,
-    get_block_members,
-    get_day_corrections,
-    get_merged_block,
-    get_settings,
-    get_tag_size_mm,
-    get_trees,
-    list_blocks,
-    list_recent_blocks,
-    list_sprays,
-    list_visits,
-)
-from fieldcam.store.queries.calipers import get_entered_sizes, list_caliper_entries
-from fieldcam.store.queries.captures import get_row
-from fieldcam.store.queries.walks import (
-    find_last_operator,
-    is_planned,
-    list_operators,
-    load_resume_state,
-)
-from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import Moment, now
-from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Spray, Tree
-from fieldcam.store.rows.walk import Event, EventKind, VisitDay
-from fieldcam.store.store import Store
-from fieldcam.store.undo import undo_last_setup
-from fieldcam.types import (
-    BlockSummary,
-    DataKind,
-    DayCorrection,
-    EntryId,
-    PlannedRoute,
-    Setting,
-    SprayRecord,
-    VisitSummary,
-)
-from fieldcam.types.events import DateChange
+from fieldcam.session.messages import DateChange
+from fieldcam.session.visit import find_last_walk
+from fieldcam.store.store import Store, now
+from fieldcam.types import DataKind, EntryId, PlannedRoute, Setting, SprayRecord
 from fieldcam.types.plausibility import format_setting_warning
 
 MAX_TREES = 10_000
@@ -73,8 +42,7 @@ Source: UMass Extension crop load guide (Clements 2017), based on Cornell's thin
 
 def to_visit_date(moment: Moment) -> date:
     """Return the visit date for a moment, so that a walk past midnight stays one visit."""
-    local: datetime = moment.utc + timedelta(minutes=moment.utc_offset_min)
-    return recording_day(local)
+    return recording_day(moment.at)
 
 
 def format_day(day: date) -> str:
@@ -109,7 +77,6 @@ def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str 
 class TreeInfo:
     """A tree with its measurements."""
 
-    id: EntryId
     label: str
     bloom_clusters: float | None
     """The tree's own bloom count, or else the block's."""
@@ -126,16 +93,15 @@ class SetupState:
     day: date
     operator: str | None
     operators: tuple[str, ...]
-    block: BlockSummary | None
+    block: Block | None
     blocks: tuple[str, ...]
     trees: tuple[TreeInfo, ...] = ()
     numbers: tuple[tuple[Setting, float], ...] = ()
     """The block-wide settings."""
     sprays: tuple[SprayRecord, ...] = ()
-    visits: tuple[VisitSummary, ...] = ()
+    visits: tuple[Visit, ...] = ()
     """The visits in date order."""
-    corrections: Mapping[EntryId, DayCorrection] = field(default_factory=dict)
-    """The date corrections by visit."""
+    clusters: int = 0
     planned: bool = False
     """Whether the route was imported rather than learned by walking."""
 
@@ -149,8 +115,8 @@ class WalkSetup:
 
     def __init__(self, store: Store, today: Callable[[], date] | None = None) -> None:
         self._store = store
-        self._start_time = get_logical_time(store.database)
-        """Rows written before this logical time cannot be undone here."""
+        self._start_seq = store.journal.list_devices()[store.identity.device].last_seq
+        """Entries up to this one cannot be undone here."""
         self.today = today or (lambda: to_visit_date(now()))
         self.operator: str | None = None
         self._block: EntryId | None = None
@@ -162,7 +128,8 @@ class WalkSetup:
     @property
     def block(self) -> EntryId | None:
         """The chosen block, or the one that it has since been merged into."""
-        return self._block and get_merged_block(self._store.database, self._block)
+        found = self._store.load_catalog().get_block(self._block or "")
+        return None if found is None else found.id
 
     @block.setter
     def block(self, block: EntryId | None) -> None:
@@ -170,20 +137,19 @@ class WalkSetup:
 
     def resume_operator(self) -> None:
         """Sign in the last operator, if there is one."""
-        name = find_last_operator(self._store.database, self._store.identity.device)
-        if name is not None:
-            self._store.sign_in(name)
-            self.operator = name
+        for each in self._store.load_catalog().facts.select(events.SignedIn):
+            if each.entry.device == self._store.identity.device:
+                self.operator = self._store.operator = each.entry.operator
 
     def resume(self) -> None:
         """Restore the last operator and block, and open today's visit if the date is plausible.
 
-        Without an unfinished walk, the newest block is chosen, such as one just imported.
+        If there has been no walk, the newest block is chosen, such as one just imported.
         """
         self.resume_operator()
-        last = load_resume_state(self._store.database)
-        newest = list_recent_blocks(self._store.database)
-        self.block = next(iter(newest), None) if last is None else last.block
+        newest = (block.id for block in self._store.list_recent_blocks())
+        last = find_last_walk(self._store)
+        self.block = next(newest, None) if last is None else last.block
         if (
             self.block is not None
             and self.get_clock_warning() is None
@@ -195,24 +161,37 @@ class WalkSetup:
 
     def get_state(self) -> SetupState:
         """Return a snapshot of the setup."""
-        database = self._store.database
-        found = list_blocks(database)
-        block = next((each for each in found if each.id == self.block), None)
+        catalog = self._store.load_catalog()
         state = SetupState(
             simulated=self._store.folder.kind is DataKind.SIMULATED,
             free_bytes=self._store.space.free_bytes,
             day=self.today(),
             operator=self.operator,
-            operators=list_operators(database),
-            block=block,
-            blocks=tuple(each.name for each in found),
+            operators=catalog.operators,
+            block=catalog.get_block(self._block or ""),
+            blocks=tuple(each.label for each in catalog.blocks),
         )
-        return state if block is None else self._with_block(state, block.id)
+        if state.block is None:
+            return state
+        season, trees = self._load_season(), []
+        for label in season.trees:
+            known = season.get_settings(label)
+            bloom = known.get(Setting.BLOOM_CLUSTERS_PER_TREE)
+            trees.append(TreeInfo(label, bloom, known.get(Setting.TRUNK_GIRTH_MM)))
+        return replace(
+            state,
+            trees=tuple(trees),
+            numbers=tuple(season.get_settings().items()),
+            sprays=season.sprays,
+            visits=tuple(season.visits.values()),
+            clusters=len(season.tree_of),
+            planned=season.is_planned,
+        )
 
     def sign_in(self, name: str) -> str:
         """Make this person the current operator and return a status message."""
-        self._store.sign_in(name)
-        self._store.append(Event(EventKind.SIGNED_IN))
+        self._store.operator = normalize_name(name)
+        self._store.append(events.SignedIn())
         self.operator = name
         return f"{name} is signed in."
 
@@ -221,7 +200,7 @@ class WalkSetup:
 
         Raise CommandRefusedError if there is no such block.
         """
-        found = find_block(self._store.database, name)
+        found = self._store.load_catalog().find_block(name)
         if found is None:
             raise CommandRefusedError(f"There is no block named {name}.")
         if found.id != self.block:
@@ -233,20 +212,17 @@ class WalkSetup:
 
         Raise CommandRefusedError if the name is taken.
         """
-        check_new_block(name, [each.name for each in list_blocks(self._store.database)])
-        self.block, self.visit = (
-            self._store.ensure_block(Block(name, orchard, variety, season)),
-            None,
-        )
+        check_new_block(name, [each.label for each in self._store.load_catalog().blocks])
+        created = events.BlockCreated(normalize_name(name), orchard, variety, season)
+        self.block, self.visit = self._store.ensure_block(created), None
         return f"Created block {name}."
 
     def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
         """Correct the block's orchard, variety and season, and return a status message."""
         # Correcting only one part of a merged block would split it.
-        parts = get_block_members(self._store.database, self._require_block())
-        self._store.append(
-            *(BlockDetails(each, orchard, variety, season) for each in parts), why=reason or None
-        )
+        parts = self._load_season().block.members
+        described = (events.BlockDescribed(each, orchard, variety, season) for each in parts)
+        self._store.append(*described, why=reason)
         return "Saved."
 
     def set_trees(self, count: int, confirmed: bool = False) -> str:
@@ -255,24 +231,26 @@ class WalkSetup:
         Raise CommandRefusedError if it has more already or a planned route defines its trees,
         and SetupConfirmationError if there are implausibly many and they are not `confirmed`.
         """
-        block = self._require_block()
-        labels = set(get_trees(self._store.database, block).values())
-        check_trees(count, len(labels), is_planned(self._store.database, block))
+        season = self._load_season()
+        labels = season.trees
+        check_trees(count, len(labels), season.is_planned)
         if count > MAX_SAMPLED_TREES and not confirmed:
             raise SetupConfirmationError(
                 f"{count} is a lot of sampled trees. Count only the trees that you measure.",
                 partial(self.set_trees, count, confirmed=True),
             )
         free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)
-        new = [Tree(block, next(free)) for _ in range(count - len(labels))]
-        self._store.append(*new)
+        if new := [
+            events.TreeListed(season.block.id, next(free)) for _ in range(count - len(labels))
+        ]:
+            self._store.append(*new)
         return f"The block has {format_count(count, 'sampled tree')}."
 
     def set_setting(
         self,
         name: Setting,
         value: float | None,
-        tree: EntryId | None = None,
+        tree: str | None = None,
         confirmed: bool = False,
     ) -> str:
         """Store a number for the block or one of its trees. None marks it as unknown.
@@ -285,15 +263,13 @@ class WalkSetup:
             raise SetupConfirmationError(warning, write)
         return write()
 
-    def _write_setting(self, name: Setting, value: float | None, tree: EntryId | None) -> str:
+    def _write_setting(self, name: Setting, value: float | None, tree: str | None) -> str:
         """Store a setting and return a status message with warnings about unusual trees."""
-        self._store.append(BlockSetting(self._require_block(), name, value or 0.0, tree))
+        self._store.append(events.SettingChanged(self._require_block(), name, value or None, tree))
         if not value:
             return "The value is now unknown."
-        database, block = self._store.database, self._require_block()
-        unusual = find_unusual_values(
-            [get_settings(database, block, each) for each in get_trees(database, block)]
-        )
+        season = self._load_season()
+        unusual = find_unusual_values(list(map(season.get_settings, season.trees)))
         return " ".join(("Saved.", *format_warnings(check_tree_settings(unusual))))
 
     @property
@@ -301,16 +277,17 @@ class WalkSetup:
         """The visit and its tag size in mm. A change of either starts a new walk."""
         if self.block is None:
             return None, None
-        return self.visit, get_tag_size_mm(self._store.database, self.block)
+        return self.visit, self._load_season().tag_size_mm
 
     def add_spray(self, day: date, product: str, rate: str) -> str:
         """Record a thinning spray and return a status message."""
-        self._store.append(Spray(self._require_block(), day, product, rate))
+        self._store.append(events.Sprayed(self._require_block(), day, product, rate))
         return f"Recorded {product} on {day}."
 
-    def remove_spray(self, spray: EntryId) -> str:
+    def remove_spray(self, spray: SprayRecord) -> str:
         """Revoke a spray that was recorded by mistake and return a status message."""
-        self._store.undo(spray)
+        block, day = self._require_block(), spray.sprayed_on
+        self._store.append(events.Sprayed(block, day, spray.product, is_removed=True))
         return "The spray was removed."
 
     def plan_route(self, route: PlannedRoute) -> str:
@@ -322,30 +299,40 @@ class WalkSetup:
 
         Raise CommandRefusedError if there is none.
         """
-        undone = undo_last_setup(self._store, self._require_block(), self._start_time)
-        if undone is None:
+        season, device = self._load_season(), self._store.identity.device
+        changes = (
+            entry
+            for entry in season.catalog.entries
+            if any((events.BlockChange, each) in entry.by_subject for each in season.block.members)
+        )
+        own = (
+            e for e in (*season.entries, *changes) if e.device == device and e.seq > self._start_seq
+        )
+        if not (steps := filter_undoable(own, [events.UndoScope.SETUP])):
             raise CommandRefusedError("There is nothing to undo since the app started.")
-        return f"Undone: {undone.label}."
+        return f"Undone: {revoke(self._store, max(steps, key=lambda entry: entry.seq))}."
 
     def get_clock_warning(self) -> str | None:
         """Return a warning if today's date is too early or the clock went backward."""
         if self._store.folder.kind is DataKind.SIMULATED:
             return None  # Simulated dates do not come from the clock.
-        day, walked = self.today(), self._get_visit_days()
-        last = load_resume_state(self._store.database)
+        day, walked = self.today(), list(self._load_season().visits)
+        last = find_last_walk(self._store)
         if day in walked or last is None:
             return format_clock_warning(day, () if day in walked else walked)
-        return format_clock_warning(day, (*walked, last.day))
+        return format_clock_warning(
+            day, (*walked, self._store.load_season(last.block).days[last.visit])
+        )
 
     def get_season_warning(self) -> str | None:
         """Return a warning if today is outside this block's season."""
-        block = get_row(self._store.database, "block", self._require_block())
-        return format_season_warning(block["name"], self.today(), self._get_visit_days())
+        season = self._load_season()
+        return format_season_warning(season.block.name, self.today(), season.visits)
 
     def open_visit(self, day: date) -> None:
         """Open the block's visit on this day, regardless of the clock."""
         self.visit = self._store.ensure_visit(self._require_block(), day)
-        self._store.append(Event(EventKind.VISIT_OPENED, self.visit))
+        self._store.append(events.WalkOpened(self._require_block(), self.visit))
         self._opened_on = self.today()
 
     def check_date(self) -> DateChange | None:
@@ -356,8 +343,7 @@ class WalkSetup:
         day, visit = self.today(), self.visit
         if visit is None or day == self._opened_on:
             return None
-        row = get_row(self._store.database, "current_visit", visit)
-        visit_date = date.fromisoformat(row["day"])
+        visit_date = self._load_season().days[visit]
         return None if visit_date == day else DateChange(visit_date, day)
 
     def keep_day(self) -> str:
@@ -365,60 +351,34 @@ class WalkSetup:
         self._opened_on = self.today()
         return "Continuing the visit."
 
-    def correct_day(self, visit: EntryId, day: date, reason: str = "") -> str:
+    def correct_day(self, before: date, day: date, reason: str = "") -> str:
         """Change the date of a visit, for all crews and with its caliper sizes; return a message.
 
         Raise CommandRefusedError if the visit already has that date.
         """
-        database = self._store.database
-        before = date.fromisoformat(get_row(database, "current_visit", visit)["day"])
+        visits = self._load_season().visits
         if day == before:
             raise CommandRefusedError(f"The visit is already dated {format_day(day)}.")
-        twice = day in self._get_visit_days()
-        self._store.transact(self._correct_day, before, day, reason or None)
-        message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
-        return f"{message} That day now has two visits, which count as one." if twice else message
-
-    def _correct_day(self, before: date, day: date, reason: str | None) -> None:
-        """Write the rows that move the visits and caliper sizes from `before` to `day`."""
-        typed = get_entered_sizes(self._store.database, self._require_block(), before)
-        # A size that a later "fallen" superseded must not become the latest entry again.
-        entries = list_caliper_entries(self._store.database, self._require_block())
-        absent = {(e.tag_id, e.fruit) for e in entries if e.day == before and e.answer is not None}
-        rows = [replace(s, day=day) for s in typed.values() if (s.tag_id, s.fruit) not in absent]
-        visits = list_visits(self._store.database, self._require_block())
-        moved = [VisitDay(each.id, day) for each in visits if each.day == before]
-        self._store.append(*moved, *rows, *map(Undo, typed), why=reason)
-
-    def _get_visit_days(self) -> tuple[date, ...]:
-        """Return the dates of the chosen block's visits in ascending order."""
-        return tuple(
-            visit.day for visit in list_visits(self._store.database, self._require_block())
+        if before not in visits:
+            raise CommandRefusedError(f"There is no visit on {format_day(before)} any longer.")
+        self._store.append(
+            *(events.VisitRedated(each, day) for each in visits[before].ids), why=reason
         )
+        message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
+        return (
+            f"{message} That day now has two visits, which count as one."
+            if day in visits
+            else message
+        )
+
+    def _load_season(self) -> Season:
+        return self._store.load_season(self._require_block())
 
     def _require_block(self) -> EntryId:
         """Return the chosen block's ID, or raise CommandRefusedError if none is chosen."""
         if self.block is None:
             raise CommandRefusedError("Choose or create a block first.")
         return self.block
-
-    def _with_block(self, state: SetupState, block: EntryId) -> SetupState:
-        """Return the setup state with the block's trees and settings filled in."""
-        database = self._store.database
-        found = []
-        for tree, label in get_trees(database, block).items():
-            known = get_settings(database, block, tree)
-            bloom = known.get(Setting.BLOOM_CLUSTERS_PER_TREE)
-            found.append(TreeInfo(tree, label, bloom, known.get(Setting.TRUNK_GIRTH_MM)))
-        return replace(
-            state,
-            trees=tuple(found),
-            numbers=tuple(get_settings(database, block).items()),
-            sprays=list_sprays(database, block),
-            visits=list_visits(database, block),
-            corrections=get_day_corrections(database, block),
-            planned=is_planned(database, block),
-        )
 
 
 def check_new_block(name: str, known: Sequence[str]) -> None:

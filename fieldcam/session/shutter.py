@@ -14,22 +14,20 @@ from time import perf_counter
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
+from fieldcam.journal.entries import Moment
 from fieldcam.session.calibration import CameraCalibration
-from fieldcam.store.queries.walks import find_move_after
-from fieldcam.store.rows.base import Moment, now
-from fieldcam.store.rows.walk import Event
-from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Position, Preview, RawPair, SavedCapture, SideBySideFrame
-from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.events import (
+from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
     Saved,
-    ShutterEvent,
+    ShutterMessage,
     StorageFailed,
     TaskFailed,
     WalkCrashed,
 )
+from fieldcam.store.store import Store, now
+from fieldcam.types import EntryId, Position, Preview, RawPair, SavedCapture, SideBySideFrame
+from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewAnalyzer
 
 PREVIEW_DEADLINE_S = 1.0
@@ -45,7 +43,7 @@ class Shot:
     """A request for one capture."""
 
     tag_id: int | None
-    tree: EntryId | None
+    tree: str | None
     """The tree at the time of the request. A new tag is assigned to it."""
     logical_time: int
     """The journal's time at the request."""
@@ -57,7 +55,7 @@ class Shot:
 class ShutterCallbacks:
     """The receivers of the camera thread's reports. They must only forward them."""
 
-    camera: Callable[[ShutterEvent], None]
+    camera: Callable[[ShutterMessage], None]
     """Receives whatever does not answer a request."""
     outcome: Callable[[Saved | CameraFailed | StorageFailed], None]
     """Receives the answer to each `fire`."""
@@ -248,22 +246,16 @@ class Shutter:
     ) -> SavedCapture:
         return self._store.save(
             raw,
-            visit=self._visit,
+            self._visit,
             tag_expected=shot.tag_id,
             view=shot.view,
             retake_of=shot.retake_of,
             shutter=shutter,
             tree=shot.tree,
-            calibration=None if self._calibration is None else self._calibration.name,
+            calibration=None if self._calibration is None else self._calibration.stored,
             position=position,
-            # A slow capture must not take the operator back from where a key has led since.
-            followed_by=partial(self._repeat_move, shot),
+            requested_at=shot.logical_time,
         )
-
-    def _repeat_move(self, shot: Shot) -> tuple[Event, ...]:
-        device = self._store.identity.device
-        move = find_move_after(self._store.database, self._visit, device, shot.logical_time)
-        return () if move is None else (move,)
 
     def _close_camera(self) -> None:
         """Close and forget the camera if it is open, reporting any error without raising it."""

@@ -13,14 +13,14 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-
-from sqlite_utils import Database
+from typing import Concatenate, ParamSpec
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
-from fieldcam.errors import CorruptResultError, FieldcamError
-from fieldcam.session.actions.dispatch import apply_command
+from fieldcam.errors import FieldcamError
+from fieldcam.session import messages
+from fieldcam.session.actions import Outcome
 from fieldcam.session.actions.navigation import (
     check_photo_is_due,
     follow_aim,
@@ -28,27 +28,30 @@ from fieldcam.session.actions.navigation import (
     plan_shot,
 )
 from fieldcam.session.actions.scans import finish_if_done
-from fieldcam.session.background import BackgroundSync, BackgroundVerifier, GpsTracker
+from fieldcam.session.background import (
+    BackgroundSync,
+    BackgroundTables,
+    BackgroundVerifier,
+    GpsTracker,
+)
 from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.capture import CaptureMachine, MoveTo, Order, TakePhoto, TakePreview
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
+from fieldcam.session.messages import DateChange, Listener
 from fieldcam.session.previews import FRAME_S, PreviewFeed, PreviewFile, get_preview_folder
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
-from fieldcam.session.view import WalkView
-from fieldcam.store.captures import CORRUPT_REASON
-from fieldcam.store.queries.blocks import get_tag_size_mm
-from fieldcam.store.queries.captures import get_row
-from fieldcam.store.queries.history import find_capture_record
+from fieldcam.session.visit import OpenVisit, VisitReader
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Preview, cluster_name, events
-from fieldcam.types import commands as c
+from fieldcam.types import EntryId, Preview, cluster_name
 from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.events import DateChange, Listener
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
+
+_Params = ParamSpec("_Params")
 
 
 def _same_day() -> None:
@@ -74,7 +77,7 @@ class LiveWalk:
         visit: EntryId,
         open_camera: Callable[[], StereoCamera],
         start_analysis: Callable[[Callable[[AnalysisStatus], None]], AnalysisWorker],
-        listener: events.Listener,
+        listener: messages.Listener,
         deadline_s: float = CAPTURE_TIMEOUT_S,
         calibration: CameraCalibration | None = None,
         another_day: Callable[[], DateChange | None] = _same_day,
@@ -91,30 +94,33 @@ class LiveWalk:
         apart.
         """
         self._store, self._notify, self._check_date = store, listener, another_day
-        self._view = WalkView(store, visit)
+        self._visit = OpenVisit(store, visit)
         self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
-        self._machine = CaptureMachine(self._view.get_route())
+        self._machine = CaptureMachine(self._visit.now.route)
         self._is_stale = False
         """Whether a task has run since the state was last published."""
         self._camera_error = ""
         self._camera_notes: tuple[str, ...] = ()
-        refresh = partial(self.submit, c.Refresh())
+        self._tabled: object = None
+        """The season for which the tables were last updated."""
+        refresh = self.refresh
         self._analysis = start_analysis(lambda status: refresh())
         self._calibration = calibration
         self._results = AnalysisQueue(
-            self._view, self._analysis, self._inbox.put, listener, self._is_passing, calibration
+            self._visit, self._analysis, self._inbox.put, listener, self._is_passing, calibration
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
         shared = PreviewFile(get_preview_folder(store.folder.path))
         self._previews = PreviewFeed(shared, listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
+        self._tables = BackgroundTables(store, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
         callbacks = ShutterCallbacks(
-            camera=lambda event: self._inbox.put(partial(self._handle_camera_event, event)),
-            outcome=lambda event: self._inbox.put(partial(self._handle_outcome, event)),
+            camera=lambda message: self._inbox.put(partial(self._handle_camera_message, message)),
+            outcome=lambda message: self._inbox.put(partial(self._handle_outcome, message)),
             preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
-            pressed=partial(self.submit, c.Shoot()),
+            pressed=self.shoot,
         )
         previews, position = previews or PreviewProcess(WorkerConfig(None)), self._gps.get_position
         self._shutter = Shutter(
@@ -123,9 +129,52 @@ class LiveWalk:
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
 
-    def submit(self, command: c.Command) -> None:
-        """Submit a command, which runs in the walk's thread, and return."""
-        self._inbox.put(partial(self._handle, command))
+    def do(
+        self,
+        command: Callable[Concatenate[OpenVisit, _Params], str | Outcome],
+        *args: _Params.args,
+        **kwargs: _Params.kwargs,
+    ) -> None:
+        """Queue one of the commands in `actions/`, with its arguments."""
+        self._submit(partial(self._write, lambda: command(self._visit, *args, **kwargs)))
+
+    def shoot(self) -> None:
+        """Add a view to the current scan, as the camera's shutter button does."""
+        self._submit(self._press)
+
+    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
+        """Start or stop the previews, with which the walk follows the operator from tag to tag.
+
+        `is_automatic` says whether to start a pass as soon as the aim is good.
+        """
+        self._submit(partial(self._machine.set_live, is_on, is_automatic))
+        if not is_on:
+            self._submit(self._previews.clear)
+
+    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
+        """Measure the fruit at a point or span of any capture, and add it to its cluster."""
+        self._submit(partial(self._results.measure_at, capture, at_px))
+
+    def restart_analysis(self) -> None:
+        """Restart a stopped worker and analyze the pending captures."""
+
+        def restart() -> str:
+            self._analysis.restart()
+            self._results.submit_pending(again=True)
+            return "The analysis was restarted."
+
+        self._submit(restart)
+
+    def start_sync(self, target: str = "") -> None:
+        """Sync in the background: to all known remotes, or only to a new `target`."""
+        self._submit(partial(self._sync.start, target))
+
+    def refresh(self) -> None:
+        """Publish the state again, for example because another process wrote to the store."""
+        self._inbox.put(lambda: None)
+
+    def _submit(self, task: Callable[[], str | None]) -> None:
+        self._inbox.put(partial(self._handle, task))
 
     @property
     def is_responsive(self) -> bool:
@@ -144,116 +193,67 @@ class LiveWalk:
         self._analysis.close()
         self._inbox.put(None)
         self._thread.join()
+        self._tables.close()
         self._gps.close()
         self._previews.clear()
 
-    def _handle(self, command: c.Command, confirmed: bool = False) -> None:
-        """Run an operator command and report its outcome, refusal or need for confirmation."""
+    def _handle(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
+        """Run an operator's request and report its outcome, refusal or need for confirmation."""
+        photo, visit = self._machine.in_flight, self._visit
+        is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
+        visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_elsewhere
+        visit.is_confirmed, visit.date_change = confirmed, self._check_date()
         try:
-            done = self._dispatch(command, confirmed)
+            done = task()
         except ConfirmationRequiredError as warning:
-            again = partial(self._handle, command, confirmed=True)
-            self._notify(
-                events.ConfirmationRequested(warning.message, partial(self._inbox.put, again))
-            )
+            again = partial(self._inbox.put, partial(self._handle, task, confirmed=True))
+            self._notify(messages.ConfirmationRequested(warning.message, again))
         except CommandRefusedError as refusal:
-            self._notify(events.Refused(refusal.message, refusal.alternative))
+            self._notify(messages.Refused(refusal.message, refusal.alternative))
         except DateChangedError as question:
-            self._notify(events.DateConfirmationRequested(question.day))
+            self._notify(messages.DateConfirmationRequested(question.day))
         else:
             if done:
-                self._notify(events.Done(done))
+                self._notify(messages.Done(done))
 
-    def _dispatch(self, command: c.Command, confirmed: bool) -> str:
-        """Route an operator command to its handler and return a status message."""
-        match command:
-            case c.StartPreview(is_automatic):
-                self._machine.set_live(True, is_automatic)
-                return ""
-            case c.StopPreview():
-                self._machine.set_live(False)
-                self._previews.clear()
-                return ""
-            case c.Shoot():
-                self._press(confirmed)
-                return ""
-            case c.MeasureAt(capture, at_px):
-                self._results.measure_at(capture, at_px)
-                return ""
-            case c.RestartAnalysis():
-                self._analysis.restart()
-                self._results.submit_pending(again=True)
-                return "The analysis was restarted."
-            case c.StartSync(target):
-                return self._sync.start(target)
-            case c.Refresh():
-                return ""
-            case _:
-                return self._write(command, confirmed)
-
-    def _write(self, command: c.WriteCommand, confirmed: bool) -> str:
-        """Apply a command in one database transaction and return its status message.
-
-        A tag correction also starts a new analysis of the capture.
-        """
-        if isinstance(command, c.CaptureCommand) and not getattr(command, "capture", None):
-            self._check_shown()
-        if isinstance(command, c.EnterCaliper) and (day := self._check_date()) is not None:
-            raise DateChangedError(day)
-        before = self._view.get_location()
-        done = self._store.transact(apply_command, self._view, command, confirmed)
-        self._note_command(command, before[0])
-        if isinstance(command, c.CorrectTag):
-            self._results.reanalyze(command.tag_id)
-        if self._view.get_location() != before and self._machine.cancel_press():
-            return f"{done} The queued photo of {cluster_name(before[0])} was canceled."
-        return done
-
-    def _note_command(self, command: c.WriteCommand, before: int | None) -> None:
-        """Tell the machine if a command has finished or reopened a scan of this visit."""
-        # An undo moves to the cluster that it applies to.
-        tag_id = self._view.get_current_tag() if isinstance(command, c.UndoLast) else before
-        if (capture := getattr(command, "capture", None)) is not None:
-            record = find_capture_record(self._store.database, capture)
-            if record is None or record.visit != self._view.visit:
-                return
-            tag_id = record.tag_id
-        if isinstance(command, c.FinishScan):
-            self._machine.close_scan(tag_id)
-        elif isinstance(command, c.Retake | c.AddByHand | c.UndoLast):
-            self._machine.reopen_scan(tag_id)
-
-    def _check_shown(self) -> None:
-        """Raise CommandRefusedError if a photo of the current cluster is still being taken."""
-        photo = self._machine.in_flight
-        is_elsewhere = photo is not None and photo.tag_id != self._view.get_current_tag()
-        if self._machine.camera is CameraState.EXPOSING and not is_elsewhere:
-            raise CommandRefusedError(
-                "A photo of this cluster is being taken. Wait until it appears."
+    def _write(self, command: Callable[[], str | Outcome]) -> str:
+        """Run a command in one transaction, tell the machine, and return the status message."""
+        before, outcome = self._visit.now.location, self._store.transact(command)
+        outcome, now = Outcome(outcome) if isinstance(outcome, str) else outcome, self._visit.now
+        if outcome.finished is not None:
+            self._machine.close_scan(outcome.finished)
+        if outcome.reopened is not None:
+            self._machine.reopen_scan(outcome.reopened)
+        if outcome.retagged is not None and now.last_capture is not None:
+            self._results.reanalyze(now.last_capture)
+        if now.location != before and self._machine.cancel_press():
+            return (
+                f"{outcome.message} The queued photo of {cluster_name(before.tag_id)} was canceled."
             )
+        return outcome.message
 
-    def _press(self, confirmed: bool) -> None:
+    def _press(self) -> None:
         """Take a single photo of the cluster that the operator means.
 
         Raises:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
                 operator may have moved on before a second one is taken.
             DateChangedError: If the date has changed during the visit.
-            ConfirmationRequiredError: If no photo is due and `confirmed` is false.
+            ConfirmationRequiredError: If no photo is due.
         """
         machine = self._machine
         if machine.is_busy:
             raise CommandRefusedError("A photo is being taken. Wait until it is saved.")
         if machine.camera is CameraState.LOST:
             raise CommandRefusedError(f"No photo was taken. {self._camera_error}")
-        if (day := self._check_date()) is not None:
-            raise DateChangedError(day)
+        if self._visit.date_change is not None:
+            raise DateChangedError(self._visit.date_change)
         self._update_machine()
-        if not confirmed:
+        if not self._visit.is_confirmed:
             subject, is_for_next = machine.subject, machine.is_pressed_for_next
-            self._store.transact(move_to_subject, self._view, subject, is_for_next)
-            if subject is None or subject != self._view.get_current_tag():
-                check_photo_is_due(self._view)
+            self._store.transact(move_to_subject, self._visit, subject, is_for_next)
+            if subject is None or subject != self._visit.now.tag_id:
+                check_photo_is_due(self._visit.now)
             self._update_machine()
         machine.press()
 
@@ -279,13 +279,13 @@ class LiveWalk:
                 if self._is_stale and self._inbox.empty():
                     self._attempt(self._publish)
         except Exception as error:
-            self._notify(events.WalkCrashed(as_fieldcam_error(error)))
+            self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
 
     def _handle_preview(self, answer: _AnalyzedPreview) -> None:
         if (preview := answer.preview) is None:
             self._machine.note_preview(None)
         elif cue := self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready):
-            self._previews.show(events.Previewed(preview.left, cue))
+            self._previews.show(messages.Previewed(preview.left, cue))
 
     def _carry_out(self, order: Order) -> None:
         if isinstance(order, TakePreview):
@@ -296,22 +296,24 @@ class LiveWalk:
             case TakePhoto():
                 self._fire(order)
             case MoveTo(tag_id):
-                self._store.transact(follow_aim, self._view, tag_id)
-            case events.PassStarted():
+                self._store.transact(follow_aim, self._visit, tag_id)
+            case messages.PassStarted():
                 self._notify(order)
-            case events.PassEnded():
+            case messages.PassEnded():
                 self._notify(order)
-                self._store.transact(finish_if_done, self._view)
+                self._store.transact(finish_if_done, self._visit)
 
     def _fire(self, photo: TakePhoto) -> None:
         """Ask the camera thread for a photo, or tell the machine that there will be none."""
         is_fired = False
         try:
             if photo.is_followed and (day := self._check_date()) is not None:
-                self._notify(events.DateConfirmationRequested(day))
-            elif (shot := plan_shot(self._view)).tag_id == photo.tag_id:  # A move can fail.
+                self._notify(messages.DateConfirmationRequested(day))
+            elif (shot := plan_shot(self._visit.now)).tag_id == photo.tag_id:  # A move can fail.
                 self._shutter.fire(shot)
                 is_fired = True
+                if shot.tag_id is not None and shot.view == 1:
+                    self._tables.prepare(self._visit.now.season, shot.tag_id)
         finally:
             if not is_fired:
                 self._machine.note_outcome(is_saved=False)
@@ -320,38 +322,29 @@ class LiveWalk:
         return tag_id is not None and tag_id == self._machine.passing
 
     def _update_machine(self) -> None:
-        view, tag_id = self._view, self._view.get_current_tag()
-        self._machine.note_walk(view.get_route(), tag_id, view.get_list(tag_id), self._results.tags)
+        now = self._visit.now
+        self._machine.note_walk(
+            now.route, now.tag_id, now.load_list(now.tag_id), self._results.tags
+        )
 
     def _try(self, task: Callable[[], None]) -> None:
         """Run a task, reporting any error instead of raising it."""
         try:
             self._attempt(task)
         except Exception as error:
-            self._notify(events.TaskFailed(as_fieldcam_error(error)))
+            self._notify(messages.TaskFailed(as_fieldcam_error(error)))
 
     def _attempt(self, task: Callable[[], None]) -> None:
-        """Run a task, reporting a FieldcamError as a storage failure instead of raising it.
-
-        A corrupted result is revoked, and its capture is analyzed again.
-        """
+        """Run a task, reporting a FieldcamError as a storage failure instead of raising it."""
         try:
-            try:
-                task()
-            except CorruptResultError as error:
-                self._revoke_corrupt(error)
+            task()
         except FieldcamError as error:
-            self._notify(events.StorageFailed(error))
-
-    def _revoke_corrupt(self, error: CorruptResultError) -> None:
-        self._notify(events.CorruptionFound(f"{error.message} The photo will be analyzed again."))
-        self._store.undo(error.result_id, why=CORRUPT_REASON)
-        self._results.submit_pending(again=False)
-        self.submit(c.Refresh())
+            self._notify(messages.StorageFailed(error))
 
     def _publish(self) -> None:
         """Send the current walk state, with camera and analysis status, to the listener."""
-        state, self._is_stale = self._view.build_state(), False
+        state, self._is_stale = self._visit.build_state(), False
+        self._results.repair(state.unreadable)
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
         machine, listed = self._machine, state.fruitlets
@@ -368,36 +361,40 @@ class LiveWalk:
             uncalibrated=self._uncalibrated,
             gps=self._gps.poll_status(),
         )
-        self._notify(events.Changed(published))
+        self._notify(messages.Changed(published))
+        is_scanning = machine.passing is not None or self._results.tags
+        if state.season is not self._tabled and not is_scanning:
+            self._tabled = state.season
+            self._tables.update(state.season.block.id)
 
     @property
     def _uncalibrated(self) -> str:
         """Return why captures cannot be analyzed for lack of a calibration, or "" if they can."""
         return "" if self._calibration is None else self._calibration.problem
 
-    def _report_sync(self, event: events.SyncEnded) -> None:
-        """Queue a sync event so that it is reported after the message that the sync started."""
-        self._inbox.put(partial(self._notify, event))
+    def _report_sync(self, message: messages.SyncEnded) -> None:
+        """Queue a sync message so that it is reported after the message that the sync started."""
+        self._inbox.put(partial(self._notify, message))
 
-    def _handle_outcome(self, event: events.ShutterEvent) -> None:
+    def _handle_outcome(self, message: messages.ShutterMessage) -> None:
         """Tell the machine what became of its photo, and have a saved one analyzed."""
         photo = self._machine.in_flight
         assert photo is not None  # The camera thread answers each shot once.
-        self._machine.note_outcome(isinstance(event, events.Saved))
-        self._handle_camera_event(event)
-        if isinstance(event, events.Saved):
-            self._results.submit_view(event.capture, photo.tag_id, photo.is_followed)
+        self._machine.note_outcome(isinstance(message, messages.Saved))
+        self._handle_camera_message(message)
+        if isinstance(message, messages.Saved):
+            self._results.submit_view(message.capture, photo.tag_id, photo.is_followed)
 
-    def _handle_camera_event(self, event: events.ShutterEvent) -> None:
-        """Update the camera's state for an event from the camera thread, and pass the event on."""
-        if isinstance(event, events.CameraFailed) and event.lost:
+    def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
+        """Update the camera's state for a message from the camera thread, and pass that on."""
+        if isinstance(message, messages.CameraFailed) and message.lost:
             self._machine.note_camera(is_ready=False)
-            self._camera_error = str(event.error)
-        elif isinstance(event, events.CameraReady):
+            self._camera_error = str(message.error)
+        elif isinstance(message, messages.CameraReady):
             self._machine.note_camera(is_ready=True)
-            self._camera_notes = tuple(n for n in event.notes if n != self._uncalibrated)
-        if not (isinstance(event, events.CameraFailed) and event.is_repeated):
-            self._notify(event)
+            self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
+        if not (isinstance(message, messages.CameraFailed) and message.is_repeated):
+            self._notify(message)
 
 
 def _ignore_status(status: AnalysisStatus) -> None:
@@ -435,7 +432,8 @@ class WalkConfig:
         self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None
     ) -> LiveWalk:
         """Start a walk of this visit. With `setup`, the date is checked before each capture."""
-        analysis = with_block_tag_size(self.config, store.database, visit)
+        size_mm = VisitReader(store, visit).now.season.tag_size_mm  # Previews need it too.
+        analysis = replace(self.config, settings=replace(self.config.settings, tag_size_mm=size_mm))
         return LiveWalk(
             store,
             visit,
@@ -449,9 +447,3 @@ class WalkConfig:
             previews=PreviewProcess(analysis),
             frame_s=self.frame_s,
         )
-
-
-def with_block_tag_size(setup: WorkerConfig, database: Database, visit: EntryId) -> WorkerConfig:
-    """Return a worker configuration with the block's tag size, which previews use too."""
-    size_mm = get_tag_size_mm(database, get_row(database, "current_visit", visit)["block"])
-    return replace(setup, settings=replace(setup.settings, tag_size_mm=size_mm))

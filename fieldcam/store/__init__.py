@@ -1,1 +1,1 @@
-"""The data folder: crash-safe storage of raw captures, results and annotations."""
+"""The data folder: the journal and the images on disk, the tables for SQL, and recovery."""

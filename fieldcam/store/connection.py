@@ -12,20 +12,24 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from time import monotonic, sleep
-from typing import Any, TypeVar
+from typing import Any
 from uuid import uuid4
 from weakref import WeakKeyDictionary
 
 from sqlite_utils import Database
 
-from fieldcam._util.text import escape_surrogates, normalize_name
-from fieldcam.errors import CorruptDatabaseError, StorageBusyError, StorageError, StorageFullError
-from fieldcam.store.rows.base import from_columns
-
-_RowT = TypeVar("_RowT")
+from fieldcam.errors import (
+    CorruptDatabaseError,
+    DatabaseVersionError,
+    StorageBusyError,
+    StorageError,
+    StorageFullError,
+)
 
 APPLICATION_ID = 0x66636D31
 """`fcm1` in ASCII: marks a file as fieldcam's."""
+SCHEMA_VERSION = 13
+"""SQLite's `user_version`. Versions up to 0.4.0 used 12 or less."""
 _LOG_HEADER_BYTES = 32
 BUSY_TIMEOUT_S = 30.0
 """How long a writer waits for other writers."""
@@ -35,7 +39,7 @@ _FULL = 2
 _FILES: WeakKeyDictionary[Database, Path] = WeakKeyDictionary()
 _DISK_FULL_BYTES = 1 << 20
 _CORRUPT = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
-_CORRUPT_MESSAGES = ("malformed JSON", "Could not decode to UTF-8")
+_CORRUPT_MESSAGES = ("Could not decode to UTF-8",)
 """Signs of corruption that have no SQLite error code."""
 _UNWRITABLE = (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_PERM)
 _BUSY = (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
@@ -53,28 +57,31 @@ def get_wal_index_path(path: Path) -> Path:
     return path.with_name(f"{path.name}-shm")
 
 
-def connect(path: Path, original: Path | None = None) -> Database:
+def connect(path: Path) -> Database:
     """Open a writable connection, creating the file if necessary.
 
-    Only one thread at a time may use the connection, but any thread may close it. If the file is a
-    copy, `get_database_path` returns `original`, so that the photos next to that are found.
+    Only one thread at a time may use the connection, but any thread may close it.
+
+    Raises:
+        StorageError: If the file is not a database of this version. It is then left unchanged.
     """
     with translate_sqlite_errors(path):
         connection = sqlite3.connect(
             path, timeout=BUSY_TIMEOUT_S, isolation_level=None, check_same_thread=False
         )
-        # Version 0.1.0 stored names as typed, so look-ups before a write normalize both sides.
-        connection.create_function("normalize_name", 1, normalize_name, deterministic=True)
         database = Database(connection)
         try:
-            check_application_id(database, path)
+            _check_version(connection, path)
             _make_durable(database, path)
         except BaseException:
             database.close()
             raise
-    if original is not None:
-        _FILES[database] = original.resolve()
     return database
+
+
+def connect_in_memory() -> Database:
+    """Open an empty database that is never written to disk."""
+    return Database(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
 
 
 def check_disk(folder: Path) -> None:
@@ -95,8 +102,6 @@ def check_disk(folder: Path) -> None:
 
 def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Database:
     """Open a read-only connection, which also works on a read-only disk."""
-    if not path.is_file():
-        raise StorageError(f"There is no database at {path}.", "Check the path of the data folder.")
     with translate_sqlite_errors(path):
         try:
             return _open_read_only(path, "mode=ro", busy_timeout_s)
@@ -106,18 +111,6 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
             if _has_usable_wal(path):
                 raise
             return _open_read_only(path, "immutable=1", busy_timeout_s)
-
-
-def connect_pristine(path: Path) -> Database:
-    """Open a read-only connection that avoids creating files next to the database.
-
-    Without a write-ahead log (WAL) there is no writer, so the database is opened as immutable. As
-    an exception, a WAL that lacks its index file, as in a copied folder, gets a new one.
-    """
-    log, index = _has_usable_wal(path), get_wal_index_path(path).exists()
-    options = f"mode=ro&readonly_shm={int(index)}" if log else "immutable=1"
-    with translate_sqlite_errors(path):
-        return _open_read_only(path, options, BUSY_TIMEOUT_S)
 
 
 def _has_usable_wal(path: Path) -> bool:
@@ -131,19 +124,7 @@ def _has_usable_wal(path: Path) -> bool:
 def fetch_rows(database: Database, sql: str, *parameters: object) -> list[dict[str, Any]]:
     """Fetch all rows of a query at once, so that no read keeps the WAL open."""
     with translate_sqlite_errors(get_database_path(database)):
-        return list(database.query(sql, [to_storable(each) for each in parameters]))
-
-
-def fetch_as(
-    database: Database, kind: type[_RowT], sql: str, *parameters: object
-) -> tuple[_RowT, ...]:
-    """Fetch all rows of a query as dataclasses whose fields are named after columns."""
-    return tuple(from_columns(kind, row) for row in fetch_rows(database, sql, *parameters))
-
-
-def to_storable(value: object) -> object:
-    """Escape text that is not valid UTF-8, which SQLite rejects."""
-    return escape_surrogates(value) if isinstance(value, str) else value
+        return list(database.query(sql, parameters))
 
 
 @contextmanager
@@ -156,7 +137,7 @@ def write_transaction(database: Database) -> Iterator[None]:
         database.execute("BEGIN IMMEDIATE")
         try:
             yield
-            database.execute("COMMIT")
+            database.conn.commit()
         except BaseException:
             database.conn.rollback()  # This does nothing if a full disk has ended the transaction.
             raise
@@ -184,21 +165,39 @@ def get_database_path(database: Database) -> Path:
     return _FILES.setdefault(database, Path(os.fsdecode(name)))
 
 
-def check_application_id(database: Database, path: Path) -> None:
-    """Raise StorageError if the database belongs to another application."""
-    (owner,) = database.execute("PRAGMA application_id").fetchone()
-    (tables,) = database.execute("SELECT count(*) FROM sqlite_schema").fetchone()
-    if owner not in (0, APPLICATION_ID) or (owner == 0 and tables):
+def _check_version(connection: sqlite3.Connection, path: Path) -> None:
+    """Raise StorageError unless a database is empty or of this version."""
+    sql = "SELECT *, (SELECT count(*) FROM sqlite_schema)"
+    sql += " FROM pragma_application_id, pragma_user_version"
+    owner, version, tables = connection.execute(sql).fetchone()
+    if owner != APPLICATION_ID and (owner or tables):
         raise StorageError(
             f"{path} is not a fieldcam database.", "Choose another folder with --data."
         )
+    if version and version != SCHEMA_VERSION:
+        raise make_version_error(path.parent, is_newer=version > SCHEMA_VERSION)
+
+
+def make_version_error(place: Path | str, *, is_newer: bool) -> DatabaseVersionError:
+    """Return the error for a data folder, backup or inbox of another version."""
+    if is_newer:
+        message = f"{place} was written by a newer version of fieldcam."
+        return DatabaseVersionError(message, "Update fieldcam on this machine.")
+    return DatabaseVersionError(f"{place} is in an old format, which only fieldcam 0.4.0 reads.")
+
+
+def check_pages(database: Database, *, is_thorough: bool = False) -> None:
+    """Raise CorruptDatabaseError if a page is corrupted or, if `is_thorough`, an index."""
+    answer = fetch_rows(database, f"PRAGMA {'integrity' if is_thorough else 'quick'}_check(1)")
+    if [list(row.values()) for row in answer] != [["ok"]]:
+        raise make_corruption_error(get_database_path(database))
 
 
 def _make_durable(database: Database, path: Path) -> None:
-    """Enable write-ahead logging, full fsync and foreign keys, or raise StorageError."""
+    """Enable write-ahead logging and full fsync, or raise StorageError."""
     if _fetch_with_retry(database.conn, "PRAGMA journal_mode=WAL", BUSY_TIMEOUT_S) != "wal":
         raise _make_wal_error(path)
-    for pragma, wanted in (("synchronous", _FULL), ("fullfsync", 1), ("foreign_keys", 1)):
+    for pragma, wanted in (("synchronous", _FULL), ("fullfsync", 1)):
         database.execute(f"PRAGMA {pragma}={wanted}")
         if database.execute(f"PRAGMA {pragma}").fetchone()[0] != wanted:
             raise StorageError(f"SQLite did not accept the {pragma} setting for {path}.")
@@ -226,6 +225,7 @@ def _open_read_only(path: Path, options: str, busy_timeout_s: float) -> Database
     try:
         connection.execute("PRAGMA query_only=ON")
         _fetch_with_retry(connection, "SELECT count(*) FROM sqlite_schema", busy_timeout_s)
+        _check_version(connection, path)
     except BaseException:
         connection.close()
         raise
@@ -280,8 +280,7 @@ def make_corruption_error(path: Path) -> CorruptDatabaseError:
     """Return the error for a database with corrupted pages."""
     return CorruptDatabaseError(
         f"The database {path} is corrupted.",
-        "Run `fieldcam recover`. It keeps the old file and builds a new one from the"
-        " readable rows and the photos.",
+        "Run `fieldcam recover`. It keeps the old file and builds a new one from the journal.",
     )
 
 

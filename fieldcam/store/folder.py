@@ -3,10 +3,7 @@
 The location is `--data DIR`, else FIELDCAM_DATA, else the user's data folder. A marker file records
 whether a folder holds simulated or real captures, so that they never mix.
 
-Images are content-addressed files under `objects/`.
-An offloaded image was deleted locally by an earlier version because a remote holds it. The
-immutable files `elsewhere/<id>.json` list these images. They are kept outside the database because
-they describe only this disk and must survive a lost database.
+Images, calibrations and analysis results are content-addressed files under `objects/`.
 """
 
 import errno
@@ -14,16 +11,11 @@ import json
 import os
 import re
 import shutil
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import lru_cache
 from hashlib import file_digest, sha256
 from pathlib import Path
-from typing import Any
-
-import msgspec
-from sqlite_utils import Database
 
 from fieldcam._util import system
 from fieldcam._util.atomic import (
@@ -33,18 +25,21 @@ from fieldcam._util.atomic import (
     write_durably,
 )
 from fieldcam._util.paths import UserFolder, expand_user, get_user_folder
-from fieldcam.errors import ImageOffloadedError, InputError, StorageError, StorageFullError
-from fieldcam.store.connection import get_database_path
-from fieldcam.types import DataKind, SavedCapture
+from fieldcam.errors import InputError, StorageError, StorageFullError
+from fieldcam.store.connection import make_version_error
+from fieldcam.types import DataKind
 
 CALIBRATION_SUFFIX = ".yml"
-SIDECAR_SUFFIX = ".json"
-"""The suffix of capture sidecars. Files with neither suffix are images."""
-OFFLOADED_FOLDER = "elsewhere"
+RESULT_SUFFIX = ".json"
+"""Files with neither suffix are images."""
+
 DATA_VARIABLE = "FIELDCAM_DATA"
 MARKER_NAME = "fieldcam-data.json"
 DATABASE_NAME = "fieldcam.db"
 """The default name. The marker can specify another."""
+LOG_NAME = "journal.jsonl"
+FOLDER_FORMAT = 2
+SYNC_STATE_FOLDER = "sync"
 LOCK_NAME = "in-use.lock"
 NEEDED_BYTES = 64 << 20
 """The free space required to start a capture, enough for about ten with results."""
@@ -100,70 +95,17 @@ class Objects:
         return self.path(name).exists() and not self.is_intact(name)
 
 
-def locate_capture(database: Path, capture: Mapping[str, Any]) -> SavedCapture:
-    """Return a capture's file paths, given the database file's path and the capture's row."""
-    objects, calibration = Objects(database.parent), capture["calibration"]
-    return SavedCapture(
-        capture["id"],
-        objects.path(capture["left_file"]),
-        objects.path(capture["right_file"]),
-        database,
-        None if calibration is None else objects.path(calibration),
-    )
-
-
-def get_objects(database: Database) -> Objects:
-    """Return the content-addressed file store in a database's data folder."""
-    return Objects(get_database_path(database).parent)
-
-
-class OffloadRecord(msgspec.Struct, frozen=True):
-    """A group of images that were offloaded together."""
-
-    places: tuple[str, ...]
-    """The labels of the remotes that hold them, such as `the office packhouse`."""
-    images: tuple[str, ...]
-
-
-def read_offloaded_images(data: Path) -> Mapping[str, tuple[str, ...]]:
-    """Map the name of each image that was offloaded to the remotes that hold it.
-
-    An offloaded image was deleted locally after being synced. Some may have been restored since.
-    """
-    return _read_offload_records(tuple(sorted((data / OFFLOADED_FOLDER).glob("*.json"))))
-
-
-def check_not_offloaded(*images: Path) -> None:
-    """Raise ImageOffloadedError if one of these images exists only on a remote."""
-    for image in images:
-        if not image.exists() and (
-            remotes := read_offloaded_images(image.parents[2]).get(image.name)
-        ):
-            raise ImageOffloadedError(
-                f"This photo is stored at {' and in '.join(remotes)}.",
-                "Its sizes are still available here.",
-            )
-
-
-@lru_cache(maxsize=2)
-def _read_offload_records(files: Iterable[Path]) -> Mapping[str, tuple[str, ...]]:
-    """Map image names to the remotes that hold them, skipping unreadable record files."""
-    found: dict[str, tuple[str, ...]] = {}
-    for file in files:
-        try:
-            record = msgspec.json.decode(file.read_bytes(), type=OffloadRecord)
-        except (OSError, msgspec.DecodeError, UnicodeDecodeError):
-            continue  # Its images are then reported as missing.
-        found |= dict.fromkeys(record.images, record.places)
-    return found
-
-
 @dataclass(frozen=True, slots=True)
 class DataFolder:
     """A folder that fieldcam may write to."""
 
     path: Path
     kind: DataKind
+
+    @property
+    def objects(self) -> Objects:
+        """Its content-addressed files."""
+        return Objects(self.path)
 
 
 def find_database(path: Path) -> Path:
@@ -221,7 +163,7 @@ def open_data_folder(path: Path, kind: DataKind, database: str = DATABASE_NAME) 
         check_not_in_cloud(path)
         _make_private(path)
         named = {} if database == DATABASE_NAME else {"database": database}
-        content = json.dumps({"schema": 1, "kind": kind, **named}).encode() + b"\n"
+        content = json.dumps({"schema": FOLDER_FORMAT, "kind": kind, **named}).encode() + b"\n"
         write_durably(path / MARKER_NAME, content)
     elif found is not kind:
         raise StorageError(
@@ -270,7 +212,7 @@ def open_existing_folder(path: Path) -> DataFolder:
 def is_remote(path: Path) -> bool:
     """Return whether a folder is a backup or an inbox, which have logs instead of a database."""
     return (
-        any(path.glob("log/*/*.jsonl"))
+        any(path.glob("journal/*/*.jsonl"))
         and read_data_kind(path) is None
         and not any(path.glob("*.db"))
     )
@@ -278,6 +220,8 @@ def is_remote(path: Path) -> bool:
 
 def check_not_remote(path: Path) -> None:
     """Raise StorageError for a backup or an inbox, which using it as a data folder would ruin."""
+    if any(path.glob("log/*/*.jsonl")) and not is_remote(path):
+        raise make_version_error(path, is_newer=False)
     if is_remote(path):
         raise StorageError(
             f"{path} is a backup or a sync folder, not a data folder.",
@@ -345,6 +289,9 @@ def _read_marker(marker: Path) -> dict[str, object] | None:
         raise StorageError(f"Cannot read {marker}: {error}.", _RECREATE_HINT) from error
     if not isinstance(content, dict) or content.get("kind") not in tuple(DataKind):
         raise StorageError(f"{marker} does not specify a valid kind of data.", _RECREATE_HINT)
+    if (version := content.get("schema")) != FOLDER_FORMAT:
+        is_newer = isinstance(version, int) and version > FOLDER_FORMAT
+        raise make_version_error(marker.parent, is_newer=is_newer)
     return content
 
 
@@ -389,7 +336,7 @@ class FolderLock:
 
 
 class DiskSpace:
-    """The free space of a data folder, with a reserve file for writing rows on a full disk."""
+    """The free space of a data folder, with a reserve file for writing events on a full disk."""
 
     def __init__(
         self, folder: Path, needed: int = NEEDED_BYTES, reserve: int = RESERVE_BYTES

@@ -1,297 +1,404 @@
-"""The append-only journal, and the identity of the device that writes to it.
+"""The journal on disk: an append-only log of signed entries, and its index in SQLite.
 
-Sequence numbers and logical times are assigned under the write lock, so a device's rows are
-numbered without gaps even with several writing processes.
+The log has one entry per line, in the sync format. An entry is written to the log and then to the
+database, which records how long the log was. If that differs from the file, as after a crash or the
+loss of either one, each gets the entries that only the other has. That is all of recovery.
 """
 
-import json
-import logging
-import re
-from collections.abc import Callable, Iterable, Iterator
+import os
+import threading
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
-from enum import Enum
+from dataclasses import dataclass, field
+from datetime import datetime
+from enum import StrEnum
 from pathlib import Path
-from socket import gethostname
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from sqlite_utils import Database
 
-from fieldcam.store.connection import (
-    fetch_rows,
-    get_database_path,
-    to_storable,
-    translate_sqlite_errors,
-    write_transaction,
-)
-from fieldcam.store.merging import SOURCE_TABLES, clear_fruitlet_numbers, refresh_derived_tables
-from fieldcam.store.rows.base import (
-    Draft,
-    Moment,
-    Row,
-    format_utc,
-    get_machine_id,
-    new_id,
-    now,
-    to_columns,
-)
-from fieldcam.store.rows.orchard import Device
-from fieldcam.store.rows.registry import KIND_BY_TABLE
-from fieldcam.store.signing import (
-    ENTRY_COLUMNS,
-    SigningKey,
-    compute_row_checksum,
-    get_key_path,
-    sign_row,
-)
+from fieldcam._util import system
+from fieldcam._util.atomic import translate_disk_errors
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry, InvalidEntryError, decode_entry
+from fieldcam.store.connection import APPLICATION_ID, SCHEMA_VERSION, fetch_rows
+from fieldcam.store.folder import CALIBRATION_SUFFIX, RESULT_SUFFIX
+from fieldcam.store.signing import SignedEntry
 from fieldcam.types import EntryId
 
-Clock = Callable[[], Moment]
-SYNC_STATE_FOLDER = "sync"
-"""Sync state is stored outside the database, so that it survives a loss or restore."""
-STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
-"""The staging folder for pulled files. It remains after they have been moved."""
+CACHED_BLOCKS = 8
+_SCHEMA = (
+    """CREATE TABLE journal (
+        id TEXT PRIMARY KEY,  -- the hash of `entry`
+        device TEXT NOT NULL,
+        seq INTEGER NOT NULL,
+        logical_time INTEGER NOT NULL,
+        block TEXT,
+        kind TEXT NOT NULL,  -- that of its first event
+        entry TEXT NOT NULL,
+        signature TEXT NOT NULL
+    ) STRICT""",
+    "CREATE INDEX journal_by_device ON journal (device, seq)",
+    "CREATE INDEX journal_by_block ON journal (block)",
+    "CREATE INDEX journal_by_kind ON journal (kind, block, logical_time)",
+    *(
+        f"CREATE TRIGGER no_{action} BEFORE {action} ON journal"
+        " BEGIN SELECT RAISE(ABORT, 'the journal is append-only'); END"
+        for action in ("update", "delete")
+    ),
+    """CREATE TABLE devices (
+        id TEXT PRIMARY KEY,
+        last_seq INTEGER NOT NULL,
+        entries INTEGER NOT NULL,  -- with distinct numbers
+        is_cloned INTEGER NOT NULL,  -- whether two machines have used its key
+        logical_time INTEGER NOT NULL
+    ) STRICT""",
+    """CREATE TABLE files (
+        name TEXT NOT NULL,
+        bytes INTEGER,  -- NULL says that the file was unreadable, and has been replaced
+        entry TEXT NOT NULL,
+        device TEXT NOT NULL,
+        seq INTEGER NOT NULL
+    ) STRICT""",
+    "CREATE INDEX files_by_name ON files (name)",
+    "CREATE TABLE ingested_logs (path TEXT PRIMARY KEY) STRICT",
+    "CREATE TABLE progress (name TEXT PRIMARY KEY, value ANY) STRICT",
+    f"PRAGMA application_id={APPLICATION_ID}",
+    f"PRAGMA user_version={SCHEMA_VERSION}",
+)
+# Text is read as bytes, because SQLite refuses to return corrupted UTF-8.
+_SIGNED = "id, CAST(entry AS BLOB) AS entry, CAST(signature AS BLOB) AS signature"
 
 
-def append(
-    database: Database,
-    author: SigningKey | EntryId,
-    *rows: Row | Draft,
-    who: EntryId | None = None,
-    why: str | None = None,
-    clock: Clock = now,
-) -> tuple[EntryId, ...]:
-    """Durably write rows with their journal entries in one transaction; return their IDs.
+class VerifiedEntry(NamedTuple):
+    """An entry that may be stored, in both of its forms."""
 
-    `author` is the device's key, or only its ID in a temporary copy, whose rows are never synced.
-    `who` is the operator's ID, and `why` is an optional reason that is stored with each entry.
-    """
-    drafts = [row if isinstance(row, Draft) else Draft(row, new_id()) for row in rows]
-    key, device = (None, author) if isinstance(author, str) else (author, author.device)
-    with write_transaction(database):
-        known, logical_time = get_last_seqs(database), get_logical_time(database) + 1
-        seq = known.pop(device, 0) + 1
-        written_at = clock()
-        for offset, draft in enumerate(drafts):
-            entry = {
-                "id": draft.id,
-                "kind": draft.row.table,
-                "device": device,
-                "seq": seq + offset,
-                "logical_time": logical_time + offset
-                if draft.logical_time is None
-                else draft.logical_time,
-                "operator": who,
-                "reason": to_storable(why),
-                "vector_clock": json.dumps(known, separators=(",", ":")) if known else None,
-                **_to_time_columns(draft.at or written_at),
-            }
-            row = {name: to_storable(value) for name, value in to_columns(draft.row).items()}
-            insert(database, "entry", sign_row(entry, row, key))
-            insert(database, draft.row.table, {"id": draft.id, **row})
-        clear_fruitlet_numbers(database, (draft.row.table for draft in drafts))
-        if any(draft.row.table in SOURCE_TABLES for draft in drafts):
-            refresh_derived_tables(database)
-    return tuple(draft.id for draft in drafts)
+    signed: SignedEntry
+    entry: Entry
 
 
-def get_change_token(database: Database) -> tuple[int, ...]:
-    """Return a token that changes whenever any connection changes the rows.
+class FileRole(StrEnum):
+    """What a stored file holds."""
 
-    It includes the last logical time, because a rollback changes only that.
-    """
-    with translate_sqlite_errors(get_database_path(database)):
-        (others,) = database.execute("PRAGMA data_version").fetchone()
-    return others, database.conn.total_changes, get_logical_time(database)
+    IMAGE = "image"
+    CALIBRATION = "calibration"
+    RESULT = "result"
 
-
-def get_logical_time(database: Database) -> int:
-    """Return the highest logical time. Rows written later have a higher one."""
-    with translate_sqlite_errors(get_database_path(database)):
-        (logical_time,) = database.execute("SELECT max(logical_time) FROM entry").fetchone()
-    return logical_time or 0
+    @classmethod
+    def of(cls, name: str) -> "FileRole":
+        """Return the role of a file, by its suffix."""
+        roles = {CALIBRATION_SUFFIX: cls.CALIBRATION, RESULT_SUFFIX: cls.RESULT}
+        return roles.get(Path(name).suffix, cls.IMAGE)
 
 
-def insert(database: Database, table: str, values: dict[str, Any]) -> None:
-    """Insert one row, given as a mapping from columns to values."""
-    placeholders = ", ".join(f":{name}" for name in values)
-    sql = f"INSERT INTO {table} ({', '.join(values)}) VALUES ({placeholders})"
-    database.execute(sql, {name: to_storable(value) for name, value in values.items()})
+class NeededFile(NamedTuple):
+    """A file under `objects/`, with an entry that refers to it."""
+
+    name: str
+    bytes: int
+    entry: EntryId
+    device: EntryId
+    seq: int
 
 
-def get_last_seqs(database: Database) -> dict[EntryId, int]:
-    """Return the highest sequence number of each device."""
-    sql = "SELECT id, (SELECT max(seq) FROM entry WHERE device = device.id) AS last FROM device"
-    return {row["id"]: row["last"] for row in fetch_rows(database, sql)}
+class DeviceSummary(NamedTuple):
+    """What the journal has of one device."""
 
-
-def create_trigger(database: Database, table: str, action: str) -> None:
-    """Forbid an action, UPDATE or DELETE, on a table."""
-    database.execute(
-        f"CREATE TRIGGER IF NOT EXISTS no_{action.lower()}_of_{table} BEFORE {action} ON {table}"
-        f" BEGIN SELECT RAISE(ABORT, 'rows of {table} are never changed'); END"
-    )
-
-
-def iter_stored_rows(
-    database: Database, tables: Iterable[str], condition: str = "TRUE"
-) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
-    """Yield the entry and the columns, as far as a checksum needs them, of the tables' rows."""
-    names = (*ENTRY_COLUMNS, "checksum")
-    for table in tables:
-        # Reading a result's large document is avoided where its own checksum covers it.
-        parts = [("own.*", "TRUE")]
-        if table == "result":
-            parts = [("own.*", "own.sha256 IS NULL"), ("own.sha256", "own.sha256 IS NOT NULL")]
-        for columns, part in parts:
-            with translate_sqlite_errors(get_database_path(database)):
-                cursor = database.execute(
-                    f"SELECT {', '.join(f'entry.{name}' for name in names)}, {columns}"
-                    f" FROM {table} AS own JOIN entry USING (id) WHERE {part} AND {condition}"
-                )
-                own, found = (
-                    [each[0] for each in cursor.description[len(names) :]],
-                    cursor.fetchall(),
-                )
-            for values in found:
-                yield (
-                    dict(zip(names, values, strict=False)),
-                    dict(zip(own, values[len(names) :], strict=True)),
-                )
-
-
-def find_corrupt_rows(
-    database: Database, tables: Iterable[str] = KIND_BY_TABLE
-) -> list[dict[str, Any]]:
-    """Return the entries of the rows in these tables that do not match their checksums."""
-    rows = iter_stored_rows(database, tables)
-    return [entry for entry, row in rows if not is_row_intact(entry, row)]
-
-
-def is_row_intact(entry: dict[str, Any], row: dict[str, Any]) -> bool:
-    """Return whether a row matches its checksum. Version 0.1.0 wrote none."""
-    try:
-        return entry.get("checksum") in (None, compute_row_checksum(entry, row))
-    except TypeError:  # Corruption has turned a value into bytes.
-        return False
-
-
-def add_missing_checksums(database: Database, key: SigningKey | None) -> None:
-    """Give each intact, unsigned row a checksum and, with a key, this device's signature."""
-    if not fetch_rows(database, "SELECT 1 FROM entry WHERE signature IS NULL LIMIT 1"):
-        return
-    database.execute("DROP TRIGGER IF EXISTS no_update_of_entry")
-    sql = "UPDATE entry SET checksum = :checksum, signature = :signature WHERE id = :id"
-    for entry, row in iter_stored_rows(database, KIND_BY_TABLE, "signature IS NULL"):
-        if is_row_intact(entry, row):
-            database.execute(sql, sign_row(entry, row, key))
-    create_trigger(database, "entry", "UPDATE")
-
-
-def _to_time_columns(at: Moment) -> dict[str, Any]:
-    """Convert a clock reading to a journal entry's UTC, time zone and boot time columns."""
-    return {
-        "at_utc": format_utc(at.utc),
-        "utc_offset_min": at.utc_offset_min,
-        "boot": at.boot,
-        "boot_ns": at.boot_ns,
-    }
-
-
-class _PushedLogs(msgspec.Struct):
-    """The part of a remote's sync state that lists the pushed logs."""
-
-    sent: tuple[str, ...] = ()
-    """The paths of the log files. Each name contains its first and last sequence number."""
-
-
-def find_last_pushed_seq(data: Path, device: EntryId) -> int:
-    """Return a device's highest pushed sequence number, or 0 if none is known."""
-    name = re.compile(rf"log/{device}/\d+-(\d+)-")
-    found = (name.match(path) for path in _iter_pushed_logs(data))
-    return max((int(each[1]) for each in found if each), default=0)
-
-
-def _iter_pushed_logs(data: Path) -> Iterator[str]:
-    """Yield the paths of the log files that were pushed to any remote."""
-    for path in data.glob(f"{SYNC_STATE_FOLDER}/*.json"):
-        with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
-            yield from msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent
-
-
-class IdentityChange(Enum):
-    """The evidence for which a data folder gets a new identity."""
-
-    LOST_ROWS = "has lost records that it had already synced"
-    LOST_KEY = "has lost its key"
-    OTHER_MACHINE = "was last used on another computer"
-    OTHER_FILES = "was copied or restored"
-
-    @property
-    def message(self) -> str:
-        """The explanation for the user."""
-        restore = " Run `fieldcam sync --pull` to restore them." * (self is self.LOST_ROWS)
-        return (
-            f"This data folder {self.value}, so it has a new fingerprint.{restore} Pair it with its"
-            " office or its laptops again."
-        )
+    last_seq: int
+    entries: int
+    is_cloned: bool
+    logical_time: int
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
-    """The device that writes to this database on this machine."""
+class Reconciled:
+    """What the log and the database lacked."""
 
-    key: SigningKey
-    change: IdentityChange | None = None
-    """Set if this identity has just replaced an earlier one."""
+    into_database: int = 0
+    into_log: int = 0
+    damaged_lines: int = 0
+
+
+@dataclass(slots=True)
+class _BlockCache:
+    entries: list[Entry] = field(default_factory=list)
+    corrupt: int = 0
+    last_row: int = 0
+
+
+class Journal:
+    """Reads entries from the database. Threads may share it."""
+
+    def __init__(self, database: Database) -> None:
+        self._database, self._lock = database, threading.RLock()
+        self._blocks: dict[EntryId | None, _BlockCache] = {}
+
+    def close(self) -> None:
+        """Close the database."""
+        with self._lock:
+            self._database.close()
+
+    def query(self, sql: str, *parameters: object) -> list[dict[str, Any]]:
+        """Fetch all rows of a query."""
+        with self._lock:
+            return fetch_rows(self._database, sql, *parameters)
 
     @property
-    def device(self) -> EntryId:
-        """The device's ID."""
-        return self.key.device
+    def version(self) -> int:
+        """A number that grows with every entry that any process stores."""
+        return int(self.query("SELECT coalesce(max(rowid), 0) AS n FROM journal")[0]["n"])
+
+    def get_block_version(self, block: EntryId) -> int:
+        """Return a number that grows with every entry of one block, except the operator's moves."""
+        sql = "SELECT rowid FROM journal WHERE block = ? AND +kind <> ? ORDER BY rowid DESC LIMIT 1"
+        return sum(row["rowid"] for row in self.query(sql, block, events.Moved.__name__))
+
+    def read(self, block: EntryId | None) -> tuple[list[Entry], int]:
+        """Return one block's entries, or for None the folder's, and how many are corrupted."""
+        with self._lock:
+            cache = self._blocks.pop(block, None) or _BlockCache()
+            sql = f"SELECT rowid, {_SIGNED} FROM journal WHERE block IS ? AND rowid > ?"
+            for row in self.query(f"{sql} ORDER BY rowid", block, cache.last_row):
+                entry, cache.last_row = _decode_row(row), row["rowid"]
+                cache.entries += [] if entry is None else [entry]
+                cache.corrupt += entry is None
+            self._blocks = dict([*self._blocks.items(), (block, cache)][-CACHED_BLOCKS:])
+            return list(cache.entries), cache.corrupt
+
+    def find(self, key: EntryId) -> Entry | None:
+        """Return the entry with an ID, or None if it is absent or corrupted."""
+        found = self.query(f"SELECT {_SIGNED} FROM journal WHERE id = ?", key)
+        return _decode_row(found[0]) if found else None
+
+    def read_newest(self, kind: type[events.Event], count: int) -> list[Entry]:
+        """Return the entries that were stored last among those that begin with a kind of event."""
+        sql = f"SELECT {_SIGNED} FROM journal WHERE +kind = ? ORDER BY rowid DESC LIMIT ?"
+        return list(filter(None, map(_decode_row, self.query(sql, kind.__name__, count))))
+
+    def get_last_visit_time(self, block: EntryId) -> int:
+        """Return the logical time at which a block's last visit began, or else its creation."""
+        sql = (
+            "SELECT max(logical_time) AS n FROM journal WHERE kind = ?1 AND block = ?2"
+            " UNION ALL SELECT logical_time FROM journal WHERE id = ?2"
+        )
+        return max(row["n"] or 0 for row in self.query(sql, events.VisitStarted.__name__, block))
+
+    def list_devices(self) -> dict[EntryId, DeviceSummary]:
+        """Return the devices that have written an entry."""
+        return {row.pop("id"): DeviceSummary(**row) for row in self.query("SELECT * FROM devices")}
+
+    def count_missing(self) -> int:
+        """Count the entries that are absent although later ones of their device are here."""
+        return sum(each.last_seq - each.entries for each in self.list_devices().values())
+
+    def count_lost_rows(self) -> int:
+        """Count the entries that were once stored, and that the table no longer has."""
+        sql = "SELECT count(*) AS n FROM (SELECT DISTINCT device, seq FROM journal)"
+        sql = f"SELECT coalesce(sum(entries), 0) - ({sql}) AS n FROM devices"
+        return int(self.query(sql)[0]["n"])
+
+    def count_captures(self, device: EntryId) -> int:
+        """Count the captures that one device has taken."""
+        sql = "SELECT count(*) AS n FROM journal WHERE kind = ? AND device = ?"
+        return int(self.query(sql, events.Captured.__name__, device)[0]["n"])
+
+    def find_last_time(self, device: EntryId) -> datetime | None:
+        """Return the time of a device's last entry by its own clock, or None if it has none."""
+        last = self.list_devices()[device].last_seq if device in self.list_devices() else 0
+        return next((each.entry.moment.at for each in self.read_range(device, last, last)), None)
+
+    def list_records(self) -> list[tuple[EntryId, int]]:
+        """Return the device and sequence number of each entry that holds somebody's work."""
+        routine = events.DeviceAdded, events.SignedIn, events.WalkOpened, events.Moved
+        sql = "SELECT device, seq FROM journal WHERE kind NOT IN (?, ?, ?, ?)"
+        found = self.query(sql, *(kind.__name__ for kind in routine))
+        return [(row["device"], row["seq"]) for row in found]
+
+    def read_range(self, device: EntryId, first: int, last: int) -> Iterator[VerifiedEntry]:
+        """Yield a device's intact entries with sequence numbers in a range, in that order."""
+        sql = f"SELECT {_SIGNED} FROM journal WHERE device = ? AND seq BETWEEN ? AND ?"
+        for row in self.query(f"{sql} ORDER BY seq, id", device, first, last):
+            if (entry := _decode_row(row)) is not None:
+                yield VerifiedEntry(_to_signed(row), entry)
+
+    def list_repeated_seqs(self, device: EntryId) -> list[int]:
+        """Return the sequence numbers that two machines with one device's key have both used."""
+        sql = "SELECT seq FROM journal WHERE device = ? GROUP BY seq HAVING count(*) > 1"
+        return [row["seq"] for row in self.query(sql, device)]
+
+    def list_files(self) -> list[NeededFile]:
+        """Return the files that the entries need, once for each entry, newest first."""
+        replaced = "SELECT name FROM files WHERE bytes IS NULL"
+        sql = f"SELECT * FROM files WHERE name NOT IN ({replaced}) ORDER BY rowid DESC"
+        return [NeededFile(**row) for row in self.query(sql)]
+
+    def find_capture(self, left: str, right: str) -> EntryId | None:
+        """Return the first capture of any block that has these two image files, if there is one."""
+        sql = "SELECT entry FROM files WHERE name = ? ORDER BY rowid"
+        for entry in filter(None, (self.find(row["entry"]) for row in self.query(sql, left))):
+            taken = entry.events[0]
+            if isinstance(taken, events.Captured) and (taken.left.name, taken.right.name) == (
+                left,
+                right,
+            ):
+                return entry.id
+        return None
+
+    def list_ingested_logs(self) -> frozenset[str]:
+        """Return the paths of the sync logs whose entries are all here."""
+        return frozenset(row["path"] for row in self.query("SELECT path FROM ingested_logs"))
+
+    def list_ids(self) -> set[EntryId]:
+        """Return the IDs of all entries."""
+        return {row["id"] for row in self.query("SELECT id FROM journal")}
+
+    def iter_corrupt_ids(self) -> Iterator[EntryId]:
+        """Verify every entry with its signature and its columns, and yield those that fail."""
+        for row in self.query(f"SELECT {_SIGNED}, device, seq, block FROM journal"):
+            with suppress(InvalidEntryError):
+                entry = _to_signed(row).verify()
+                if all(getattr(entry, key) == row[key] for key in ("id", "device", "seq", "block")):
+                    continue
+            yield row["id"]
 
 
-def identify(database: Database, folder: Path, clock: Clock = now) -> Identity:
-    """Return the device identity whose key is in `folder`, creating one if necessary.
+def _to_signed(row: dict[str, Any]) -> SignedEntry:
+    signature = (row["signature"] or b"").decode(errors="replace")
+    return SignedEntry(msgspec.Raw(row["entry"] or b""), signature)
 
-    A copy, or a folder that lost its last rows, gets a new key and ID. Otherwise different rows
-    would get the same sequence numbers, and new rows would count as already pushed.
+
+def _decode_row(row: dict[str, Any]) -> Entry | None:
+    """Return a row's entry, or None if it does not match its ID."""
+    with suppress(InvalidEntryError):
+        if (entry := decode_entry(row["entry"] or b"")).id == row["id"]:
+            return entry
+    return None
+
+
+def has_schema(database: Database) -> bool:
+    """Return whether a database has been set up."""
+    return bool(fetch_rows(database, "PRAGMA user_version")[0]["user_version"])
+
+
+def create_schema(database: Database) -> None:
+    """Create the journal's tables, unless they exist. Call this within a write transaction."""
+    for statement in () if has_schema(database) else _SCHEMA:
+        database.execute(statement)
+
+
+def is_reconciled(database: Database, log: Path) -> bool:
+    """Return whether the log is as long as it was when the database was last written."""
+    found = fetch_rows(database, "SELECT value FROM progress WHERE name = 'log_bytes'")
+    return get_log_bytes(log) == (found[0]["value"] if found else 0)
+
+
+def get_log_bytes(log: Path) -> int:
+    """Return the size of the log, which is 0 if it is missing."""
+    with translate_disk_errors(log), suppress(FileNotFoundError):
+        return log.stat().st_size
+    return 0
+
+
+def iter_log(log: Path) -> Iterator[SignedEntry | None]:
+    """Yield each line of the log, or None for one that is cut off or otherwise unreadable."""
+    with translate_disk_errors(log), suppress(FileNotFoundError), log.open("rb") as lines:
+        for line in filter(bytes.strip, lines):
+            try:
+                yield SignedEntry.parse(line)
+            except InvalidEntryError:
+                yield None
+
+
+def iter_intact_entries(database: Database) -> Iterator[VerifiedEntry]:
+    """Yield the entries of a damaged database, from both ends until a page is unreadable."""
+    for order in ("ASC", "DESC"):
+        with suppress(Exception):  # A corrupted file fails in many ways.
+            for row in database.query(f"SELECT {_SIGNED} FROM journal ORDER BY rowid {order}"):
+                with suppress(InvalidEntryError):
+                    yield VerifiedEntry(signed := _to_signed(row), signed.verify())
+            return
+
+
+def copy_entries(source: Database | None, target: Database) -> None:
+    """Index the intact entries of one database, if there is one, in another."""
+    for verified in () if source is None else iter_intact_entries(source):
+        _insert(target, verified)
+
+
+def store_entries(database: Database, log: Path, entries: Iterable[VerifiedEntry]) -> int:
+    """Write the entries that are new to the database and the log, and return their number.
+
+    Call this within a write transaction, whose lock also guards the log.
     """
-    with write_transaction(database):
-        last = fetch_rows(database, "SELECT * FROM local_device ORDER BY rowid DESC LIMIT 1")
-        change = None
-        if last and _lacks_rows(database, last[0]["device"]):
-            change = IdentityChange.LOST_ROWS
-        elif last and last[0]["origin"]:  # Version 0.1.0 had neither a key nor an origin.
-            device, origin = last[0]["device"], last[0]["origin"]
-            files = origin.removeprefix(f"{get_machine_id()} ")
-            if (key := SigningKey.load(folder, device)) is None:
-                change = IdentityChange.LOST_KEY
-            elif files == origin:
-                change = IdentityChange.OTHER_MACHINE
-            elif files.split()[:2] != _identify_files(database, folder, device):
-                change = IdentityChange.OTHER_FILES
-            else:
-                return Identity(key)
-        key = SigningKey.create(folder)
-        add_missing_checksums(database, key)
-        row = Draft(Device(get_machine_id(), gethostname()), key.device)
-        append(database, key, row, why=change and change.value, clock=clock)
-        origin = " ".join([get_machine_id(), *_identify_files(database, folder, key.device)])
-        insert(database, "local_device", {"device": key.device, "origin": origin})
-    if change is not None:
-        logging.getLogger(__name__).warning(change.message)
-    return Identity(key, change)
+    new = [each.signed for each in entries if _insert(database, each)]
+    if new:
+        _append(database, log, new)
+    return len(new)
 
 
-def _identify_files(database: Database, folder: Path, device: EntryId) -> list[str]:
-    """Return the inodes of the database and the key, which only copying them changes."""
-    paths = get_database_path(database), get_key_path(folder, device)
-    return [str(path.stat().st_ino) for path in paths]
+def reconcile(database: Database, log: Path, *, may_write_log: bool = True) -> Reconciled:
+    """Give the database and the log the entries that only the other one has.
+
+    Call this within a write transaction. Unreadable and forged lines stay in the log, unused.
+    """
+    rows = fetch_rows(database, f"SELECT {_SIGNED} FROM journal ORDER BY rowid")
+    stored = {signed.id: signed for signed in map(_to_signed, rows)}
+    logged, restored, damaged = set[EntryId](), 0, 0
+    for signed in iter_log(log):
+        try:
+            if signed is None:
+                raise InvalidEntryError
+            if stored.get(signed.id) != signed:
+                restored += _insert(database, VerifiedEntry(signed, signed.verify()))
+            logged.add(signed.id)
+        except InvalidEntryError:
+            damaged += 1
+    lacking = [stored[row["id"]] for row in rows if row["id"] in stored and row["id"] not in logged]
+    if may_write_log:
+        _append(database, log, lacking)
+    return Reconciled(restored, len(lacking), damaged)
 
 
-def _lacks_rows(database: Database, device: EntryId) -> bool:
-    """Return whether the database has lost rows that this device already pushed."""
-    (here,) = fetch_rows(database, "SELECT max(seq) AS last FROM entry WHERE device = ?", device)
-    return bool(here["last"] < find_last_pushed_seq(get_database_path(database).parent, device))
+def _insert(database: Database, verified: VerifiedEntry) -> bool:
+    """Index an entry, or return False if it is there already."""
+    signed, entry = verified
+    key = entry.id, entry.device, entry.seq
+    sql = "SELECT id FROM journal WHERE device = ? AND seq = ?"
+    same_seq = [row[0] for row in database.execute(sql, key[1:])]
+    if entry.id in same_seq:
+        return False
+    kind = type(entry.events[0]).__name__ if entry.events else ""
+    content = bytes(signed.entry).decode()
+    database.execute(
+        "INSERT INTO journal VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+        [*key, entry.logical_time, entry.block, kind, content, signed.signature],
+    )
+    database.execute(
+        "INSERT INTO devices VALUES (?1, ?2, 1, 0, ?3) ON CONFLICT DO UPDATE SET"
+        " last_seq = max(last_seq, ?2), logical_time = max(logical_time, ?3),"
+        " entries = entries + NOT ?4, is_cloned = is_cloned OR ?4",
+        [entry.device, entry.seq, entry.logical_time, bool(same_seq)],
+    )
+    for event in entry.events:
+        files: list[tuple[str, int | None]] = [(each.name, each.bytes) for each in event.files]
+        if isinstance(event, events.Analyzed) and event.replaces:
+            files.append((event.replaces, None))
+        for file in files:
+            database.execute("INSERT INTO files VALUES (?, ?, ?, ?, ?)", [*file, *key])
+    return True
+
+
+def _append(database: Database, log: Path, entries: Sequence[SignedEntry]) -> None:
+    """Durably append lines to the log, and note its new length in the database."""
+    with translate_disk_errors(log):
+        is_new = not log.exists()
+        with log.open("a+b") as stream:
+            stream.seek(max(stream.seek(0, os.SEEK_END) - 1, 0))
+            is_cut = stream.read(1) not in (b"", b"\n")
+            stream.write(b"\n" * is_cut + b"".join(each.line for each in entries))
+            stream.flush()
+            system.flush_file(stream.fileno())
+        if is_new:
+            system.flush_folder(log.parent)
+    database.execute("REPLACE INTO progress VALUES ('log_bytes', ?)", [get_log_bytes(log)])

@@ -1,41 +1,34 @@
-"""Row checksums, and the Ed25519 keys with which devices sign rows and receipts.
+"""The Ed25519 keys with which devices sign entries and receipts.
 
 A device's ID is the hash of its public key, so admitting an ID pins the key, and its first digits
-are the fingerprint that people compare. Each row is signed when it is written, and the signature
-includes the public key. A row can therefore be verified after any number of relays.
-
-Devices of version 0.1.0 have random IDs and no keys. Their rows are signed by whichever device
-upgrades or accepts them, and count only where that device is trusted.
+are the fingerprint that people compare. Each entry is signed when it is written, and the signature
+includes the public key. An entry can therefore be verified after any number of relays.
 """
 
-import json
 import re
 from base64 import b64decode, b64encode
-from collections.abc import Mapping
 from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
 from typing import Self
 from uuid import UUID
 
+import msgspec
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from fieldcam._util.atomic import write_durably
 from fieldcam.errors import InputError, StorageError
+from fieldcam.journal.entries import Entry, InvalidEntryError, compute_entry_id, decode_entry
 from fieldcam.types import EntryId
 
 KEY_NAME = "device.key"
 FINGERPRINT_DIGITS = 24
 """These hold 92 bits of the hash, because one digit is the UUID's version."""
-ENTRY_COLUMNS = (
-    "id", "kind", "device", "seq", "logical_time", "operator", "reason",
-    "at_utc", "utc_offset_min", "boot", "boot_ns", "vector_clock",
-)  # fmt: skip
-"""The columns of `entry` that a checksum covers."""
 _KEY_BYTES = 32
 _VERSION_AT, _KEYED_VERSION = 12, "8"
-Columns = Mapping[str, object]
+_ENTRY_PREFIX = b"fieldcam entry "
+"""Keeps the signature of an entry from passing for that of a receipt."""
 
 
 class SigningKey:
@@ -76,6 +69,52 @@ class SigningKey:
         return b64encode(self._public + self._private.sign(message)).decode()
 
 
+class ForgedEntryError(InvalidEntryError):
+    """An entry is not what its device signed."""
+
+
+class SignedEntry(msgspec.Struct, frozen=True):
+    """An entry's JSON with its signature: one line of the log on disk, and of a sync log."""
+
+    entry: msgspec.Raw
+    signature: str
+
+    @classmethod
+    def sign(cls, content: bytes, key: SigningKey) -> Self:
+        """Sign an entry's JSON."""
+        return cls(msgspec.Raw(content), key.sign(_ENTRY_PREFIX + content))
+
+    @classmethod
+    def parse(cls, line: bytes) -> Self:
+        """Parse a line, raising InvalidEntryError if it is damaged. Nothing is verified yet."""
+        try:
+            return msgspec.json.decode(line.decode(), type=cls)
+        except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+            raise InvalidEntryError(str(error)) from error
+
+    @property
+    def id(self) -> EntryId:
+        """The entry's ID."""
+        return compute_entry_id(bytes(self.entry))
+
+    @property
+    def line(self) -> bytes:
+        """The JSON with its line break."""
+        return msgspec.json.encode(self) + b"\n"
+
+    def verify(self) -> Entry:
+        """Return the entry.
+
+        Raises:
+            ForgedEntryError: If the signature is not that of the device which the entry names.
+            InvalidEntryError: If the entry is invalid.
+        """
+        signer = find_signer(_ENTRY_PREFIX + bytes(self.entry), self.signature)
+        if signer is None or (entry := decode_entry(bytes(self.entry))).device != signer:
+            raise ForgedEntryError("the signature is invalid")
+        return entry
+
+
 def get_key_path(folder: Path, device: EntryId) -> Path:
     """Return a device's key file. Only the first key of a data folder has no ID in its name."""
     first = folder / KEY_NAME
@@ -92,11 +131,6 @@ def find_signer(message: bytes, signature: str) -> EntryId | None:
     except (InvalidSignature, ValueError):
         return None
     return device
-
-
-def has_key(device: EntryId) -> bool:
-    """Return whether a device's ID is the hash of a key, which must then sign all of its rows."""
-    return device.replace("-", "")[_VERSION_AT : _VERSION_AT + 1] == _KEYED_VERSION
 
 
 def format_fingerprint(device: EntryId) -> str:
@@ -119,30 +153,6 @@ def parse_fingerprint(text: str) -> str:
             " office.",
         )
     return format_fingerprint(digits)
-
-
-def compute_row_checksum(entry: Columns, row: Columns) -> str:
-    """Return the SHA-256 of a row and its journal entry, which is what its device signs.
-
-    It does not change when SQLite converts between whole floats and integers, or when a later
-    version adds an optional column. A result's other columns are covered by its own `sha256`.
-    """
-    if row.get("sha256"):
-        row = {"sha256": row["sha256"]}
-    own = {name: _to_canonical(row[name]) for name in sorted(row) if row[name] is not None}
-    own.pop("id", None)
-    values = ["fieldcam row", *(entry.get(name) for name in ENTRY_COLUMNS), own]
-    return sha256(json.dumps(values).encode()).hexdigest()
-
-
-def sign_row(entry: Columns, row: Columns, key: SigningKey | None) -> dict[str, object]:
-    """Return a journal entry with its `checksum` and, if there is a key, its `signature`."""
-    checksum = compute_row_checksum(entry, row)
-    return {**entry, "checksum": checksum, "signature": key and key.sign(checksum.encode())}
-
-
-def _to_canonical(value: object) -> object:
-    return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
 @lru_cache(maxsize=256)

@@ -1,268 +1,167 @@
-"""A data folder and its database, opened for writing.
+"""An open data folder: reading its seasons, and appending events to its journal.
 
-Images are made durable first and then referenced in one transaction, so no crash can lose a capture
-once `save` returns. Threads may share a store. Each gets its own connection, so reads for the
-screen never wait for writes.
+Files are made durable first, then the log's line, then the database's row. No crash can therefore
+lose a capture or a correction once the call that stores it has returned. Threads may share a store,
+and reading never waits for a write.
 """
 
+import os
 import threading
-from collections.abc import Callable, Sequence
-from dataclasses import replace
-from datetime import date
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from datetime import date, datetime
 from pathlib import Path
+from socket import gethostname
+from time import sleep
 from typing import ParamSpec, Self, TypeVar
-from weakref import WeakSet, finalize
 
+from msgspec.structs import replace
 from sqlite_utils import Database
 
-from fieldcam._util.text import normalize_name
-from fieldcam.errors import StorageError, StorageFullError
-from fieldcam.store.captures import (
-    build_sidecar,
-    check_data_kind,
-    dump_sidecar,
-    get_camera_metadata,
-    save_images,
+from fieldcam._util import system
+from fieldcam._util.text import escape_surrogates, normalize_name
+from fieldcam.errors import InputError, MissingRowsError, StorageError, StorageFullError
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry, Header, Moment, decode_entry, encode_entry
+from fieldcam.journal.fold import fold, fold_catalog
+from fieldcam.journal.season import Block, Capture, Catalog
+from fieldcam.store import journal
+from fieldcam.store.captures import check_data_kind, get_exposure, save_file, save_images
+from fieldcam.store.connection import (
+    connect,
+    connect_in_memory,
+    connect_read_only,
+    write_transaction,
 )
-from fieldcam.store.connection import connect, fetch_rows, write_transaction
 from fieldcam.store.folder import (
     CALIBRATION_SUFFIX,
-    SIDECAR_SUFFIX,
+    LOG_NAME,
+    RESULT_SUFFIX,
     DataFolder,
     DiskSpace,
     FolderLock,
-    Objects,
     check_marker,
     find_database,
-    locate_capture,
     open_data_folder,
     open_existing_folder,
 )
-from fieldcam.store.journal import Clock, Identity, append, identify
-from fieldcam.store.queries.blocks import find_block
-from fieldcam.store.queries.captures import has_calibration
-from fieldcam.store.recovery.integrity import check_rows
-from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.base import (
-    Draft,
-    Moment,
-    Row,
-    new_id,
-    now,
-    select_block_members,
-    to_columns,
-)
-from fieldcam.store.rows.orchard import Block, Operator, Tree
-from fieldcam.store.rows.walk import (
-    Capture,
-    CapturePosition,
-    Event,
-    EventKind,
-    ObjectFile,
-    ObjectRole,
-    Visit,
-)
-from fieldcam.store.schema import migrate
+from fieldcam.store.identity import identify, read_own_devices
+from fieldcam.store.journal import Journal, Reconciled, VerifiedEntry
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.signing import SignedEntry
 from fieldcam.types import DataKind, EntryId, Position, RawPair, SavedCapture, SideBySideFrame
+from fieldcam.types.serialization import EncodedResult
 
+READER_TIMEOUT_S = 1.0
+"""Short, so that a screen can report the wait instead of freezing."""
+COMMIT_WAITS_S = (0.02, 0.1, 0.3)
+"""The pauses after which a reader stops expecting a writer to finish its commit."""
+
+Clock = Callable[[], Moment]
 _Params = ParamSpec("_Params")
 _Result = TypeVar("_Result")
 
 
-class Store:
-    """A writable data folder, created by `open_store`."""
+def now() -> Moment:
+    """Return the current local time, with the boot ID and the time since boot."""
+    return Moment(datetime.now().astimezone(), system.read_boot_id(), system.get_uptime_ns())
+
+
+class StoreReader:
+    """A data folder that is open for reading, possibly while the app is writing to it."""
 
     def __init__(
-        self,
-        folder: DataFolder,
-        lock: FolderLock,
-        space: DiskSpace,
-        clock: Clock = now,
-        destination: Path | None = None,
+        self, folder: DataFolder, database: Database, space: DiskSpace, log_bytes: int | None = None
     ) -> None:
-        """Open the database. `destination` has the keys and photos, if it will be moved there."""
-        self.folder = folder
-        self.lock = lock
-        self.space = space
-        self.objects = Objects(destination or folder.path)
-        self.database_path = find_database(folder.path)
-        self.operator: EntryId | None = None
-        """The author of new rows, or None if unknown."""
-        self._clock = clock
-        self._local = threading.local()
-        # SQLite sleeps and retries when the database is locked. Threads of one store wait on this
-        # lock instead, which wakes them immediately.
-        self._write_lock = threading.RLock()
-        self._open: WeakSet[Database] = WeakSet()
-        try:
-            migrate(self.database, self.database_path)
-        except StorageFullError:
-            # Even reading needs space, for the WAL index.
-            if not space.release():
-                raise
-            migrate(self.database, self.database_path)
-        self.identity: Identity = self._with_reserve(
-            lambda: identify(self.database, destination or folder.path, clock)
-        )
+        """Take over a database. If it is a copy in memory, `log_bytes` is the log's size then."""
+        self.folder, self.objects, self.space = folder, folder.objects, space
+        self.journal = Journal(database)
+        self.own_devices = read_own_devices(folder.path)
+        """The identities that the folder has had. The current one is last."""
+        self._latest: tuple[object, StoredSeason] | None = None
+        self._log_bytes, self._file_id = log_bytes, self._read_file_id()
 
-    @property
-    def database(self) -> Database:
-        """The calling thread's connection."""
-        found: Database | None = getattr(self._local, "database", None)
-        if found is None:
-            found = self._local.database = connect(self.database_path)
-            self._open.add(found)
-            # SQLite keeps all of a database's files open while any connection is open, so close the
-            # connection as soon as its thread ends.
-            finalize(found, found.conn.close)
-        return found
+    def is_outdated(self) -> bool:
+        """Return whether the folder must be opened again for its newer entries to be seen."""
+        log_bytes = journal.get_log_bytes(self.folder.path / LOG_NAME)
+        return self._log_bytes not in (None, log_bytes) or self._file_id != self._read_file_id()
 
-    def append(self, *entries: Row | Draft, why: str | None = None) -> tuple[EntryId, ...]:
-        """Durably write rows in one transaction and return their IDs.
+    def _read_file_id(self) -> int | None:
+        with suppress(FileNotFoundError):
+            return find_database(self.folder.path).stat().st_ino
+        return None
 
-        `why` is an optional reason stored with the rows. If the disk is full, the file that
-        reserves emergency space is deleted and the write is retried.
+    def _list_pending(self) -> list[Entry]:
+        """Return the entries of the calling thread's open transaction."""
+        return []
+
+    def load_catalog(self) -> Catalog:
+        """Return the list of blocks, and all else that is about the folder as a whole."""
+        return fold_catalog([*self.journal.read(None)[0], *self._list_pending()])
+
+    def load_season(self, block: EntryId) -> StoredSeason:
+        """Return the season of a block, or of the one that it has been merged into.
+
+        No other block's entries are read. While nothing changes, the same object is returned.
+
+        Raises:
+            StorageError: If there is no such block.
         """
-        return self.transact(
-            lambda: append(
-                self.database,
-                self.identity.key,
-                *entries,
-                who=self.operator,
-                why=why,
-                clock=self._clock,
-            )
-        )
+        pending, latest = self._list_pending(), self._latest
+        key = block, self.journal.version, [entry.id for entry in pending]
+        if latest is not None and latest[0] == key:
+            return latest[1]
+        if (found := self.load_catalog().get_block(block)) is None:
+            raise StorageError(f"There is no block {block} in {self.folder.path}.")
+        parts = [self.journal.read(each) for each in (None, *found.members)]
+        season = fold([*(entry for entries, _ in parts for entry in entries), *pending], block)
+        problems = sum(corrupt for _, corrupt in parts), self.journal.count_missing()
+        self._latest = key, (stored := StoredSeason.from_season(season, self.folder, *problems))
+        return stored
 
-    def transact(
-        self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
-    ) -> _Result:
-        """Call `action` with the given arguments in one transaction and return its result.
+    def iter_seasons(self) -> Iterator[StoredSeason]:
+        """Yield the season of every block, in order of their names."""
+        return (self.load_season(block.id) for block in self.load_catalog().blocks)
 
-        This needs only one disk sync. If the disk is full, the file that reserves emergency space
-        is deleted and the action runs again.
+    def find_block_of(self, key: EntryId) -> EntryId | None:
+        """Return the ID of the block that a visit, a capture or any other entry is part of."""
+        pending = (entry for entry in self._list_pending() if entry.id == key)
+        if (entry := next(pending, None) or self.journal.find(key)) is None:
+            raise StorageError(f"There is no record {key} in {self.folder.path}.")
+        return entry.block
+
+    def load_capture(self, key: EntryId) -> Capture:
+        """Return a capture of any block, raising StorageError if there is none with this ID."""
+        return self.load_season(self.find_block_of(key) or "").captures[key]
+
+    def list_recent_blocks(self) -> list[Block]:
+        """Return the blocks, the most recently created or visited first. Imports count too."""
+
+        def get_time(block: Block) -> int:
+            return max(map(self.journal.get_last_visit_time, block.members))
+
+        return sorted(self.load_catalog().blocks, key=get_time, reverse=True)
+
+    def choose_season(self, name: str | None, min_visits: int = 0) -> StoredSeason:
+        """Return the named block's season, or else the newest, preferring one with enough visits.
+
+        Raises:
+            InputError: If there is no such block, or several have the name.
         """
-
-        def run() -> _Result:
-            with self._write_lock, write_transaction(self.database):
-                return action(*args, **kwargs)
-
-        return self._with_reserve(run)
-
-    def undo(self, entry: EntryId, why: str | None = None) -> EntryId:
-        """Revoke a row, such as a decision, mark or note, and return the undo row's ID.
-
-        `why` is an optional reason stored with the undo.
-        """
-        return self.append(Undo(entry), why=why)[0]
-
-    def save(
-        self,
-        raw: RawPair | SideBySideFrame,
-        *,
-        visit: EntryId | None = None,
-        tag_expected: int | None = None,
-        view: int = 1,
-        retake_of: EntryId | None = None,
-        shutter: Moment | None = None,
-        tree: EntryId | None = None,
-        calibration: str | None = None,
-        position: Position | None = None,
-        followed_by: Callable[[], Sequence[Row]] = tuple,
-    ) -> SavedCapture:
-        """Durably save a raw pair with the time, tree and position of the shutter press.
-
-        `calibration` is a name from `save_calibration` if the pair has its own calibration.
-        `followed_by` is called under the write lock and returns rows to append after the capture.
-        """
-        metadata = get_camera_metadata(raw)
-        check_data_kind(self.folder, metadata["simulated"])
-        self.space.check()
-        left, right = save_images(self.objects, raw)
-        capture = Capture(
-            visit=visit,
-            tag_expected=tag_expected,
-            view=view,
-            retake_of=retake_of,
-            left_file=left.name,
-            right_file=right.name,
-            left_bytes=left.stat().st_size,
-            right_bytes=right.stat().st_size,
-            calibration=calibration,
-            **metadata,
-        )
-        return self.add_capture(capture, shutter, tree, position, followed_by)
-
-    def save_calibration(self, content: bytes) -> str:
-        """Durably save a calibration with its row, and return the object name."""
-        name = self.objects.save(content, CALIBRATION_SUFFIX).name
-        self.transact(
-            self._register_calibration, ObjectFile(name, len(content), ObjectRole.CALIBRATION)
-        )
-        return name
-
-    def add_capture(
-        self,
-        capture: Capture,
-        shutter: Moment | None = None,
-        tree: EntryId | None = None,
-        position: Position | None = None,
-        followed_by: Callable[[], Sequence[Row]] = tuple,
-    ) -> SavedCapture:
-        """Register a capture whose images are already saved, and return its file paths.
-
-        A sidecar file, from which the row can be recovered, is written before the database row. See
-        `save` for the other arguments.
-        """
-        check_data_kind(self.folder, capture.simulated)
-        draft = Draft(capture, new_id())
-        sidecar = replace(
-            build_sidecar(self.database, draft.id, capture, shutter), position=position
-        )
-        self._with_reserve(lambda: self.objects.save(dump_sidecar(sidecar), SIDECAR_SUFFIX))
-        event = Event(EventKind.SHUTTER, capture.visit, draft.id, capture.tag_expected, tree)
-        shots = () if shutter is None else (Draft(event, new_id(), shutter),)
-        where = () if position is None else (CapturePosition.from_position(draft.id, position),)
-        self.transact(lambda: self.append(draft, *shots, *where, *followed_by()))
-        return locate_capture(self.database_path, {"id": draft.id, **to_columns(capture)})
-
-    def sign_in(self, name: str) -> EntryId:
-        """Attribute subsequent rows to this operator."""
-        name = normalize_name(name)
-        self.operator = self._get_or_create(Operator(name), "normalize_name(name) = ?", name)
-        return self.operator
-
-    def ensure_block(self, block: Block) -> EntryId:
-        """Return the ID of the block that `find_block` matches, creating it if necessary."""
-        block = replace(block, name=normalize_name(block.name))
-        if not block.name:
-            raise StorageError("A block needs a name.")
-
-        def look_up_or_append() -> EntryId:
-            known = find_block(self.database, block.name)
-            return self.append(block)[0] if known is None else known.id
-
-        return self.transact(look_up_or_append)
-
-    def ensure_tree(self, block: EntryId, label: str) -> EntryId:
-        """Return the ID of the tree with this label, creating it if necessary."""
-        label, where = (
-            normalize_name(label),
-            f"block IN {select_block_members('?')} AND normalize_name(label) = ?",
-        )
-        return self._get_or_create(Tree(block, label), where, block, label)
-
-    def ensure_visit(self, block: EntryId, day: date) -> EntryId:
-        """Return the ID of the block's visit on this day, creating it if necessary."""
-        where = "id IN (SELECT id FROM current_visit WHERE block = ? AND day = ?)"
-        return self._get_or_create(Visit(block, day), where, block, day.isoformat())
+        catalog = self.load_catalog()
+        blocks = self.list_recent_blocks() if name is None else [catalog.find_block(name)]
+        if not blocks or blocks[0] is None:
+            names = ", ".join(f'"{each.label}"' for each in catalog.blocks) or "none"
+            which = "" if name is None else f' "{name}"'
+            raise InputError(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
+        for season in (self.load_season(block.id) for block in blocks if block):
+            if sum(visit.accepted > 0 for visit in season.visits.values()) >= min_visits:
+                return season
+        return self.load_season(blocks[0].id)
 
     def close(self) -> None:
-        """Close all connections. This is idempotent."""
-        for database in tuple(self._open):
-            database.close()
-        self._local = threading.local()
-        self.lock.close()
+        """Close the database. This is idempotent."""
+        self.journal.close()
 
     def __enter__(self) -> Self:
         return self
@@ -270,66 +169,323 @@ class Store:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _get_or_create(self, row: Row, where: str, *parameters: str) -> EntryId:
-        """Look up or insert a row under one lock, so that two processes create it only once."""
-        sql = (
-            f"SELECT id FROM {row.table} JOIN active_entry USING (id)"
-            f" WHERE {where} ORDER BY logical_time, id LIMIT 1"
-        )
 
-        def look_up_or_append() -> EntryId:
-            found = fetch_rows(self.database, sql, *parameters)
-            return found[0]["id"] if found else self.append(row)[0]
+class Store(StoreReader):
+    """A writable data folder, created by `open_store`."""
 
-        return self.transact(look_up_or_append)
+    def __init__(self, folder: DataFolder, space: DiskSpace, clock: Clock = now) -> None:
+        """Open the folder, and bring its log and its database into agreement."""
+        self.operator = ""
+        """The name of whoever makes the new entries, or empty if that is unknown."""
+        self.reconciled = Reconciled()
+        """What had to be repaired on opening."""
+        self.database_path, self._log = find_database(folder.path), folder.path / LOG_NAME
+        self.space, self._clock = space, clock
+        # SQLite sleeps and retries when the database is locked. Threads of one store wait on this
+        # lock instead, which wakes them immediately.
+        self._write_lock = threading.RLock()
+        self._pending: dict[int, list[VerifiedEntry]] = {}
+        """The entries of the open transaction, under the ID of its thread."""
+        with ExitStack() as opened:
+            self.lock = FolderLock(folder.path)
+            opened.callback(self.lock.close)
+            # Even reading needs space, for SQLite's WAL index.
+            self.database = self._with_reserve(self._connect)
+            """The connection for writing, which may be used only within `transact`."""
+            opened.callback(self.database.close)
+            super().__init__(folder, connect_read_only(self.database_path), space)
+            opened.callback(self.journal.close)
+            self.transact(lambda: None)
+            self.identity = self.transact(
+                lambda: identify(folder.path, self.journal.list_devices())
+            )
+            self.own_devices = read_own_devices(folder.path)
+            self.transact(self._add_device)
+            self._close = opened.pop_all().close
 
-    def _register_calibration(self, row: ObjectFile) -> None:
-        """Append a calibration's row unless another thread already did."""
-        if not has_calibration(self.database, row.file):
-            self.append(row)
+    def _connect(self) -> Database:
+        database = connect(self.database_path)
+        try:
+            with write_transaction(database):
+                journal.create_schema(database)
+        except BaseException:
+            database.close()
+            raise
+        return database
+
+    def _add_device(self) -> None:
+        if self.identity.device not in self.journal.list_devices():
+            change = self.identity.change
+            self.append(events.DeviceAdded(gethostname()), why=change.value if change else "")
+
+    def close(self) -> None:
+        """Close the database and release the folder. This is idempotent."""
+        with self._write_lock:
+            self._close()
+
+    def _list_pending(self) -> list[Entry]:
+        return [each.entry for each in self._pending.get(threading.get_ident(), ())]
+
+    def transact(
+        self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
+    ) -> _Result:
+        """Call `action`, store all that it appends or else nothing, and return its result.
+
+        No other thread or process writes meanwhile. If the disk is full, the file that reserves
+        emergency space is deleted and the action runs again.
+        """
+        if threading.get_ident() in self._pending:
+            return action(*args, **kwargs)
+
+        def run() -> _Result:
+            with self._write_lock, self._open_transaction():
+                return action(*args, **kwargs)
+
+        return self._with_reserve(run)
+
+    @contextmanager
+    def _open_transaction(self) -> Iterator[None]:
+        while True:
+            with write_transaction(self.database):
+                if not journal.is_reconciled(self.database, self._log):
+                    # A crash left a line in the log, which readers must see before the action runs.
+                    self.reconciled = journal.reconcile(self.database, self._log)
+                    continue
+                pending = self._pending[threading.get_ident()] = []
+                try:
+                    yield
+                finally:
+                    self._pending.clear()
+                self._commit(pending)
+                return
+
+    def _commit(self, pending: list[VerifiedEntry]) -> None:
+        log_bytes = journal.get_log_bytes(self._log)
+        try:
+            journal.store_entries(self.database, self._log, pending)
+            self.database.execute("COMMIT")
+        except Exception:
+            # The caller hears that nothing was saved, so the lines must not count later.
+            with suppress(OSError):
+                os.truncate(self._log, log_bytes)
+            raise
 
     def _with_reserve(self, action: Callable[[], _Result]) -> _Result:
-        """Run an action; if the disk is full, free the reserved emergency space and retry once.
-
-        There is no retry inside an open transaction.
-        """
-        inside = self.database.conn.in_transaction
+        """Run an action; if the disk is full, free the reserved emergency space and retry once."""
         try:
             return action()
         except StorageFullError:
-            # An enclosing transaction cannot be resumed.
-            if inside or not self.space.release():
+            if not self.space.release():
                 raise
             return action()
+
+    def append(
+        self, first: events.Event, *more: events.Event, why: str = "", at: Moment | None = None
+    ) -> EntryId:
+        """Durably write one command's events as an entry, and return its ID.
+
+        Args:
+            first: The event that says what the command was. The entry joins its block.
+            *more: The command's other events.
+            why: The reason, if one was given.
+            at: The time, if it is not now.
+
+        Raises:
+            InputError: If a value is one that no other machine would accept.
+        """
+        return self.transact(self._append, (first, *more), why, at or self._clock())
+
+    def _append(self, stated: tuple[events.Event, ...], why: str, at: Moment) -> EntryId:
+        first, pending, device = stated[0], self._list_pending(), self.identity.device
+        is_about_block = first.parent is None or isinstance(first, events.BlockEvent)
+        devices = self.journal.list_devices()
+        seen = {key: each.last_seq for key, each in devices.items()}
+        times = [each.logical_time for each in devices.values()]
+        times += (each.logical_time for each in pending)
+        header = Header(
+            device=device,
+            seq=seen.pop(device, 0) + sum(each.device == device for each in pending) + 1,
+            logical_time=max(times, default=0) + 1,
+            moment=at,
+            seen=seen,
+            block=first.parent if is_about_block else self.find_block_of(first.parent or ""),
+            operator=self.operator,
+            reason=escape_surrogates(why),
+        )
+        try:
+            entry = decode_entry(content := encode_entry(header, stated))
+        except ValueError as error:
+            raise InputError(f"This cannot be stored: {error}.", "Check the value.") from error
+        signed = SignedEntry.sign(content, self.identity.key)
+        self._pending[threading.get_ident()].append(VerifiedEntry(signed, entry))
+        return entry.id
+
+    def ingest(self, entries: Iterable[VerifiedEntry], log: str = "") -> int:
+        """Store the entries that are new, and return their number.
+
+        `log` is the path of the sync log that they complete, which then need not be read again.
+        """
+        distinct = {each.entry.id: each for each in entries}
+
+        def add() -> int:
+            new = [each for key, each in distinct.items() if self.journal.find(key) is None]
+            self._pending[threading.get_ident()] += new
+            if log:
+                self.database.execute("INSERT OR IGNORE INTO ingested_logs VALUES (?)", [log])
+            return len(new)
+
+        return self.transact(add)
+
+    def reconcile(self) -> Reconciled:
+        """Compare every line of the log with the database, and complete both."""
+        return self.transact(journal.reconcile, self.database, self._log)
+
+    def save(
+        self,
+        raw: RawPair | SideBySideFrame,
+        visit: EntryId,
+        *,
+        tag_expected: int | None = None,
+        view: int = 1,
+        retake_of: EntryId | None = None,
+        tree: str | None = None,
+        requested_at: int | None = None,
+        calibration: events.StoredFile | None = None,
+        position: Position | None = None,
+        shutter: Moment | None = None,
+    ) -> SavedCapture:
+        """Durably save a raw pair. `shutter` is its time, and `Captured` describes the rest."""
+        check_data_kind(self.folder, raw.simulated)
+        self.space.check()
+        left, right = save_images(self.objects, raw)
+        taken = events.Captured(
+            visit, left, right, get_exposure(raw), tag_expected, view, retake_of
+        )
+        taken = replace(taken, tree=tree, requested_at=requested_at)
+        return self.add_capture(replace(taken, calibration=calibration, position=position), shutter)
+
+    def add_capture(self, taken: events.Captured, shutter: Moment | None = None) -> SavedCapture:
+        """Record a capture whose files are already saved, and return their paths."""
+        check_data_kind(self.folder, taken.exposure.simulated)
+        key = self.append(taken, at=shutter)
+        season = self.load_season(self.find_block_of(key) or "")
+        return season.locate_files(season.captures[key])
+
+    def save_calibration(self, content: bytes) -> events.StoredFile:
+        """Durably save a calibration, for captures to refer to."""
+        return save_file(self.objects, content, CALIBRATION_SUFFIX)
+
+    def save_result(
+        self,
+        capture: EntryId,
+        encoded: EncodedResult,
+        duration_ms: float,
+        is_comparison: bool = False,
+    ) -> events.Analyzed:
+        """Durably save a capture's new result, and return its event."""
+        result = encoded.decoded
+        before = self.load_capture(capture).result
+        file = self._with_reserve(lambda: save_file(self.objects, encoded.content, RESULT_SUFFIX))
+        is_repair = before and not is_comparison and not self.objects.is_intact(before.file.name)
+        analyzed = events.Analyzed(
+            capture,
+            file,
+            status=result.verdict.status,
+            reasons=tuple(reason.code.value for reason in result.verdict.reasons),
+            tag_read=None if result.tag is None else result.tag.id,
+            models=result.models,
+            method=result.settings.method,
+            stereo=result.settings.stereo,
+            software_version=result.software_version,
+            duration_ms=round(duration_ms, 1),
+            is_followed=result.expectation.is_followed,
+            is_comparison=is_comparison,
+            replaces=before.file.name if before and is_repair else None,
+        )
+        self.append(analyzed)
+        return analyzed
+
+    def ensure_block(self, block: events.BlockCreated) -> EntryId:
+        """Return the ID of the block that has this name, creating it if necessary."""
+
+        def find_or_append() -> EntryId:
+            found = self.load_catalog().find_block(block.name)
+            return (
+                found.id if found else self.append(replace(block, name=normalize_name(block.name)))
+            )
+
+        return self.transact(find_or_append)
+
+    def ensure_visit(self, block: EntryId, day: date) -> EntryId:
+        """Return the ID of the block's visit on this day, creating it if necessary."""
+
+        def find_or_append() -> EntryId:
+            found = self.load_season(block).visits.get(day)
+            return found.ids[0] if found else self.append(events.VisitStarted(block, day))
+
+        return self.transact(find_or_append)
 
 
 def open_store(
     path: Path, kind: DataKind | None = None, clock: Clock = now, space: DiskSpace | None = None
 ) -> Store:
-    """Open a data folder for writing.
+    """Open a data folder for writing. A lost database is rebuilt from the log, and the reverse.
 
     With `kind`, a missing folder is created. Without it, the folder must exist and may be of any
     kind.
 
     Raises:
-        MissingRowsError: If the database does not match the images. Nothing is written.
+        MissingRowsError: If it has images but no journal. Nothing is written.
+        StorageError: If it is not a data folder of this version, or cannot be written.
     """
     check_marker(path)
-    check_rows(path)
-    return open_unchecked(path, kind, clock, space)
-
-
-def open_unchecked(
-    path: Path, kind: DataKind | None = None, clock: Clock = now, space: DiskSpace | None = None
-) -> Store:
-    """Open a data folder like `open_store`, without checking for images that have no row."""
     folder = open_existing_folder(path) if kind is None else open_data_folder(path, kind)
-    lock = FolderLock(path)
-    space = space or DiskSpace(path)
-    try:
-        store = Store(folder, lock, space, clock)
-    except BaseException:
-        lock.close()
-        raise
-    space.ensure_reserve()
+    check_journal_exists(folder)
+    store = Store(folder, space or DiskSpace(path), clock)
+    store.space.ensure_reserve()
     return store
+
+
+def open_read_only(path: Path) -> StoreReader:
+    """Open a data folder without changing it, raising StorageError if this version cannot read it.
+
+    If the database is missing or behind the log, the log is read into memory instead.
+    """
+    check_journal_exists(folder := open_existing_folder(path))
+    file, log, database = find_database(path), path / LOG_NAME, None
+    with ExitStack() as opened:
+        # On a read-only disk, SQLite cannot open a file that still has a write-ahead log.
+        with suppress(*([] if os.access(path, os.W_OK) else [StorageError])):
+            database = (
+                opened.enter_context(connect_read_only(file, READER_TIMEOUT_S))
+                if file.exists()
+                else None
+            )
+        for wait_s in COMMIT_WAITS_S if database and journal.has_schema(database) else ():
+            if database and journal.is_reconciled(database, log):
+                opened.pop_all()
+                return StoreReader(folder, database, DiskSpace(path))
+            sleep(wait_s)
+        log_bytes = journal.get_log_bytes(log)
+        with write_transaction(copy := connect_in_memory()):
+            journal.create_schema(copy)
+            journal.copy_entries(database, copy)
+            journal.reconcile(copy, log, may_write_log=False)
+    return StoreReader(folder, copy, DiskSpace(path), log_bytes)
+
+
+def check_journal_exists(folder: DataFolder) -> None:
+    """Raise MissingRowsError if a folder has images, but neither a log nor a database."""
+    file = find_database(folder.path)
+    if file.is_dir():
+        raise StorageError(
+            f"{file} is a folder, but it should be the database file.",
+            "Move this folder elsewhere.",
+        )
+    has_journal = journal.get_log_bytes(folder.path / LOG_NAME) or journal.get_log_bytes(file)
+    if not has_journal and any(folder.objects.iter_paths()):
+        raise MissingRowsError(
+            f"{folder.path} contains photos, but neither {LOG_NAME} nor {file.name}.",
+            "If you copied the folder, copy these files too. If they are lost, run `fieldcam"
+            " recover`, and then pull from a backup. Nothing is written until then.",
+        )

@@ -1,7 +1,7 @@
 """The file layout of a remote. Files with any other name are never read.
 
-`log/<device>/<first>-<last>-<sha256>.jsonl` holds a range of one device's rows, and
-`objects/aa/<sha256>.<suffix>` holds the images that they reference. Both are immutable.
+`journal/<device>/<first>-<last>-<sha256>.jsonl` holds a range of one device's entries, and
+`objects/aa/<sha256>.<suffix>` holds the files that they refer to. Both are immutable.
 `receipts/<office>/<device>.json` holds an office's receipt for a device.
 """
 
@@ -17,15 +17,14 @@ from typing import Self
 from fieldcam._util.atomic import hash_from_disk
 from fieldcam.types import EntryId
 
-LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "log", "objects", "receipts"
+LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER = "journal", "objects", "receipts"
+OLD_LOG_FOLDER = "log"
+"""Where versions up to 0.4.0 kept their logs."""
 REFUSED_FOLDER = "refused"
 """The quarantine folder for corrupted files."""
 REMOTE_ID_NAME = "fieldcam-place"
 """The file with the ID that distinguishes this folder from another at the same path."""
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-_OBJECT = re.compile(r"[0-9a-f]{64}\.[a-z0-9]{1,8}", re.ASCII)
-
-
 _LOG = re.compile(
     rf"{LOG_FOLDER}/({_UUID})/([1-9]\d{{0,14}})-([1-9]\d{{0,14}})-([0-9a-f]{{64}})\.jsonl", re.ASCII
 )
@@ -38,7 +37,7 @@ class LogName:
 
     device: EntryId
     first: int
-    """The sequence number of the first row."""
+    """The sequence number of the first entry."""
     last: int
     sha256: str
 
@@ -76,11 +75,6 @@ class ReceiptName:
         return None if found is None else cls(found[1], found[2])
 
 
-def is_object_name(name: str) -> bool:
-    """Return whether this is a valid name for a content-addressed stored file."""
-    return _OBJECT.fullmatch(name) is not None
-
-
 def get_object_path(name: str) -> str:
     """Return an object's relative path on a remote or in a data folder."""
     return f"{OBJECT_FOLDER}/{name[:2]}/{name}"
@@ -100,7 +94,7 @@ class SeqRanges:
 
     @classmethod
     def from_logs(cls, paths: Iterable[str]) -> Self:
-        """Return each device's ranges of row sequence numbers, parsed from log file paths."""
+        """Return each device's ranges of entry sequence numbers, parsed from log file paths."""
         found: dict[EntryId, list[tuple[int, int]]] = {}
         for log in sorted(log for path in paths if (log := LogName.parse(path))):
             ranges = found.setdefault(log.device, [(0, 0)])
@@ -111,9 +105,9 @@ class SeqRanges:
                 ranges.append((log.first, log.last))
         return cls({device: tuple(ranges) for device, ranges in found.items()})
 
-    def __contains__(self, row: tuple[EntryId, int]) -> bool:
+    def __contains__(self, entry: tuple[EntryId, int]) -> bool:
         """Return whether a (device, sequence number) pair is in the set."""
-        device, seq = row
+        device, seq = entry
         ranges = self.ranges.get(device, ())
         index = bisect_right(ranges, seq, key=lambda each: each[0])
         return index > 0 and seq <= ranges[index - 1][1]
@@ -124,7 +118,7 @@ class SeqRanges:
         return tuple((one[1] + 1, other[0] - 1) for one, other in pairwise(ranges))
 
     def get_last(self, device: EntryId) -> int:
-        """Return a device's highest row sequence number, or 0 if it has none."""
+        """Return a device's highest entry sequence number, or 0 if it has none."""
         ranges = self.ranges.get(device, ())
         return ranges[-1][1] if ranges else 0
 

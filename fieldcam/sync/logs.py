@@ -1,46 +1,54 @@
-"""Log files: bounded batches of one device's rows as JSON Lines, after a header line.
+"""Sync logs: bounded batches of one device's entries as JSON Lines, after a header line.
 
-Each row carries its own signature (see `fieldcam.store.signing`).
-
-Logs are untrusted. Tables and columns are looked up in this version's registry and never taken from
-the file.
+Logs are untrusted. Each entry carries its own signature, and is validated before it is stored.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from enum import Enum
 from hashlib import sha256
-from itertools import groupby
+from time import time_ns
 
 import msgspec
-from sqlite_utils import Database
 
-from fieldcam.store.ingest import RowBatch
-from fieldcam.store.log_rows import LogRow
-from fieldcam.store.queries.devices import fetch_log_rows
-from fieldcam.store.schema import OLDEST_SCHEMA_VERSION, SCHEMA_VERSION
-from fieldcam.sync.layout import LogName, SeqRanges, is_object_name
+from fieldcam._util.text import format_count
+from fieldcam.journal import events
+from fieldcam.journal.entries import InvalidEntryError
+from fieldcam.store.connection import make_version_error
+from fieldcam.store.journal import Journal, VerifiedEntry
+from fieldcam.store.signing import ForgedEntryError, SignedEntry
+from fieldcam.sync.layout import LOG_FOLDER, OLD_LOG_FOLDER, LogName, SeqRanges
+from fieldcam.sync.transport import Transport
 from fieldcam.types import DataKind, EntryId
 
-LOG_FORMAT = 2
+LOG_FORMAT = 3
 CORRUPT_LOG = "it is corrupted: its checksum does not match"
 INCOMPLETE_LOG = "it is incomplete, and will be read again"
-OLD_LOG = "it was written by fieldcam 0.1.0; pull it with 0.3.0 and --accept-unsigned first"
-_UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
-MAX_ROWS, MAX_RESULTS = 2000, 25
-"""A result takes about 100 KB, and an interrupted transfer resumes after the last file."""
-_NO_END = 2**62
+MAX_ENTRIES = 100
+"""About 40 captures. An interrupted transfer resumes after the last complete log."""
+MIN_TIME_LIMIT = 17 * 10**14
+"""Logical times are limited to the microseconds since 1970, or to this if the clock is wrong.
+
+With a fixed limit, an entry just below it would push every later entry of its receiver above it.
+"""
 
 
 class InvalidLogError(ValueError):
     """A log file is rejected. The message gives the reason."""
 
 
-class LogHeader(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Rejection(Enum):
+    """Why one entry of a log is not stored."""
+
+    FORGED = "with an invalid signature, which means tampering or corruption"
+    INVALID = "with invalid values"
+
+
+class LogHeader(msgspec.Struct, frozen=True):
     """The first line of a log file."""
 
     form: int
-    schema: int
-    """The schema version of the writer's database."""
     data: DataKind
     device: EntryId
 
@@ -52,89 +60,116 @@ class LogFile:
     name: LogName
     content: bytes
     objects: tuple[str, ...]
-    """The distinct object files that its rows reference."""
+    """The distinct files that its entries refer to."""
     captures: int
     """The number of captures in it."""
 
 
-def dump_log(device: EntryId, data: DataKind, rows: Sequence[LogRow]) -> LogFile:
-    """Serialize consecutive rows of one device as a JSON Lines log file for syncing.
+@dataclass(frozen=True, slots=True)
+class ParsedLog:
+    """The entries of a log that may be stored, and the count of the others."""
 
-    `data` says whether the data is from the field or simulated.
-    """
-    encoder = msgspec.json.Encoder()
-    header = LogHeader(LOG_FORMAT, SCHEMA_VERSION, data, device)
-    content = b"".join(encoder.encode(line) + b"\n" for line in (header, *rows))
-    name = LogName(device, rows[0].seq, rows[-1].seq, sha256(content).hexdigest())
-    objects = tuple(dict.fromkeys(name for row in rows for name in row.objects))
-    return LogFile(name, content, objects, sum(row.kind == "capture" for row in rows))
+    entries: list[VerifiedEntry]
+    rejected: Counter[Rejection]
+
+    @property
+    def skipped(self) -> str:
+        """A description of the rejected entries, or an empty string if there are none."""
+        counts = self.rejected.items()
+        return "; ".join(f"{format_count(n, 'record')} {why.value}" for why, n in counts)
+
+
+def check_remote_format(transport: Transport, target: str) -> None:
+    """Raise DatabaseVersionError if a remote has only the logs of an earlier version."""
+    if transport.list(OLD_LOG_FOLDER) and not transport.list(LOG_FOLDER):
+        raise make_version_error(target, is_newer=False)
+
+
+def dump_log(data: DataKind, entries: Sequence[VerifiedEntry]) -> LogFile:
+    """Serialize consecutive entries of one device. `data` says whether they are simulated."""
+    first, last = entries[0].entry, entries[-1].entry
+    header = msgspec.json.encode(LogHeader(LOG_FORMAT, data, first.device)) + b"\n"
+    content = header + b"".join(each.signed.line for each in entries)
+    stated = [event for each in entries for event in each.entry.events]
+    return LogFile(
+        LogName(first.device, first.seq, last.seq, sha256(content).hexdigest()),
+        content,
+        tuple(dict.fromkeys(file.name for event in stated for file in event.files)),
+        sum(isinstance(event, events.Captured) for event in stated),
+    )
 
 
 def parse_header(content: bytes) -> LogHeader:
-    """Parse a log's header, raising InvalidLogError if it is invalid or too new."""
+    """Parse a log's header, raising InvalidLogError if it is invalid or of another version."""
     try:
         header = msgspec.json.decode(content.partition(b"\n")[0], type=LogHeader)
-    except _UNREADABLE as error:
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise InvalidLogError("it is not a log file") from error
-    if header.form > LOG_FORMAT or header.schema > SCHEMA_VERSION:
+    if header.form != LOG_FORMAT:
         raise InvalidLogError(
-            "it was written by a newer version of fieldcam; update fieldcam on this machine"
+            "it was written by another version of fieldcam; update fieldcam on both machines"
         )
     return header
 
 
-def parse_log(name: LogName, content: bytes, data: DataKind) -> RowBatch:
-    """Parse a log, raising InvalidLogError unless it matches its name and the data kind."""
+def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
+    """Verify a log's entries, raising InvalidLogError unless it fits its name and the data kind."""
     if sha256(content).hexdigest() != name.sha256:
         is_complete = content.count(b"\n") >= name.last - name.first + 2
         raise InvalidLogError(CORRUPT_LOG if is_complete else INCOMPLETE_LOG)
-    header = parse_header(content)
-    if header.schema < OLDEST_SCHEMA_VERSION:
-        raise InvalidLogError(OLD_LOG)
-    if header.data is not data:
+    if (header := parse_header(content)).data is not data:
         raise InvalidLogError(
             f"it contains {header.data} photos, which cannot be mixed with {data} ones"
         )
-    try:
-        rows = tuple(msgspec.json.Decoder(LogRow).decode_lines(content.partition(b"\n")[2]))
-    except _UNREADABLE as error:
-        raise InvalidLogError("it contains invalid records") from error
-    if header.device != name.device or not _has_expected_seqs(name, rows):
+    parsed, time_limit = ParsedLog([], Counter()), max(MIN_TIME_LIMIT, time_ns() // 1000)
+    for line in content.splitlines()[1:]:
+        try:
+            entry = (signed := SignedEntry.parse(line)).verify()
+        except InvalidEntryError as error:
+            is_forged = isinstance(error, ForgedEntryError)
+            parsed.rejected[Rejection.FORGED if is_forged else Rejection.INVALID] += 1
+            continue
+        # The receiver admits devices by the log's name, so nobody else's entry may be in it.
+        if entry.device != name.device:
+            parsed.rejected[Rejection.FORGED] += 1
+        elif entry.logical_time > time_limit:
+            parsed.rejected[Rejection.INVALID] += 1
+        else:
+            parsed.entries.append(VerifiedEntry(signed, entry))
+    seqs = {each.entry.seq for each in parsed.entries}
+    is_inside = all(name.first <= seq <= name.last for seq in seqs)
+    is_full = len(seqs) + parsed.rejected.total() > name.last - name.first
+    if header.device != name.device or not (is_inside and is_full):
         raise InvalidLogError("its records do not match its file name")
-    if not all(is_object_name(each) for row in rows for each in row.objects):
-        raise InvalidLogError("it references invalid file names")
-    return RowBatch(name.path, name.device, rows)
+    return parsed
 
 
-def drop_superseded(
-    refused: Mapping[LogName, str], listed: Iterable[LogName]
-) -> dict[LogName, str]:
-    """Return the refusals, except of 0.1.0 logs whose rows the upgraded laptop has sent again."""
-    newer = [name for name in listed if name not in refused]
-
-    def is_superseded(old: LogName) -> bool:
-        next_seq = old.first
-        for name in sorted(each for each in newer if each.device == old.device):
-            next_seq = max(next_seq, name.last + 1) if name.first <= next_seq else next_seq
-        return next_seq > old.last
-
-    return {name: why for name, why in refused.items() if why != OLD_LOG or not is_superseded(name)}
-
-
-def _has_expected_seqs(name: LogName, rows: Sequence[LogRow]) -> bool:
-    return len(rows) == name.last - name.first + 1 and all(
-        row.seq == seq for seq, row in enumerate(rows, name.first)
-    )
+def iter_unsent_logs(journal: Journal, data: DataKind, sent: frozenset[str]) -> Iterator[LogFile]:
+    """Yield logs with the entries that are not in the logs at the paths `sent`, oldest first."""
+    ranges = SeqRanges.from_logs(sent)
+    for device, summary in journal.list_devices().items():
+        for first, last in (
+            *ranges.find_gaps(device),
+            (ranges.get_last(device) + 1, summary.last_seq),
+        ):
+            for run in _iter_runs(journal, device, first, last):
+                yield dump_log(data, run)
+        # If two machines share a key, a number that was sent may have gained a second entry since.
+        for seq in journal.list_repeated_seqs(device) if summary.is_cloned else ():
+            log = dump_log(data, list(journal.read_range(device, seq, seq)))
+            if (device, seq) in ranges and log.name.path not in sent:
+                yield log
 
 
-def iter_unsent_logs(
-    database: Database, data: DataKind, device: EntryId, sent: SeqRanges
-) -> Iterator[LogFile]:
-    """Yield log files with a device's rows that are not in `sent`, oldest first."""
-    for first, last in (*sent.find_gaps(device), (sent.get_last(device) + 1, _NO_END)):
-        after = first - 1
-        while found := fetch_log_rows(database, device, after, last, MAX_ROWS, MAX_RESULTS):
-            after = found[-1].seq
-            # Split at gaps, so that no log claims rows that it lacks.
-            for _, run in groupby(enumerate(found), key=lambda each: each[1].seq - each[0]):
-                yield dump_log(device, data, [row for _, row in run])
+def _iter_runs(
+    journal: Journal, device: EntryId, first: int, last: int
+) -> Iterator[list[VerifiedEntry]]:
+    """Yield a device's entries in a range, split at gaps so that no log claims what it lacks."""
+    run: list[VerifiedEntry] = []
+    for each in journal.read_range(device, first, last):
+        step = each.entry.seq - run[-1].entry.seq if run else 0
+        if step > 1 or (step and len(run) >= MAX_ENTRIES):
+            yield run
+            run = []
+        run.append(each)
+    yield from filter(None, [run])

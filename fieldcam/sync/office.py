@@ -1,7 +1,7 @@
 """The office: a data folder that collects what several laptops push to its inbox.
 
-It ingests only rows that were signed by devices which it has admitted by naming them, and it writes
-a signed receipt for each device.
+It ingests only entries that were signed by devices which it has admitted by naming them, and it
+writes a signed receipt for each device.
 """
 
 import re
@@ -16,29 +16,16 @@ from pathlib import Path
 from socket import gethostname
 
 from msgspec.structs import replace
-from sqlite_utils import Database
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import PUBLIC_KEY, read_untrusted
 from fieldcam.errors import InputError, RemoteError, StorageError
+from fieldcam.journal import events
 from fieldcam.store.folder import find_database, open_data_folder, read_data_kind
-from fieldcam.store.ingest import Trust
-from fieldcam.store.journal import get_last_seqs
-from fieldcam.store.queries.devices import (
-    DeviceRows,
-    get_admitted_devices,
-    get_device_names,
-    get_ingested_logs,
-    get_own_devices,
-    list_device_namings,
-    summarize_device,
-)
-from fieldcam.store.rows.annotations import Undo
-from fieldcam.store.rows.orchard import DeviceName
-from fieldcam.store.signing import format_fingerprint, has_key, parse_fingerprint
-from fieldcam.store.store import Store, open_store
+from fieldcam.store.signing import format_fingerprint, parse_fingerprint
+from fieldcam.store.store import Store, StoreReader, open_store
 from fieldcam.sync.layout import RECEIPT_FOLDER, LogName, ReceiptName, SeqRanges, get_object_path
-from fieldcam.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG
+from fieldcam.sync.logs import CORRUPT_LOG, INCOMPLETE_LOG, check_remote_format
 from fieldcam.sync.pull import (
     NOT_ADMITTED,
     PullResult,
@@ -87,14 +74,18 @@ class DeviceStatus:
 
     device: EntryId
     name: str
-    """The name given by the office. The rows of an unnamed device are not ingested."""
-    rows: DeviceRows
+    """The name given by the office. The entries of an unnamed device are not ingested."""
+    captures: int
+    last_at: datetime | None
+    """The time of its last entry, by its own clock."""
     gaps: tuple[tuple[int, int], ...]
     """The ranges of missing sequence numbers."""
     missing: int
     """The number of missing image files."""
     refused: tuple[str, ...]
     is_retired: bool = False
+    is_cloned: bool = False
+    """Whether two machines have used its key, as after copying a whole disk."""
     earlier_name: str = ""
     """The name that another office gave it, such as the one whose backup this folder is."""
 
@@ -104,6 +95,7 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
     """Open the office's data folder, creating it for the inbox's kind of data if necessary."""
     folder = database.parent
     check_not_data_folder(inbox)
+    check_remote_format(inbox, "The inbox")
     kind = read_data_kind(folder)
     if kind is None:
         if isinstance(inbox, FolderTransport) and folder.resolve() == inbox.folder.resolve():
@@ -119,14 +111,25 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
         yield store
 
 
+def get_admitted_devices(store: StoreReader) -> frozenset[EntryId]:
+    """Return a folder's own devices and those that it has named. Others' names do not count."""
+    namings, own = store.load_catalog().facts.select(events.DeviceNamed), store.own_devices
+    return frozenset(own).union(each.event.device for each in namings if each.entry.device in own)
+
+
+def get_device_names(store: StoreReader) -> dict[EntryId, str]:
+    """Return the latest name that any office has given to each device."""
+    return {each.device: each.name for each in store.load_catalog().facts.all(events.DeviceNamed)}
+
+
 def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     """Ingest the new files in an inbox and write a receipt for each device.
 
     A read-only inbox is not an error. Its receipts are written on a later run.
     """
     # A laptop that is also the office admits itself.
-    admitted = get_admitted_devices(store.database)
-    result = pull_remote(store, inbox, Trust(admitted.__contains__))
+    admitted = get_admitted_devices(store)
+    result = pull_remote(store, inbox, admitted.__contains__)
     data, key = store.folder.path, store.identity.key
     earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
     header = Receipt(
@@ -136,7 +139,7 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
         retired=(retired := read_retired(data)),
         kept=frozenset(
             path
-            for path in get_ingested_logs(store.database)
+            for path in store.journal.list_ingested_logs()
             if format_fingerprint(path.split("/")[1]) in retired
         ),
         written_at=max(
@@ -154,7 +157,7 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     # A restored office may lack what it confirmed under its earlier identity.
     gone = {
         *header.retired,
-        *map(format_fingerprint, get_own_devices(store.database) - {key.device}),
+        *map(format_fingerprint, store.own_devices[:-1]),
     }
     try:
         names = filter(None, map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER)))
@@ -173,21 +176,21 @@ def is_other_office(store: Store, inbox: Inbox) -> bool:
     names = map(ReceiptName.parse, inbox.list(RECEIPT_FOLDER))
     retired = read_retired(store.folder.path)
     offices = {n.office for n in names if n and format_fingerprint(n.office) not in retired}
-    own = {*get_own_devices(store.database), read_remote_id(FolderTransport(store.folder.path))}
+    own = {*store.own_devices, read_remote_id(FolderTransport(store.folder.path))}
     return bool(offices) and offices.isdisjoint(own)
 
 
 def name_device(store: Store, typed: str, name: str) -> EntryId:
     """Name and admit the device with this fingerprint, among those seen in an inbox."""
     fingerprint, seen = parse_fingerprint(typed), read_office_receipts(store.folder.path)
-    known = *seen, *get_last_seqs(store.database).keys() - get_own_devices(store.database)
+    known = *seen, *store.journal.list_devices().keys() - set(store.own_devices)
     device = next((each for each in known if format_fingerprint(each) == fingerprint), None)
     if device is None:
         raise InputError(
             f"No device with the fingerprint {fingerprint} has synced to this office.",
             "Check it on the laptop with `fieldcam sync --status`, and ingest its data first.",
         )
-    store.append(DeviceName(device, name))
+    store.append(events.DeviceNamed(device, name))
     reinstate(store.folder.path, fingerprint)
     return device
 
@@ -203,12 +206,13 @@ def retire_device(store: Store, typed: str) -> list[str]:
     Raises:
         InputError: If the fingerprint is invalid, unknown or this folder's own.
     """
-    database, data, fingerprint = store.database, store.folder.path, parse_fingerprint(typed)
+    data, fingerprint = store.folder.path, parse_fingerprint(typed)
     if fingerprint == format_fingerprint(store.identity.device):
         raise InputError(f"{fingerprint} is this machine.", "Retire it on another one.")
-    namings, admitted = list_device_namings(database), get_admitted_devices(database)
+    namings = store.load_catalog().facts.select(events.DeviceNamed)
+    admitted = get_admitted_devices(store)
     offices = (each for state in load_all_states(data) for each in state.unknown_offices)
-    known = *get_last_seqs(database), *admitted, *read_office_receipts(data), *offices
+    known = *store.journal.list_devices(), *admitted, *read_office_receipts(data), *offices
     if fingerprint not in {
         *map(format_fingerprint, known),
         *read_trusted_offices(data),
@@ -221,42 +225,40 @@ def retire_device(store: Store, typed: str) -> list[str]:
     retire(data, {fingerprint})
     retired = read_retired(data)
     adopted = {
-        row["device"]: row["name"]
-        for row in namings
-        if format_fingerprint(row["office"]) == fingerprint
-        and row["device"] not in admitted
-        and format_fingerprint(row["device"]) not in retired
+        each.event.device: each.event.name
+        for each in namings
+        if format_fingerprint(each.entry.device) == fingerprint
+        and each.event.device not in admitted
+        and format_fingerprint(each.event.device) not in retired
     }
     # Revoking its name keeps the laptop out of an office that is restored from a backup.
-    revoked = [
-        Undo(row["id"]) for row in namings if format_fingerprint(row["device"]) == fingerprint
-    ]
-    store.append(*revoked, *starmap(DeviceName, adopted.items()), why="a device was retired")
+    revoked = (
+        each.entry.id for each in namings if format_fingerprint(each.event.device) == fingerprint
+    )
+    for event in (*map(events.Undone, revoked), *starmap(events.DeviceNamed, adopted.items())):
+        store.append(event, why="a device was retired")
     return list(adopted.values())
 
 
-def list_device_statuses(database: Database, data: Path) -> tuple[DeviceStatus, ...]:
+def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
     """Return the status of every device that has pushed something or was named."""
-    receipts = read_office_receipts(data)
-    names = dict.fromkeys(get_own_devices(database) & receipts.keys(), "this machine")
-    # The rows of these were signed by a device that was admitted, or were accepted by hand.
-    names |= {
-        device: "version 0.1.0 or a cloned disk"
-        for device in get_last_seqs(database).keys() - get_own_devices(database)
-        if not has_key(device)
-    }
-    admitted, given = get_admitted_devices(database), get_device_names(database)
+    data, journal = store.folder.path, store.journal
+    receipts, known = read_office_receipts(data), journal.list_devices()
+    names = dict.fromkeys(receipts.keys() & set(store.own_devices), "this machine")
+    admitted, given = get_admitted_devices(store), get_device_names(store)
     names |= {key: name for key, name in given.items() if key in admitted}
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)
-    numbers = SeqRanges.from_logs({*get_ingested_logs(database), *refused})
-    missing = {(each.device, each.name) for each in find_missing_objects(database, data)}
+    numbers = SeqRanges.from_logs({*journal.list_ingested_logs(), *refused})
+    missing = {(each.device, each.name) for each in find_missing_objects(store)}
     missed = Counter(device for device, _ in missing)
     return tuple(
         DeviceStatus(
             device=device,
             name=names.get(device, ""),
-            rows=summarize_device(database, device),
+            captures=journal.count_captures(device),
+            last_at=journal.find_last_time(device),
+            is_cloned=device in known and known[device].is_cloned,
             gaps=numbers.find_gaps(device),
             missing=missed[device],
             refused=_list_reasons(receipts.get(device, Receipt()), named=device in names),
@@ -288,7 +290,7 @@ def read_office_receipts(data: Path) -> dict[EntryId, Receipt]:
     """Return the office's latest receipt for each device. Other folders have none."""
     paths = sorted(data.glob(f"{RECEIPT_FOLDER}/*/*.json"), key=lambda path: path.stat().st_mtime)
     names = filter(None, (ReceiptName.parse(path.relative_to(data).as_posix()) for path in paths))
-    return {name.device: read_receipt(data, name) for name in names if has_key(name.office)}
+    return {name.device: read_receipt(data, name) for name in names}
 
 
 def _build_receipts(
@@ -298,12 +300,10 @@ def _build_receipts(
     refused: dict[EntryId, dict[str, str]] = {device: {} for device in result.devices}
     for log, reason in {**result.refused, **result.partial}.items():
         refused[log.device][log.path] = reason
-    # Do not confirm rows that a laptop pulled without admitting their device.
-    logs = [log for log in map(LogName.parse, get_ingested_logs(store.database)) if log]
-    taken = [log for log in logs if log.device in admitted or not has_key(log.device)]
-    missing = frozenset(
-        each.name for each in find_missing_objects(store.database, store.folder.path)
-    )
+    # Do not confirm entries that a laptop pulled without admitting their device.
+    logs = [log for log in map(LogName.parse, store.journal.list_ingested_logs()) if log]
+    taken = [log for log in logs if log.device in admitted]
+    missing = frozenset(each.name for each in find_missing_objects(store))
     return {
         device: replace(
             header,

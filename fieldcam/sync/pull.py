@@ -1,19 +1,16 @@
-"""Pulling from a remote: first the new rows, then the files that they reference.
+"""Pulling from a remote: first the new entries, then the files that they refer to.
 
-An office pulls from its inbox, and a laptop pulls what others pushed. Rows come first because an
-image without a row would look like an orphan from a crash. Until its files arrive, a capture counts
-as missing.
+An office pulls from its inbox, and a laptop pulls what others pushed. Entries are stored in any
+order, because the fold waits for whatever has not arrived. Until then, a file counts as missing.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 from shutil import rmtree
 from tempfile import TemporaryDirectory
-
-from sqlite_utils import Database
 
 from fieldcam._util import system
 from fieldcam._util.atomic import (
@@ -24,23 +21,22 @@ from fieldcam._util.atomic import (
 )
 from fieldcam._util.limits import IMAGE, LOG, read_untrusted
 from fieldcam.errors import InputError, StorageBusyError, StorageError
-from fieldcam.store.folder import FolderLock, Objects, read_offloaded_images
-from fieldcam.store.ingest import IngestResult, RowBatch, RowOutcome, Trust, ingest_rows
-from fieldcam.store.journal import STAGING_FOLDER, SYNC_STATE_FOLDER
-from fieldcam.store.queries.devices import StoredObject, get_ingested_logs, list_stored_objects
-from fieldcam.store.recovery.integrity import FileFault, FileProblem
-from fieldcam.store.recovery.orphans import has_pulled_files
-from fieldcam.store.signing import format_fingerprint, has_key
-from fieldcam.store.store import Store
+from fieldcam.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
+from fieldcam.store.journal import NeededFile
+from fieldcam.store.recovery import FileFault, FileProblem
+from fieldcam.store.signing import format_fingerprint
+from fieldcam.store.store import Store, StoreReader
 from fieldcam.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
-from fieldcam.sync.logs import InvalidLogError, drop_superseded, parse_header, parse_log
+from fieldcam.sync.logs import InvalidLogError, ParsedLog, parse_header, parse_log
 from fieldcam.sync.state import read_kept_logs, read_retired
 from fieldcam.sync.transport import Transport, get_regular_file_size
 from fieldcam.types import DataKind, EntryId
 
+STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
+"""The folder for pulled files until they are verified. It remains afterward."""
 _SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
 LOGS_PER_BATCH = 20
-"""The number of logs fetched together, which takes up to 60 MB."""
+"""The number of logs fetched together."""
 MAX_PROBED_LOGS = 5
 """The number of logs read to detect a remote's kind of data."""
 NOT_ADMITTED = "this device has not been admitted"
@@ -49,6 +45,9 @@ ZERO_TAIL = bytes(4096)
 """Some programs give a file its full size before they copy it, so it ends in zeros meanwhile."""
 NO_FILE = "it is a link or cannot be read"
 TOO_LARGE = "it is too large"
+
+Admits = Callable[[EntryId], bool]
+"""Tells whether a data folder accepts a device's entries."""
 
 
 def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
@@ -59,7 +58,7 @@ def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
     and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
     """
     changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
-    if changed and has_pulled_files(data):
+    if changed and (data / STAGING_FOLDER).is_dir():
         with suppress(StorageError):
             write_durably(data / _SUSPECTS_FILE, "\n".join(changed).encode(errors="replace"))
 
@@ -80,15 +79,15 @@ class PullResult:
     """The outcome of one pull."""
 
     new: int = 0
-    """The number of new rows."""
+    """The number of new entries."""
     devices: frozenset[EntryId] = frozenset()
     """The devices that have logs on the remote."""
-    ingested: dict[LogName, IngestResult] = field(default_factory=dict)
-    """The final outcome of each log that was read."""
+    partial: dict[LogName, str] = field(default_factory=dict)
+    """A description of the skipped entries of each log that was only partly stored."""
     refused: dict[LogName, str] = field(default_factory=dict)
     """The reason for each rejected log."""
     files: int = 0
-    """The number of images downloaded."""
+    """The number of files downloaded."""
     corrupt: set[str] = field(default_factory=set)
     """The objects that are corrupted on the remote."""
     incomplete: set[str] = field(default_factory=set)
@@ -96,22 +95,12 @@ class PullResult:
     receipt_error: str = ""
     """The reason why an office could not write its receipts."""
 
-    @property
-    def conflicts(self) -> int:
-        """The number of rows skipped because they conflict with existing ones."""
-        return sum(each.rows[RowOutcome.CONFLICT] for each in self.ingested.values())
 
-    @property
-    def partial(self) -> dict[LogName, str]:
-        """A description of the skipped rows of each partly ingested log."""
-        return {log: each.skipped for log, each in self.ingested.items() if each.skipped}
-
-
-def pull_remote(store: Store, transport: Transport, trust: Trust) -> PullResult:
-    """Fetch a remote's new, trusted rows and their files into the store; return the outcome."""
+def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResult:
+    """Fetch the admitted devices' new entries and their files from a remote into the store."""
     result = PullResult()
     with _open_staging(store) as folder:
-        _pull_rows(store, transport, trust, folder, result)
+        _pull_entries(store, transport, admits, folder, result)
         _pull_objects(store, transport, folder, result)
     return result
 
@@ -147,88 +136,61 @@ def detect_data_kind(transport: Transport) -> DataKind | None:
     return None
 
 
-def find_missing_objects(database: Database, data: Path) -> tuple[StoredObject, ...]:
-    """Return the referenced files that are missing or known to be corrupted, once per row."""
-    objects, suspect_names = Objects(data), read_suspects(data)
+def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
+    """Return the referenced files that are missing or known to be corrupted, once per entry."""
+    objects, suspect_names = store.objects, read_suspects(store.folder.path)
 
     @cache
     def is_present(name: str, size: int) -> bool:
-        # The hash decides, because a row may have the wrong size for an intact file.
+        # The hash decides, because an entry may have the wrong size for an intact file.
         has_size = 0 < get_regular_file_size(objects.path(name)) == size
         return (has_size and name not in suspect_names) or objects.is_intact(name)
 
-    stored = list_stored_objects(database)
+    stored = store.journal.list_files()
     return tuple(each for each in stored if not is_present(each.name, each.bytes))
 
 
 def _list_new_logs(
-    store: Store, transport: Transport, result: PullResult, trust: Trust
+    store: Store, transport: Transport, result: PullResult, admits: Admits
 ) -> list[LogName]:
     """Return the remote's logs to ingest, noting the refused ones in `result`."""
     sizes, retired = transport.list(LOG_FOLDER), read_retired(store.folder.path)
-    ingested = set(map(LogName.parse, get_ingested_logs(store.database)))
+    ingested = set(map(LogName.parse, store.journal.list_ingested_logs()))
     names = sorted(filter(None, map(LogName.parse, sizes)))
     result.devices = frozenset(name.device for name in names)
     result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
     kept = read_kept_logs(store.folder.path)
-    for name in (each for each in names if has_key(each.device)):
+    for name in names:
         if format_fingerprint(name.device) in retired and name.path not in kept:
             if name not in ingested:
                 result.refused[name] = RETIRED
-        elif not trust.admits(name.device):
+        elif not admits(name.device):
             result.refused[name] = NOT_ADMITTED
     return [name for name in names if name not in result.refused and name not in ingested]
 
 
-def _pull_rows(
-    store: Store, transport: Transport, trust: Trust, folder: Path, result: PullResult
+def _pull_entries(
+    store: Store, transport: Transport, admits: Admits, folder: Path, result: PullResult
 ) -> None:
-    """Ingest each log as it arrives, then retry the deferred ones while there is progress."""
-    names, waiting = _list_new_logs(store, transport, result, trust), []
+    """Store the valid entries of each log as it arrives."""
+    names = _list_new_logs(store, transport, result, admits)
     for first in range(0, len(names), LOGS_PER_BATCH):
         asked = names[first : first + LOGS_PER_BATCH]
         fetched = set(transport.get([name.path for name in asked], folder))
-        result.refused |= {name: NO_FILE for name in asked if name.path not in fetched}
-        waiting += _ingest_logs(
-            store, trust, [name for name in asked if name.path in fetched], folder, result
-        )
-    before = -1
-    while waiting and result.new > before:
-        before = result.new
-        waiting = _ingest_logs(store, trust, waiting, folder, result)
-    ingested = filter(None, map(LogName.parse, get_ingested_logs(store.database)))
-    result.refused = drop_superseded(result.refused, ingested)
-
-
-def _ingest_logs(
-    store: Store, trust: Trust, names: Iterable[LogName], folder: Path, result: PullResult
-) -> list[LogName]:
-    """Ingest logs, and return those whose skipped rows a later log may make acceptable."""
-    # A retired key could otherwise sign new rows in the name of a device that has no key.
-    retired, kept = read_retired(store.folder.path), read_kept_logs(store.folder.path)
-    without_retired = replace(
-        trust, admits=lambda each: format_fingerprint(each) not in retired and trust.admits(each)
-    )
-    waiting = []
-    for name in names:
-        policy = trust if name.path in kept else without_retired
-        try:
-            arrived = ingest_rows(
-                store.database, store.identity.key, _read_log(store, name, folder), policy
-            )
-        except InvalidLogError as refused:
-            result.refused[name] = str(refused)
-            continue
-        result.new += arrived.rows[RowOutcome.NEW]
-        result.ingested[name] = arrived
-        if arrived.rows[RowOutcome.DEFERRED]:
-            waiting.append(name)
-        else:
+        for name in asked:
+            try:
+                if name.path not in fetched:
+                    raise InvalidLogError(NO_FILE)
+                log = _read_log(store, name, folder)
+            except InvalidLogError as refused:
+                result.refused[name] = str(refused)
+                continue
+            result.new += store.ingest(log.entries, "" if log.skipped else name.path)
+            result.partial |= {name: log.skipped} if log.skipped else {}
             (folder / name.path).unlink()
-    return waiting
 
 
-def _read_log(store: Store, name: LogName, folder: Path) -> RowBatch:
+def _read_log(store: Store, name: LogName, folder: Path) -> ParsedLog:
     """Read and parse a log downloaded to `folder`, or raise InvalidLogError."""
     try:
         content = read_untrusted(folder / name.path, LOG)
@@ -263,14 +225,13 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
 
 
 def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:
-    """Return the paths of the missing objects whose remote size matches their row.
+    """Return the paths of the missing objects whose remote size matches their entry.
 
     The others are incomplete, corrupted or could fill the disk.
     """
-    data, expected_sizes = store.folder.path, dict[str, set[int]]()
-    offloaded = read_offloaded_images(data)
-    for each in find_missing_objects(store.database, data):
-        if each.name not in offloaded and each.bytes <= IMAGE.max_bytes:
+    expected_sizes = dict[str, set[int]]()
+    for each in find_missing_objects(store):
+        if each.bytes <= IMAGE.max_bytes:
             expected_sizes.setdefault(get_object_path(each.name), set()).add(each.bytes)
     sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
     available = [path for path in expected_sizes if path in sizes]

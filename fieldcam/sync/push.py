@@ -1,4 +1,4 @@
-"""Pushing to a remote: first the images, then the rows that reference them."""
+"""Pushing to a remote: first the files, then the entries that refer to them."""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
@@ -7,22 +7,12 @@ from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from msgspec.structs import replace
-from sqlite_utils import Database
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.errors import TargetFullError
-from fieldcam.store.folder import DataFolder
-from fieldcam.store.ingest import find_forked_devices
-from fieldcam.store.journal import get_last_seqs
-from fieldcam.store.queries.devices import (
-    StoredCapture,
-    get_ingested_logs,
-    get_local_device,
-    get_own_devices,
-    list_stored_captures,
-    list_stored_objects,
-)
-from fieldcam.store.signing import format_fingerprint, has_key
+from fieldcam.store.journal import FileRole, Journal
+from fieldcam.store.signing import format_fingerprint
+from fieldcam.store.store import StoreReader
 from fieldcam.sync.layout import (
     LOG_FOLDER,
     OBJECT_FOLDER,
@@ -31,7 +21,7 @@ from fieldcam.sync.layout import (
     SeqRanges,
     get_object_path,
 )
-from fieldcam.sync.logs import LogFile, iter_unsent_logs
+from fieldcam.sync.logs import LogFile, check_remote_format, iter_unsent_logs
 from fieldcam.sync.remotes import (
     check_still_connected,
     ensure_remote_id,
@@ -48,39 +38,52 @@ from fieldcam.sync.state import (
     save_state,
 )
 from fieldcam.sync.transport import Prefetcher, Transport, get_regular_file_size
-from fieldcam.types import DataKind
+from fieldcam.types import DataKind, EntryId
 
 MAX_RECEIPTS = 1000
 """The limit over all offices and devices. A crew with one office has about ten."""
 PREFETCH_LOGS = 16
-"""The number of logs prepared while images upload, which takes up to 40 MB."""
+"""The number of logs prepared while images upload."""
 
 
-def refresh_remote_state(
-    data: Path, database: Database, transport: Transport, target: str
-) -> RemoteState:
+class StoredCapture(NamedTuple):
+    """A capture's entry and the names of its images."""
+
+    id: EntryId
+    device: EntryId
+    seq: int
+    files: frozenset[str]
+
+
+def list_stored_captures(journal: Journal) -> list[StoredCapture]:
+    """Return the captures of all blocks, without reading their entries."""
+    images: dict[tuple[EntryId, EntryId, int], set[str]] = {}
+    for each in journal.list_files():
+        if FileRole.of(each.name) is FileRole.IMAGE:
+            images.setdefault((each.entry, each.device, each.seq), set()).add(each.name)
+    return [StoredCapture(*key, frozenset(names)) for key, names in images.items()]
+
+
+def refresh_remote_state(store: StoreReader, transport: Transport, target: str) -> RemoteState:
     """Update a remote's saved state from its file listing and receipts.
 
     Raises:
         RemoteUnreachableError: If it is not the folder that was synced to before.
     """
+    data, own, devices = store.folder.path, store.own_devices, store.journal.list_devices()
     state = load_remote_state(data, target, transport)
     listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
-    # If two machines share a key, a pulled log may have the numbers of rows that were never pushed.
-    own, ambiguous = (
-        get_own_devices(database),
-        find_forked_devices(database) | {get_local_device(database)},
-    )
-    pulled = (path for path in get_ingested_logs(database) if path.split("/")[1] not in ambiguous)
-    # A pulled log was verified a moment ago. The unsigned logs of version 0.1.0 are sent again.
-    expected = {
-        path: listing.get(path) for path in pulled if has_key(path.split("/")[1])
-    } | state.log_bytes
+    if not any(path.startswith(LOG_FOLDER) for path in listing):
+        check_remote_format(transport, target)
+    # If two machines share a key, a pulled log may have the numbers of unsent entries.
+    ambiguous = {*own[-1:], *(key for key, each in devices.items() if each.is_cloned)}
+    pulled = (p for p in store.journal.list_ingested_logs() if p.split("/")[1] not in ambiguous)
+    expected = {path: listing.get(path) for path in pulled} | state.log_bytes
     log_bytes = {
         path: size for path, size in expected.items() if size and listing.get(path) == size
     }
     # Receipts that this folder wrote as an office confirm nothing.
-    devices, trusted = get_last_seqs(database), read_trusted_offices(data)
+    trusted = read_trusted_offices(data)
     names = [
         name
         for name in map(
@@ -90,7 +93,6 @@ def refresh_remote_state(
     ]
     wanted = [name for name in names if format_fingerprint(name.office) in trusted]
     receipts = _fetch_receipts(transport, wanted[:MAX_RECEIPTS])
-    record_receipts(data, state.receipts)  # Version 0.2.0 remembered them only there.
     record_receipts(data, receipts)
     state = replace(
         state,
@@ -98,7 +100,7 @@ def refresh_remote_state(
         shares_disk=is_on_same_disk(data, target),
         sent=frozenset(log_bytes),
         log_bytes=log_bytes,
-        lacking=_find_lacking(database, listing, SeqRanges.from_logs(log_bytes)),
+        lacking=_find_lacking(store.journal, listing, SeqRanges.from_logs(log_bytes)),
         receipts=receipts,
         unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
     )
@@ -122,17 +124,17 @@ def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
         save_state(data, state)
 
 
-def _find_lacking(database: Database, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
-    """Return the files that pushed rows reference but the remote lacks at the right size.
+def _find_lacking(journal: Journal, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
+    """Return the files that pushed entries reference but the remote lacks at the right size.
 
     `sizes` holds the remote's file sizes by path, and `sent` the sequence numbers of the pushed
-    rows.
+    entries.
     """
     if not sent.ranges:
         return frozenset()
     return frozenset(
         each.name
-        for each in list_stored_objects(database)
+        for each in journal.list_files()
         if (each.device, each.seq) in sent and sizes.get(get_object_path(each.name)) != each.bytes
     )
 
@@ -153,18 +155,16 @@ class _Batch(NamedTuple):
     log: LogFile | None
 
 
-def push_folder(
-    folder: DataFolder, database: Database, transport: Transport, target: str
-) -> Iterator[PushProgress]:
+def push_folder(store: StoreReader, transport: Transport, target: str) -> Iterator[PushProgress]:
     """Update a remote and read its receipts, yielding progress.
 
     An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
     and pushed again if they are missing or differ.
     """
-    data = folder.path
+    data, journal = store.folder.path, store.journal
     with TemporaryDirectory() as name:
-        state = refresh_remote_state(data, database, transport, target)
-        captures = list_stored_captures(database)
+        state = refresh_remote_state(store, transport, target)
+        captures = list_stored_captures(journal)
         before, done, uploaded = _count_complete(captures, state), 0, set[str]()
         total, has_logs = len(captures) - before, False
         try:
@@ -172,7 +172,7 @@ def push_folder(
             state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))
             yield PushProgress(0, total)
             batches = Prefetcher(
-                _iter_batches(database, folder.kind, state, captures), PREFETCH_LOGS
+                _iter_batches(journal, store.folder.kind, state, captures), PREFETCH_LOGS
             )
             for batch in batches:
                 check_still_connected(target, remote_id, transport)
@@ -206,7 +206,7 @@ def push_folder(
             arrived = _count_complete(captures, state) - before
             yield PushProgress(arrived, arrived)
         except TargetFullError as error:
-            needed = _count_remaining_bytes(database, state, uploaded) / 1e6
+            needed = _count_remaining_bytes(journal, state, uploaded) / 1e6
             raise TargetFullError(
                 f"{target} is full, and {needed:,.1f} MB of photos remain to be synced.",
                 "Free some space there and sync again. The files already copied are kept.",
@@ -227,37 +227,36 @@ def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> s
 
 
 def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> int:
-    """Count the captures whose row and both images are on the remote."""
-    sent = state.rows
+    """Count the captures whose entry and both images are on the remote."""
+    sent = state.seqs
     return sum(
         (each.device, each.seq) in sent and state.lacking.isdisjoint(each.files)
         for each in captures
     )
 
 
-def _count_remaining_bytes(database: Database, state: RemoteState, uploaded: set[str]) -> int:
+def _count_remaining_bytes(journal: Journal, state: RemoteState, uploaded: set[str]) -> int:
     """Return the size of the files still to be pushed, excluding the `uploaded` paths."""
-    sent = state.rows
+    sent = state.seqs
     left = {
         each.name: each.bytes
-        for each in list_stored_objects(database)
+        for each in journal.list_files()
         if (each.device, each.seq) not in sent or each.name in state.lacking
     }
     return sum(size for name, size in left.items() if get_object_path(name) not in uploaded)
 
 
 def _iter_batches(
-    database: Database, kind: DataKind, state: RemoteState, captures: Sequence[StoredCapture]
+    journal: Journal, kind: DataKind, state: RemoteState, captures: Sequence[StoredCapture]
 ) -> Iterator[_Batch]:
     """Yield the objects that must be pushed again, then the new logs."""
     if state.lacking:
         whole = replace(state, lacking=frozenset())
         again = _count_complete(captures, whole) - _count_complete(captures, state)
         yield _Batch(tuple(state.lacking), again, None)
-    sent = state.rows
-    for device in get_last_seqs(database):
-        for log in iter_unsent_logs(database, kind, device, sent):
-            yield _Batch(log.objects, log.captures, log)
+    needed = {each.name for each in journal.list_files()}
+    for log in iter_unsent_logs(journal, kind, state.sent):
+        yield _Batch(tuple(filter(needed.__contains__, log.objects)), log.captures, log)
 
 
 def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:

@@ -13,7 +13,7 @@ import msgspec
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.limits import RECEIPT, read_untrusted
 from fieldcam.errors import InputError
-from fieldcam.store.journal import SYNC_STATE_FOLDER
+from fieldcam.store.folder import SYNC_STATE_FOLDER
 from fieldcam.store.signing import SigningKey, find_signer, format_fingerprint
 from fieldcam.sync.layout import ReceiptName, SeqRanges
 
@@ -164,7 +164,7 @@ class RemoteState(msgspec.Struct, frozen=True):
     log_bytes: dict[str, int] = {}
     """The size of each of these logs, by which a truncated one is noticed."""
     lacking: frozenset[str] = frozenset()
-    """The objects that are missing or differ in size there although their rows are present."""
+    """The objects that are missing or differ in size there although their entries are present."""
     shares_disk: bool = False
     """Whether it was on the same disk as the data folder when last reached."""
     receipts: dict[str, Receipt] = {}
@@ -173,8 +173,8 @@ class RemoteState(msgspec.Struct, frozen=True):
     """The IDs of the other offices that have left receipts there."""
 
     @property
-    def rows(self) -> SeqRanges:
-        """The sequence numbers of all rows on the remote."""
+    def seqs(self) -> SeqRanges:
+        """The sequence numbers of all entries on the remote."""
         return SeqRanges.from_logs(self.sent)
 
     @property

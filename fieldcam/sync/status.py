@@ -3,23 +3,15 @@
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from pathlib import Path
 from typing import NamedTuple
 
 from msgspec.structs import replace
-from sqlite_utils import Database
 
 from fieldcam._util.system import UNKNOWN_DISK, identify_disk
-from fieldcam.store.folder import Objects, read_offloaded_images
-from fieldcam.store.queries.devices import (
-    StoredCapture,
-    get_local_device,
-    get_own_devices,
-    list_record_numbers,
-    list_stored_captures,
-)
-from fieldcam.store.signing import format_fingerprint, has_key
+from fieldcam.store.signing import format_fingerprint
+from fieldcam.store.store import StoreReader
 from fieldcam.sync.layout import SeqRanges
+from fieldcam.sync.push import StoredCapture, list_stored_captures
 from fieldcam.sync.remotes import identify_office_disk
 from fieldcam.sync.state import (
     Receipt,
@@ -51,9 +43,7 @@ class RemoteStatus:
     refused: tuple[str, ...]
     """The reasons why an office rejected logs."""
     lacking: int
-    """The number of image files that the remote lacks although it has their rows."""
-    let_go: int
-    """The number of such files that are offloaded, so that they cannot be pushed again."""
+    """The number of files that the remote lacks although it has their entries."""
     unknown_offices: tuple[str, ...] = ()
     """The fingerprints of the offices whose receipts are ignored because they are not trusted."""
     records_waiting: int = 0
@@ -72,12 +62,12 @@ class SyncStatus:
     waiting: int
     """The number of captures that exist on no other disk."""
     absent: int
-    """The number of captures whose rows were pulled but whose images no remote has."""
+    """The number of captures whose entries were pulled but whose images no remote has."""
     targets: tuple[RemoteStatus, ...]
     """The remotes, most recently reached first."""
     fingerprint: str = ""
     earlier_fingerprints: tuple[str, ...] = ()
-    """Those that signed this folder's rows before it was copied or restored."""
+    """Those that signed this folder's entries before it was copied or restored."""
     records: int = 0
     """The number of records, such as caliper sizes and decisions."""
     records_confirmed: int = 0
@@ -94,18 +84,18 @@ class ConfirmingOffice(NamedTuple):
     """The value from `identify_office_disk`."""
 
 
-def compute_sync_status(database: Database, data: Path) -> SyncStatus:
+def compute_sync_status(store: StoreReader) -> SyncStatus:
     """Compute the sync status from the saved states, without contacting any remote."""
-    captures, offloaded = list_stored_captures(database), read_offloaded_images(data).keys()
-    own, disk = get_local_device(database), identify_disk(data)
-    files = {path.name for path in Objects(data).iter_paths()}
+    data, captures = store.folder.path, list_stored_captures(store.journal)
+    *earlier, own = store.own_devices or ("",)
+    files, disk = {path.name for path in store.objects.iter_paths()}, identify_disk(data)
     local = {each.id for each in captures if files.issuperset(each.files)}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
     targets, trusted = [], read_trusted_offices(data)
     newest, retired = load_newest_receipts(data), read_retired(data)
-    records = list_record_numbers(database)
+    records = store.journal.list_records()
     confirmed_logs: set[str] = set()
     safe_logs: set[str] = set()
     for saved in load_all_states(data):
@@ -127,7 +117,6 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
             for each, by in offices.items()
             if any(o.disk not in (None, UNKNOWN_DISK, disk) for o in by)
         }
-        offloaded_count = len(state.lacking & offloaded)
         targets.append(
             RemoteStatus(
                 target=state.target,
@@ -138,32 +127,22 @@ def compute_sync_status(database: Database, data: Path) -> SyncStatus:
                 sent=len(on_remote - known),
                 confirmed=len(known),
                 refused=tuple(sorted(state.refused)),
-                lacking=len(state.lacking) - offloaded_count,
-                let_go=offloaded_count,
+                lacking=len(state.lacking),
                 unknown_offices=tuple(
-                    sorted(
-                        set(map(format_fingerprint, filter(has_key, state.unknown_offices)))
-                        - trusted
-                        - retired
-                    )
+                    sorted(set(map(format_fingerprint, state.unknown_offices)) - trusted - retired)
                 ),
                 records_waiting=len(records) - _count_in_logs(records, state.sent),
             )
         )
-    expected = {each.id for each in captures if offloaded.isdisjoint(each.files)}
     return SyncStatus(
         device=own,
         captures=len(captures),
         confirmed=len(confirmed),
         waiting=len(local - safe),
-        absent=len(expected - local - named),
+        absent=len({each.id for each in captures} - local - named),
         targets=tuple(targets),
         fingerprint=format_fingerprint(own),
-        earlier_fingerprints=tuple(
-            format_fingerprint(each)
-            for each in sorted(get_own_devices(database) - {own})
-            if has_key(each)
-        ),
+        earlier_fingerprints=tuple(map(format_fingerprint, earlier)),
         records=len(records),
         records_confirmed=_count_in_logs(records, confirmed_logs),
         records_waiting=len(records) - _count_in_logs(records, safe_logs),
@@ -201,7 +180,7 @@ def find_confirmations(
 def filter_in_logs(
     captures: Iterable[StoredCapture], paths: frozenset[str], without: frozenset[str]
 ) -> set[StoredCapture]:
-    """Return the captures whose rows are in the log files `paths`.
+    """Return the captures whose entries are in the log files `paths`.
 
     Captures with an image named in `without` are excluded.
     """

@@ -9,7 +9,6 @@ total weight of the hypotheses that contain it, so it reflects every rival expla
 Arrays have hypotheses (H), points of the first set (N) and points of the second (M) as their axes.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass, fields
 from typing import Self
 
@@ -19,7 +18,7 @@ from scipy.spatial.transform import Rotation
 from scipy.special import gammaln, logsumexp
 
 from fieldcam.tracking.tracks import F64
-from fieldcam.types import FruitletRef, MatchAnnotation, TagPose
+from fieldcam.types import TagPose
 
 Ints = npt.NDArray[np.intp]
 UNMATCHED = -1
@@ -242,26 +241,3 @@ def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F6
         gammaln(half) - gammaln(TAIL_DEGREES / 2) - dimensions / 2 * np.log(TAIL_DEGREES * np.pi)
     )
     return np.asarray(constant - np.log(determinant) / 2 - half * np.log1p(squared / TAIL_DEGREES))
-
-
-def apply_annotations(
-    log_odds: F64,
-    first: Sequence[Sequence[FruitletRef]],
-    second: Sequence[Sequence[FruitletRef]],
-    annotations: Sequence[MatchAnnotation],
-) -> F64:
-    """Return (N, M) log odds overridden by the operator's matches, of which later ones win.
-
-    `first` and `second` hold the detections that make up each point of the two sets.
-    """
-    decided = log_odds.copy()
-    for each in annotations:
-        for odds, own, others in ((decided, first, second), (decided.T, second, first)):
-            row = next((n for n, refs in enumerate(own) if each.one in refs), None)
-            for column, refs in enumerate(others if row is not None else ()):
-                if each.other in refs:
-                    odds[row], odds[:, column] = -np.inf, -np.inf
-                    odds[row, column] = MANUAL_LOG_ODDS
-                elif any(ref.result == each.not_in for ref in refs):
-                    odds[row, column] = -np.inf
-    return decided

@@ -6,22 +6,22 @@ compete, so the cluster that matches is chosen even if a neighbor is nearer to t
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
 
 from fieldcam.tracking.alignment import (
+    MANUAL_LOG_ODDS,
     Matching,
     Motion,
     PointSet,
-    apply_annotations,
     compute_t_log_density,
     match_points,
 )
 from fieldcam.tracking.fusion import Spot, Survey, compare_appearance, list_sizes_mm
 from fieldcam.tracking.tracks import F64
-from fieldcam.types import FruitletRef, MatchAnnotation, Sighting, TagPose
+from fieldcam.types import Sighting, TagPose
 
 BENT_SD_MM = 3.3
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
@@ -39,10 +39,9 @@ NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 2e-6, 3e-5, 1e-7
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Known:
-    """What earlier visits say about one fruitlet."""
+class Prediction:
+    """Where a track expects its fruitlet today, and what that should look like."""
 
-    refs: tuple[FruitletRef, ...]
     center_mm: F64
     """The (3,) position in the frame of the last survey."""
     covariance_mm2: F64
@@ -55,35 +54,26 @@ class Known:
     appearance: F64 | None
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class VisitMatch:
-    """The match of N known fruitlets to the M spots of a survey."""
-
-    matching: Matching
-    log_odds: F64
-    """The (N, M) prior log odds, which show the matches that the operator made or ruled out."""
-
-
 def match_visit(
-    known: Sequence[Known],
+    predicted: Sequence[Prediction],
     tag: TagPose | None,
     survey: Survey,
     days: int,
-    annotations: Sequence[MatchAnnotation] = (),
-) -> VisitMatch:
-    """Match known fruitlets to a survey's spots.
+    confirmed: Mapping[int, int | None],
+) -> Matching:
+    """Match the tracks' predictions to a survey's spots.
 
     Args:
-        known: At least one fruitlet.
+        predicted: At least one fruitlet.
         tag: The tag in the frame of their positions.
         survey: Today's survey.
         days: The time since the survey in which they were placed.
-        annotations: The operator's matches.
+        confirmed: The operator's matches: by a spot's index, its prediction's, or None for none.
     """
     spots = survey.spots
     before = PointSet(
-        np.array([each.center_mm for each in known]),
-        np.array([each.covariance_mm2 for each in known]) + BENT_SD_MM**2 * np.eye(3),
+        np.array([each.center_mm for each in predicted]),
+        np.array([each.covariance_mm2 for each in predicted]) + BENT_SD_MM**2 * np.eye(3),
         tag,
     )
     now = PointSet(
@@ -92,18 +82,21 @@ def match_visit(
         survey.tag,
     )
     seen_again = SEEN_AGAIN if len(survey.poses) > 1 else SEEN_AGAIN_IN_ONE_VIEW
-    seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in known])
+    seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted])
     densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
-    log_odds = _compute_growth_log_odds(known, spots) + np.log(
+    log_odds = _compute_growth_log_odds(predicted, spots) + np.log(
         np.outer(seen / (1 - seen), 1 / densities)
     )
-    log_odds += compare_appearance(known, known, spots, survey.chosen)
-    refs = [each.refs for each in known], [spot.refs for spot in spots]
-    log_odds = apply_annotations(log_odds, *refs, annotations)
+    log_odds += compare_appearance(predicted, predicted, spots, survey.chosen)
+    for column, row in confirmed.items():
+        log_odds[:, column] = -np.inf
+        if row is not None:
+            log_odds[row] = -np.inf
+            log_odds[row, column] = MANUAL_LOG_ODDS
     # The limit keeps a mistyped year from overflowing the scale.
     spread, spread_sd = (min(each * days, 0.7) for each in (SPREAD_PER_DAY, SPREAD_SD_PER_DAY))
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.01 + spread_sd)
-    return VisitMatch(match_points(before, now, log_odds, motion), log_odds)
+    return match_points(before, now, log_odds, motion)
 
 
 def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
@@ -112,11 +105,11 @@ def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
     return NEW_PER_MM3 if spot in survey.chosen else NEIGHBOR_PER_MM3
 
 
-def _compute_growth_log_odds(known: Sequence[Known], spots: Sequence[Spot]) -> F64:
+def _compute_growth_log_odds(predicted: Sequence[Prediction], spots: Sequence[Spot]) -> F64:
     """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
-    before_mm, before_sd = list_sizes_mm([each.size for each in known])
+    before_mm, before_sd = list_sizes_mm([each.size for each in predicted])
     now_mm, now_sd = list_sizes_mm([spot.sighting for spot in spots])
-    grown_mm, days = now_mm - before_mm[:, None], np.array([[each.days] for each in known])
+    grown_mm, days = now_mm - before_mm[:, None], np.array([[each.days] for each in predicted])
     density = np.zeros(grown_mm.shape)
     for weight, mean, sd in GROWTH_MM_PER_DAY:
         variance = np.add.outer(before_sd**2, now_sd**2) + (sd * days) ** 2

@@ -18,14 +18,14 @@ from scipy.spatial import cKDTree
 from fieldcam.tracking.tracks import (
     F64,
     Association,
-    ClusterVisit,
+    ScanInput,
     SizeRule,
     Track,
     TrackedVisit,
     View,
     combine_views,
 )
-from fieldcam.types import Detection, FruitletRef, Presence, Sighting
+from fieldcam.types import Detection, DetectionRef
 
 GATE_MM = 10.0
 ICP_RADII_MM = (30.0, 3.0)
@@ -36,11 +36,11 @@ MIN_POINTS = 3
 
 
 def track_by_baseline(
-    visits: Sequence[ClusterVisit], method: Association, rule: SizeRule
+    visits: Sequence[ScanInput], method: Association, rule: SizeRule
 ) -> tuple[Track, ...]:
     """Track a cluster with the paper's method or by size rank. Absences get no entries."""
     match = match_by_paper if method is Association.PAPER else match_by_size_order
-    trails: list[dict[date, list[tuple[View, Detection]]]] = []
+    tracks: list[dict[date, list[tuple[View, Detection]]]] = []
     anchors: dict[Detection, int] = {}
     for visit in visits:
         views = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
@@ -48,13 +48,13 @@ def track_by_baseline(
             known, seen = list(anchors), _list_placed(view)
             indices = {seen[j]: anchors[known[i]] for i, j in match(known, seen)}
             for fruitlet in seen:
-                if indices.setdefault(fruitlet, len(trails)) == len(trails):
-                    trails.append({})
-                trails[indices[fruitlet]].setdefault(visit.day, []).append((view, fruitlet))
+                if indices.setdefault(fruitlet, len(tracks)) == len(tracks):
+                    tracks.append({})
+                tracks[indices[fruitlet]].setdefault(visit.day, []).append((view, fruitlet))
             anchors = indices if view is views[0] else anchors
     return tuple(
-        Track(number, {day: _combine(found, rule) for day, found in trail.items()})
-        for number, trail in enumerate(trails, start=1)
+        Track(number, {day: _combine(found, rule) for day, found in track.items()})
+        for number, track in enumerate(tracks, start=1)
     )
 
 
@@ -64,9 +64,7 @@ def _list_placed(view: View) -> list[Detection]:
 
 
 def _combine(found: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
-    refs = tuple(FruitletRef(view.id, fruitlet.id) for view, fruitlet in found)
-    if any(fruitlet.id in view.fallen for view, fruitlet in found):
-        return TrackedVisit(Sighting(Presence.FALLEN), refs)
+    refs = tuple(DetectionRef(view.id, fruitlet.id) for view, fruitlet in found)
     return TrackedVisit(combine_views((fruitlet for _, fruitlet in found), rule), refs)
 
 

@@ -21,16 +21,14 @@ from fieldcam.tracking.alignment import (
     Motion,
     PointSet,
     Pose,
-    apply_annotations,
     compute_t_log_density,
     match_points,
 )
-from fieldcam.tracking.tracks import F64, Sized, View, combine_views
+from fieldcam.tracking.tracks import F64, Sized, StoredNumber, View, combine_views
 from fieldcam.types import (
     Detection,
+    DetectionRef,
     Flag,
-    FruitletRef,
-    MatchAnnotation,
     Sighting,
     Status,
     TagPose,
@@ -96,9 +94,9 @@ class PlacedDetection:
     covariance_mm2: F64
 
     @property
-    def ref(self) -> FruitletRef:
+    def ref(self) -> DetectionRef:
         """The reference to the fruitlet in its result."""
-        return FruitletRef(self.view.id, self.fruitlet.id)
+        return DetectionRef(self.view.id, self.fruitlet.id)
 
     @property
     def appearance(self) -> F64 | None:
@@ -116,7 +114,7 @@ class Spot:
     covariance_mm2: F64
 
     @cached_property
-    def refs(self) -> tuple[FruitletRef, ...]:
+    def refs(self) -> tuple[DetectionRef, ...]:
         """The references to its detections."""
         return tuple(each.ref for each in self.detections)
 
@@ -208,7 +206,7 @@ class Survey:
                 yield self._get_spots(view, [f for f in view.fruitlets if f.cluster == cluster])
 
     def _get_spots(self, view: View, fruitlets: Sequence[Detection]) -> list[Spot]:
-        refs = {FruitletRef(view.id, each.id) for each in fruitlets}
+        refs = {DetectionRef(view.id, each.id) for each in fruitlets}
         return [spot for spot in self.spots if refs.intersection(spot.refs)]
 
     def _compute_distance_mm(self, cluster: Sequence[Spot]) -> float:
@@ -271,32 +269,28 @@ def list_distinct(views: Sequence[View]) -> list[View]:
     return list(distinct.values())
 
 
-def fuse_views(views: Sequence[View], annotations: Sequence[MatchAnnotation] = ()) -> Survey:
+def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
     Views without a tag come last, because they count only if they clearly fit the others.
     """
     usable = list_distinct([view for view in views if is_sound(view)])
-    ids = {view.id for view in usable}
-    own = (
-        a for a in annotations if {a.one.result, a.not_in or (a.other and a.other.result)} <= ids
-    )
-    return _fuse(tuple(sorted(usable, key=lambda view: view.result.tag is None)), tuple(own))
+    return _fuse(tuple(sorted(usable, key=lambda view: view.result.tag is None)))
 
 
 @lru_cache(maxsize=32)
-def _fuse(views: tuple[View, ...], annotations: tuple[MatchAnnotation, ...]) -> Survey:
+def _fuse(views: tuple[View, ...]) -> Survey:
     """Add the last view to the cached survey of the others, so that a new view costs one match."""
     if not views:
         return Survey()
-    survey, view = _fuse(views[:-1], annotations), views[-1]
+    survey, view = _fuse(views[:-1]), views[-1]
     found = locate_detections(view)
     is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
     if not survey.spots:
         return _start_survey(survey, view, found) if is_identified else survey
     if not is_identified and not _fits(survey, view, found):
         return survey
-    matching = _match_view(survey.spots, survey, view, found, NEW_PER_MM3, annotations)
+    matching = _match_view(survey.spots, survey, view, found, NEW_PER_MM3)
     spots = list(survey.spots)
     for detection, partner, chances in zip(
         found, matching.partners, matching.probabilities.T, strict=True
@@ -311,6 +305,29 @@ def _fuse(views: tuple[View, ...], annotations: tuple[MatchAnnotation, ...]) -> 
             spots[partner] = _merge_spots(spots[partner], spot)
     poses = (*survey.poses, (view, matching.pose))
     return Survey(poses, _repair_depths(spots, dict(poses)))
+
+
+def apply_numbers(
+    survey: Survey, stored: Mapping[DetectionRef, StoredNumber]
+) -> tuple[Survey, dict[Spot, StoredNumber]]:
+    """Return a survey in which spots with one stored number are joined, and each spot's number.
+
+    A spot whose detections differ takes the operator's number, or else the most frequent one. Two
+    spots that one view shows side by side are never joined, and the second gets no number.
+    """
+    spots, numbered = list(survey.spots), dict[int, tuple[Spot, StoredNumber]]()
+    claims = {}
+    for spot in spots:
+        if counts := Counter(stored[ref] for ref in spot.refs if ref in stored):
+            claims[spot] = max(counts, key=lambda each: (each.is_confirmed, counts[each]))
+    for spot in sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs))):
+        first, number = numbered.setdefault(claims[spot].value, (spot, claims[spot]))
+        if {ref.view for ref in first.refs}.isdisjoint(ref.view for ref in spot.refs):
+            joined = replace(first, detections=first.detections + spot.detections)
+            spots[spots.index(first)], numbered[number.value] = joined, (joined, number)
+            spots.remove(spot)
+    is_same = len(spots) == len(survey.spots)
+    return survey if is_same else Survey(survey.poses, tuple(spots)), dict(numbered.values())
 
 
 def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[Spot, ...]:
@@ -403,7 +420,6 @@ def _match_view(
     view: View,
     found: Sequence[PlacedDetection],
     unrelated_per_mm3: float,
-    annotations: Sequence[MatchAnnotation] = (),
 ) -> Matching:
     """Match a view's detections to some of a survey's spots, by arrangement, size and look."""
     sway = [0.0 if spot in survey.chosen else NEIGHBOR_SWAY_MM**2 for spot in spots]
@@ -426,8 +442,7 @@ def _match_view(
     log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / unrelated_per_mm3)
     own = [each for each in found if each.fruitlet in view.target] or found
     log_odds += compare_appearance(spots, survey.chosen, found, own)
-    refs = [spot.refs for spot in spots], [[each.ref] for each in found]
-    return match_points(known, seen, apply_annotations(log_odds, *refs, annotations), BETWEEN_VIEWS)
+    return match_points(known, seen, log_odds, BETWEEN_VIEWS)
 
 
 def _fits(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> bool:

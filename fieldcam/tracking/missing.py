@@ -5,15 +5,13 @@ be occluded. Where a view shows the background, it would have been detected. The
 views is combined by Bayes' rule, and the operator's word overrides it.
 """
 
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from itertools import starmap
 
 import numpy as np
 
 from fieldcam.tracking.fusion import Survey
-from fieldcam.tracking.tracks import F64, ClusterVisit, Track, View
+from fieldcam.tracking.tracks import F64, ScanInput, Track, View
 from fieldcam.types import Answer, DisparityWindow, Floats, Presence, Sighting
 
 POSITION_SAMPLES = 96
@@ -104,37 +102,29 @@ def update_fall_probability(before: float, miss_probability: float) -> float:
     return fallen / (fallen + (1 - fallen) * miss_probability)
 
 
-def settle_absences(tracks: Sequence[Track], visits: Sequence[ClusterVisit]) -> tuple[Track, ...]:
+def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tuple[Track, ...]:
     """Mark each absence as fallen or not seen, by the operator's answer or else by the views.
 
     A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
     """
-    entries = {track.number: dict(track.visits) for track in tracks}
-    numbers = {key: track.number for track in tracks for key in (track.number, *track.refs)}
-    by_day, fallen = {visit.day: visit for visit in visits}, set[int]()
-    for day in sorted({day for track in tracks for day in track.visits}):
-        today = {number: own[day] for number, own in entries.items() if day in own}
-        visit = by_day.get(day) or ClusterVisit(day, ())
-        answers = {numbers[key]: answer for key, answer in visit.answers.items() if key in numbers}
-        missing = [n for n, entry in today.items() if not entry.is_present and n not in fallen]
-        missing.sort(key=lambda number: today[number].fall_probability)
-        answers |= _distribute_counts(visit.counts, answers, missing)
-        for number, entry in today.items():
-            answer, sighting = answers.get(number), entry.sighting
-            is_clear = number in fallen or entry.fall_probability >= MIN_FALLEN_PROBABILITY
-            is_gone = not any(each.is_present for on, each in entries[number].items() if on >= day)
-            if is_gone and (answer is Answer.FALLEN if answer else is_clear):
-                sighting = Sighting(Presence.FALLEN)
-            entries[number][day] = replace(entry, sighting=sighting, answer=answer)
-        fallen = {n for n in today if entries[n][day].sighting.presence is Presence.FALLEN}
-    return tuple(starmap(Track, entries.items()))
-
-
-def _distribute_counts(
-    counts: Mapping[Answer, int], answers: Mapping[int, Answer], missing: Sequence[int]
-) -> dict[int, Answer]:
-    """Turn the counts of old data into answers. `missing` is ordered from hidden to fallen."""
-    left = Counter(counts) - Counter(answers.values())
-    unanswered = [number for number in missing if number not in answers]
-    fallen = dict.fromkeys(unanswered[::-1][: left[Answer.FALLEN]], Answer.FALLEN)
-    return fallen | dict.fromkeys(unanswered[: left[Answer.HIDDEN]], Answer.HIDDEN)
+    numbers = {ref: track.number for track in tracks for ref in track.refs}
+    answers = {
+        (scan.day, numbers.get(each.detection) if each.detection in numbers else each.number): each
+        for scan in scans
+        for each in scan.answers
+    }
+    settled = []
+    for track in tracks:
+        visits, has_fallen = {}, False
+        last_seen = max(
+            (day for day, each in track.visits.items() if each.is_present), default=None
+        )
+        for day, visit in track.visits.items():
+            answer = answers[day, track.number].answer if (day, track.number) in answers else None
+            is_clear = has_fallen or visit.fall_probability >= MIN_FALLEN_PROBABILITY
+            is_gone = last_seen is None or day > last_seen
+            has_fallen = is_gone and (answer is Answer.FALLEN if answer else is_clear)
+            sighting = Sighting(Presence.FALLEN) if has_fallen else visit.sighting
+            visits[day] = replace(visit, sighting=sighting, answer=answer)
+        settled.append(Track(track.number, visits))
+    return tuple(settled)

@@ -4,9 +4,10 @@ The screens, the phone page, `import` and the Python API all show and act on thi
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import date
+from itertools import takewhile
 
 import numpy as np
 
@@ -14,7 +15,7 @@ from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth
 from fieldcam.tracking.fusion import REACH_MM, Survey, list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.tracker import Tracking
-from fieldcam.tracking.tracks import F64, ClusterRecords, Track, TrackedVisit, View
+from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import Ellipse, Presence, Sighting
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
@@ -46,27 +47,24 @@ ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 
 
-def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> FruitletList:
-    """Return a cluster's fruitlet list and next step on a day.
+def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
+    """Return a cluster's fruitlet list on each day that was tracked."""
+    return {day: list_fruitlets(tracking, day) for day in tracking.scans}
 
-    Args:
-        records: The cluster's records, of which none is later than `day`.
-        tracking: The result of `track_fruitlets` for these records.
-        day: The day of the scan, which need not have a view yet.
-    """
-    views = next((visit.views for visit in records.visits if visit.day == day), ())
-    survey = tracking.survey if views else Survey()
-    places = {
-        track.number: tracking.whereabouts[track.refs[0]]
-        for track in tracking.tracks
-        if survey.poses and track.refs
-    }
+
+def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
+    """Return a cluster's fruitlet list and next step on a day, whose scan need not have begun."""
+    scan = tracking.scans.get(day) or ScanInput(day, ())
+    views, survey = scan.views, tracking.surveys.get(day) or Survey()
+    places, found_as = tracking.whereabouts.get(day, {}), _pair_lost_with_new(tracking, day)
     rows = tuple(
         replace(
-            _list_fruitlet(track, day, _project(places.get(track.number), survey, views)),
+            _list_fruitlet(track, scan, _project(places.get(track.number), survey, views)),
             place_mm=_place_by_tag(places.get(track.number), survey),
+            found_as=found_as.get(track.number),
         )
         for track in tracking.tracks
+        if min(track.visits) <= day
     )
     used = [view for view in views if view in dict(survey.poses)]
     final_step = _choose_final_step(rows, survey, list(places.values()))
@@ -77,11 +75,38 @@ def list_fruitlets(records: ClusterRecords, tracking: Tracking, day: date) -> Fr
         turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
         step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
     ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
-    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step)
+    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source)
 
 
-def _list_fruitlet(track: Track, day: date, expected: tuple[str, Ellipse] | None) -> ListedFruitlet:
+def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
+    """Return by its number, for each fruitlet that was lost for good, one that was new that day.
+
+    They may be the same one, and counting both would inflate the crop load. An open scan is still
+    looking for the fruitlet, and any word of the operator's about either one keeps them apart.
+    """
+    lost: dict[date, list[int]] = {}
+    for track in tracking.tracks:
+        missed = list(
+            takewhile(lambda each: not each[1].is_present, reversed(track.visits.items()))
+        )
+        if missed and all(
+            e.sighting.presence is Presence.NOT_SEEN and not e.answer for _, e in missed
+        ):
+            lost.setdefault(missed[-1][0], []).append(track.number)
+    pairs = {}
+    for track in tracking.tracks:
+        day, first = next(iter(track.visits.items()))
+        is_candidate = day <= until and tracking.scans[day].is_finished and not first.by_hand
+        if is_candidate and first.refs and lost.get(day):
+            pairs[lost[day].pop(0)] = track.number
+    return pairs
+
+
+def _list_fruitlet(
+    track: Track, scan: ScanInput, expected: tuple[str, Ellipse] | None
+) -> ListedFruitlet:
     """Build a track's row, given its predicted outline in the last view and that view's ID."""
+    day = scan.day
     earlier = [(on, each) for on, each in track.visits.items() if on < day]
     before = earlier[-1][1].sighting.presence if earlier else None
     had_fallen = before is Presence.FALLEN
@@ -90,10 +115,10 @@ def _list_fruitlet(track: Track, day: date, expected: tuple[str, Ellipse] | None
     last = next(((on, e.sighting) for on, e in reversed(earlier) if e.sighting.diameter_mm), None)
     growth, is_uncertain = compute_growth(last, (day, today.sighting)), False
     if last is not None and growth is not None:
-        since = (each.sighting for on, each in track.visits.items() if on > last[0])
-        is_impossible = flag_growth(growth, NOISE[today.source]) is GrowthFlag.GROWTH
+        since = (each.sighting for on, each in track.visits.items() if last[0] < on <= day)
+        is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
         is_uncertain = is_impossible or any(map(is_uncertain_match, since))
-    is_shown = expected is None or had_fallen or any(r.result == expected[0] for r in today.refs)
+    is_shown = expected is None or had_fallen or any(r.view == expected[0] for r in today.refs)
     return ListedFruitlet(
         number=track.number,
         presence=today.sighting.presence,
@@ -106,6 +131,8 @@ def _list_fruitlet(track: Track, day: date, expected: tuple[str, Ellipse] | None
         answer=today.answer,
         refs=today.refs,
         earlier_refs=tuple(ref for _, each in earlier for ref in each.refs),
+        is_confirmed=today.by_hand,
+        confidence=today.sighting.confidence,
         expected=None if expected is None or is_shown else expected[1],
     )
 
@@ -150,7 +177,7 @@ def _choose_step(
     rows: Sequence[ListedFruitlet],
     views: Sequence[View],
     survey: Survey,
-    places: dict[int, Whereabouts],
+    places: Mapping[int, Whereabouts],
     final_step: NextStep,
 ) -> NextStep | None:
     """Return the next step, or None if it is to move to another angle."""
@@ -167,7 +194,7 @@ def _choose_step(
 
 
 def _has_uncertainty(
-    rows: Sequence[ListedFruitlet], survey: Survey, places: dict[int, Whereabouts]
+    rows: Sequence[ListedFruitlet], survey: Survey, places: Mapping[int, Whereabouts]
 ) -> bool:
     """Return whether another view could settle a match, or a spot that may be fruit."""
     if any(row.is_uncertain for row in rows):

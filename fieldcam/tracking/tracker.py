@@ -2,87 +2,121 @@
 
 Visits are processed in date order, and each is matched only to those before it. A new visit
 therefore never changes who was who on an earlier one.
+
+A stored number decides which track a detection joins, and geometry decides for the others. New
+tracks take the lowest numbers that were never used, in order of appearance and decreasing size.
+Caliper sizes are entered under the same numbers.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
+from itertools import count
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from fieldcam.tracking.alignment import MANUAL_LOG_ODDS, Pose
-from fieldcam.tracking.association import BENT_SD_MM, Known, VisitMatch, match_visit
+from fieldcam.tracking.alignment import Pose
+from fieldcam.tracking.association import BENT_SD_MM, Prediction, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
-from fieldcam.tracking.fusion import MAX_GAP_MM, TYPICAL_DIAMETER_MM, Spot, Survey, fuse_views
+from fieldcam.tracking.fusion import (
+    MAX_GAP_MM,
+    TYPICAL_DIAMETER_MM,
+    Spot,
+    Survey,
+    apply_numbers,
+    fuse_views,
+)
 from fieldcam.tracking.missing import (
     Whereabouts,
     estimate_miss_probability,
     settle_absences,
     update_fall_probability,
 )
-from fieldcam.tracking.numbering import SIZE_RANK_CONFIDENCE, Numbering, apply_operator_numbers
 from fieldcam.tracking.tracks import (
     F64,
     Association,
-    ClusterRecords,
-    ClusterVisit,
-    Label,
+    ScanInput,
     SizeRule,
+    StoredNumber,
     Track,
     TrackedVisit,
     combine_views,
 )
-from fieldcam.types import Answer, FruitletRef, Presence, Sighting
+from fieldcam.types import Answer, DetectionRef, Presence, Sighting
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
 DOUBTED_FALL = 0.5
-STORED_BONUS, MANUAL_BONUS = 2.0, 10.0
-"""Added to a match's probability, so that the operator outranks a stored number, and that geometry.
-"""
+SIZE_RANK_CONFIDENCE = 0.5
+"""The confidence of a match by size rank alone, which makes it an uncertain match."""
+_NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Tracking:
-    """The tracks of a cluster, with the geometry of its last visit."""
+    """The tracks of a cluster, with the geometry of each visit."""
 
+    scans: Mapping[date, ScanInput]
     tracks: tuple[Track, ...]
     """In order of their numbers."""
-    new_labels: tuple[Label, ...] = ()
-    """The numbers to store for the detections that have none yet."""
-    survey: Survey = field(default_factory=Survey)
-    whereabouts: Mapping[FruitletRef, Whereabouts] = field(default_factory=dict)
-    """The position in `survey` of each fruitlet that was ever photographed, by first detection."""
+    surveys: Mapping[date, Survey] = field(default_factory=dict)
+    whereabouts: Mapping[date, Mapping[int, Whereabouts]] = field(default_factory=dict)
+    """By day and number, the position in that day's survey of each fruitlet ever photographed."""
 
 
 def track_fruitlets(
-    records: ClusterRecords,
+    scans: Sequence[ScanInput],
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
+    used: Collection[int] = (),
 ) -> Tracking:
     """Track each fruitlet of a cluster from its first appearance through all later visits.
 
-    `size_rule` defaults to that of the method. The baseline methods are for comparison, and ignore
-    stored numbers and the operator's matches.
+    Args:
+        scans: The cluster's scans in date order.
+        method: The baseline methods are for comparison, and ignore stored numbers.
+        size_rule: By default, that of the method.
+        used: The numbers that were ever given out, which no new fruitlet gets.
     """
-    rule = size_rule or method.size_rule
-    if method is Association.GEOMETRY:
-        tracker = _Tracker(records, rule, Numbering(records))
-        for visit in records.visits:
-            tracker.add(visit)
-        found = tracker.finish()
-    else:
-        found = Tracking(track_by_baseline(records.visits, method, rule))
-    numbered = apply_operator_numbers(found.tracks, records)
-    return replace(found, tracks=settle_absences(numbered, records.visits))
+    rule, by_day = size_rule or method.size_rule, {scan.day: scan for scan in scans}
+    if method is not Association.GEOMETRY:
+        tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
+        return Tracking(by_day, settle_absences(tracks, scans))
+    tracker = _Tracker(rule, {*used, *(n.value for s in scans for n in s.numbers.values())})
+    surveys, places = {}, {}
+    for scan in scans:
+        surveys[scan.day] = tracker.add(scan)
+        places[scan.day] = [(each, each.where) for each in tracker.tracks]
+    tracker.number_tracks()
+    built = (Track(each.number or 0, each.visits) for each in tracker.tracks)
+    whereabouts = {
+        day: {each.number or 0: where for each, where in own if where and surveys[day].poses}
+        for day, own in places.items()
+    }
+    settled = settle_absences(sorted(built, key=lambda track: track.number), scans)
+    return Tracking(by_day, settled, surveys, whereabouts)
+
+
+def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
+    """Complete a baseline's tracks with the caliper sheets, and with an entry for each absence."""
+    visits = {track.number: dict(track.visits) for track in tracks}
+    for scan in scans:
+        for number, sighting in (scan.calipers or {}).items():
+            visits.setdefault(number, {})[scan.day] = TrackedVisit(sighting)
+    return [
+        Track(number, {s.day: own.get(s.day, _NOT_SEEN) for s in scans if s.day >= min(own)})
+        for number, own in sorted(visits.items())
+    ]
 
 
 @dataclass(slots=True, eq=False)
-class _Trail:
+class _OpenTrack:
     """A track that is being built."""
 
+    number: int | None = None
+    """None until a stored number, or the end of tracking, gives it one."""
     visits: dict[date, TrackedVisit] = field(default_factory=dict)
     where: Whereabouts | None = None
     """Its position in the latest survey, or None if no view has shown it."""
@@ -90,158 +124,205 @@ class _Trail:
     appearance: F64 | None = None
 
     @property
-    def refs(self) -> tuple[FruitletRef, ...]:
-        return tuple(ref for visit in self.visits.values() for ref in visit.refs)
+    def refs(self) -> list[DetectionRef]:
+        return [ref for visit in self.visits.values() for ref in visit.refs]
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether the operator checked its number when it was last photographed."""
+        return next((each.by_hand for each in reversed(self.visits.values()) if each.refs), False)
 
     def was_present(self, today: date) -> bool:
-        return next(
-            (e.is_present for day, e in reversed(self.visits.items()) if day < today), False
-        )
+        earlier = (each for day, each in reversed(self.visits.items()) if day < today)
+        return next((each.is_present for each in earlier), False)
 
-    def recall(self, today: date) -> Known:
-        assert self.where is not None
+    def find_last_size(self, today: date) -> tuple[date, Sighting]:
         sightings = ((day, each.sighting) for day, each in reversed(self.visits.items()))
-        unsized = today, Sighting(Presence.SEEN)
-        day, size = next((each for each in sightings if each[1].diameter_mm), unsized)
+        sized = (each for each in sightings if each[1].diameter_mm)
+        return next(sized, (today, Sighting(Presence.SEEN)))
+
+    def predict(self, today: date) -> Prediction:
+        assert self.where is not None
+        day, size = self.find_last_size(today)
         place = self.where.center_mm, self.where.covariance_mm2
-        days = (today - day).days
-        return Known(self.refs, *place, size, days, self.fall_probability, self.appearance)
+        return Prediction(*place, size, (today - day).days, self.fall_probability, self.appearance)
 
 
 @dataclass(slots=True, eq=False)
 class _Tracker:
-    records: ClusterRecords
     rule: SizeRule
-    numbering: Numbering
-    trails: list[_Trail] = field(default_factory=list)
+    used: set[int]
+    tracks: list[_OpenTrack] = field(default_factory=list)
     survey: Survey = field(default_factory=Survey)
+    numbers: Mapping[Spot, StoredNumber] = field(default_factory=dict)
+    """The stored numbers of the survey's spots."""
     placed: tuple[date, Survey] | None = None
-    """The latest survey that has a usable view, in whose frame the trails are."""
+    """The latest survey that has a usable view, in whose frame the tracks are."""
 
     @property
     def is_corrected(self) -> bool:
         """Whether the operator chose the cluster in one of today's views."""
         return any(view.cluster is not None for view, _ in self.survey.poses)
 
-    def add(self, visit: ClusterVisit) -> None:
-        self.survey = survey = fuse_views(visit.views, self.records.matches)
-        located = [trail for trail in self.trails if trail.where is not None]
-        cluster, matched = self._find_first_cluster(), {}
-        if located and survey.poses and self.placed is not None:
-            matched = self._follow(located, visit, *self.placed)
-            cluster = self._find_cluster(located, matched)
-        new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
-        if new and survey.poses:
-            self._doubt_falls(located, visit.day)
-        self._start_trails(new, visit.day)
-        self._add_unseen(new, visit)
-        for trail in self.trails:
-            trail.visits.setdefault(visit.day, TrackedVisit(Sighting(Presence.NOT_SEEN)))
-            if any(visit.answers.get(ref) is Answer.FALLEN for ref in trail.refs):
-                trail.fall_probability = 1.0
-        if survey.poses:
-            self.placed = visit.day, survey
+    def add(self, scan: ScanInput) -> Survey:
+        """Extend the tracks by one scan, and return its survey."""
+        self.survey, self.numbers = apply_numbers(fuse_views(scan.views), scan.numbers)
+        if self.is_corrected:
+            self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}
+        for number, size_mm in scan.added.items():
+            presence = Presence.SEEN if size_mm is None else Presence.SIZED
+            self._get_track(number).visits[scan.day] = TrackedVisit(Sighting(presence, size_mm))
+        if scan.calipers is not None:
+            self._add_calipers(scan.day, scan.calipers)
+        if self.survey.poses:
+            self._add_survey(scan.day)
+            self.placed = scan.day, self.survey
+        fallen = {each.detection for each in scan.answers if each.answer is Answer.FALLEN}
+        for track in self.tracks:
+            track.visits.setdefault(scan.day, _NOT_SEEN)
+            if not fallen.isdisjoint(track.refs):
+                track.fall_probability = 1.0
+        return self.survey
 
-    def finish(self) -> Tracking:
-        numbers = self.numbering.assign(len(self.trails))
-        tracks = tuple(Track(n, t.visits) for n, t in zip(numbers, self.trails, strict=True))
-        where = {t.refs[0]: t.where for t in self.trails if t.where and self.survey.poses}
-        return Tracking(tracks, self.numbering.list_new_labels(tracks), self.survey, where)
+    def number_tracks(self) -> None:
+        """Give a number to each track that has none."""
+        taken = self.used | {track.number for track in self.tracks}
+        free = (number for number in count(1) if number not in taken)
+        for track in self.tracks:
+            track.number = track.number or next(free)
+
+    def _get_track(self, number: int) -> _OpenTrack:
+        if all(track.number != number for track in self.tracks):
+            self.tracks.append(_OpenTrack(number))
+        return next(track for track in self.tracks if track.number == number)
+
+    def _add_calipers(self, day: date, sheet: Mapping[int, Sighting]) -> None:
+        self.number_tracks()  # The operator read these numbers from the screen.
+        for number, sighting in sheet.items():
+            track = self._get_track(number)
+            track.visits[day] = TrackedVisit(sighting)
+            if sighting.presence is not Presence.NOT_SEEN:
+                track.fall_probability = float(sighting.presence is Presence.FALLEN)
+
+    def _add_survey(self, day: date) -> None:
+        survey, located = self.survey, [track for track in self.tracks if track.where]
+        matched = self._follow(located, day, *self.placed) if located and self.placed else {}
+        if self.is_corrected:
+            cluster = survey.chosen
+        elif core := [*matched, *self.numbers]:
+            cluster = survey.complete(core)
+        elif located:
+            center_mm = np.mean([track.where.center_mm for track in located if track.where], axis=0)
+            near = (s for s in survey.chosen if math.dist(s.center_mm, center_mm) < MAX_GAP_MM)
+            cluster = survey.complete(list(near))
+        else:
+            cluster = survey.chosen
+        if new := sorted((spot for spot in cluster if spot not in matched), key=self._rank):
+            self._doubt_falls(located, day)
+            self._place_new(new, day)
 
     def _follow(
-        self, trails: Sequence[_Trail], visit: ClusterVisit, since: date, last: Survey
-    ) -> dict[Spot, _Trail]:
-        """Extend the trails with their spots in today's survey, or with their absence."""
-        known = [trail.recall(visit.day) for trail in trails]
-        days, spots = (visit.day - since).days, self.survey.spots
-        match = match_visit(known, last.tag, self.survey, days, self.records.matches)
-        partners, probabilities = self._assign(trails, match), match.matching.probabilities
-        for row, trail in enumerate(trails):
+        self, tracks: Sequence[_OpenTrack], day: date, since: date, last: Survey
+    ) -> list[Spot]:
+        """Extend the tracks with their spots in today's survey or their absence; return those."""
+        spots, rows = self.survey.spots, {track.number: row for row, track in enumerate(tracks)}
+        stored = {spots.index(spot): number for spot, number in self.numbers.items()}
+        # A match is the operator's if the operator has checked both of its ends.
+        # A number that no track has is a new fruitlet's, unless some tracks have none yet.
+        confirmed = {
+            column: rows.get(number)
+            for column, (number, is_confirmed) in stored.items()
+            if is_confirmed
+            and (tracks[rows[number]].is_confirmed if number in rows else None not in rows)
+        }
+        predicted = [track.predict(day) for track in tracks]
+        matching = match_visit(predicted, last.tag, self.survey, (day - since).days, confirmed)
+        probabilities = matching.probabilities
+        partners = {rows[n.value]: column for column, n in stored.items() if n.value in rows}
+        partners |= self._assign_by_geometry(tracks, probabilities, partners)
+        for row, track in enumerate(tracks):
             if (column := partners.get(row)) is None:
-                self._miss(trail, visit.day, match.matching.pose, probabilities[row].sum())
+                self._miss(track, day, matching.pose, probabilities[row].sum())
             else:
-                by_hand = bool(match.log_odds[row, column] == MANUAL_LOG_ODDS)
-                confidence = 1.0 if by_hand else min(float(probabilities[row, column]), 1.0)
-                self._see(trail, visit.day, spots[column], confidence, by_hand)
-        return {spots[column]: trails[row] for row, column in partners.items()}
+                confidence = 1.0 if column in confirmed else float(probabilities[row, column])
+                self._see(track, day, spots[column], min(confidence, 1.0))
+        return [spots[column] for column in partners.values()]
 
-    def _assign(self, trails: Sequence[_Trail], match: VisitMatch) -> dict[int, int]:
-        """Return the index of each matched trail's spot."""
-        stored = [
-            [
-                self.numbering.compare(spot.refs, self.trails.index(trail))
-                for spot in self.survey.spots
-            ]
-            for trail in trails
-        ]
-        scores = (
-            match.matching.probabilities - MIN_MATCH_PROBABILITY + STORED_BONUS * np.array(stored)
-        )
-        if self.is_corrected:
-            scores[:, [spot not in self.survey.chosen for spot in self.survey.spots]] = 0
-        scores[match.log_odds == MANUAL_LOG_ODDS] = MANUAL_BONUS
-        scores[np.isneginf(match.log_odds)] = 0
+    def _assign_by_geometry(
+        self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
+    ) -> dict[int, int]:
+        """Return the spot's index by the track's, for those that stored numbers leave free."""
+        spots, taken = self.survey.spots, {track.number for track in self.tracks}
+        scores = probabilities - MIN_MATCH_PROBABILITY
+        scores[list(partners)] = 0
+        for column, spot in enumerate(spots):
+            number = self.numbers.get(spot)
+            if (number and number.value in taken) or (
+                self.is_corrected and spot not in self.survey.chosen
+            ):
+                scores[:, column] = 0
+            elif number:  # An earlier day that was imported late has no numbers yet.
+                scores[[track.number is not None for track in tracks], column] = 0
         pairs = zip(*linear_sum_assignment(scores.clip(min=0), maximize=True), strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
-    def _find_first_cluster(self) -> list[Spot]:
-        """Return the spots of the cluster, which only the operator changes once it is accepted."""
-        survey = self.survey
-        if self.is_corrected:
-            return survey.chosen
-        numbered = [spot for spot in survey.spots if self.numbering.has_number(spot.refs)]
-        # Early versions stored no numbers, but the operator accepted one photo's choice.
-        target = next((view.target for view, _ in survey.poses if view.is_kept), [])
-        accepted = [s for s in survey.spots if any(d.fruitlet in target for d in s.detections)]
-        return survey.complete(numbered or accepted) if numbered or accepted else survey.chosen
+    def _place_new(self, new: Sequence[Spot], day: date) -> None:
+        """Give each new spot a track that no view has shown so far, or else a new one.
 
-    def _find_cluster(self, trails: Sequence[_Trail], matched: Mapping[Spot, _Trail]) -> list[Spot]:
-        """Return today's spots of the cluster that the trails are in."""
-        survey = self.survey
-        if self.is_corrected:
-            return survey.chosen
-        center_mm = np.mean([trail.where.center_mm for trail in trails if trail.where], axis=0)
-        near = [spot for spot in survey.chosen if math.dist(spot.center_mm, center_mm) < MAX_GAP_MM]
-        return survey.complete(matched or near)
+        Such a track comes from calipers or from the operator, and is matched by size rank.
+        """
+        claimed = {number.value for number in self.numbers.values()}
+        unplaced = [
+            track
+            for track in self.tracks
+            if not (track.where or track.fall_probability or track.number in claimed)
+            if not track.visits.get(day, _NOT_SEEN).sighting.diameter_mm
+        ]
+        unplaced.sort(key=lambda track: -(track.find_last_size(day)[1].diameter_mm or 0))
+        for spot in new:
+            if (number := self.numbers.get(spot)) is not None:
+                track = self._get_track(number.value)
+            elif unplaced:
+                track = unplaced.pop(0)
+            else:
+                self.tracks.append(track := _OpenTrack())
+            is_guess = min(track.visits, default=day) < day and not (number and number.is_confirmed)
+            self._see(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
-    def _see(
-        self, trail: _Trail, day: date, spot: Spot, confidence: float = 1.0, by_hand: bool = False
-    ) -> None:
+    def _see(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
         sighting = combine_views((each.fruitlet for each in spot.detections), self.rule)
-        size_mm = sighting.diameter_mm or (trail.where and trail.where.diameter_mm)
-        has_fallen = any(each.fruitlet.id in each.view.fallen for each in spot.detections)
-        sighting = Sighting(Presence.FALLEN) if has_fallen else sighting
-        entry = TrackedVisit(replace(sighting, confidence=confidence), spot.refs, by_hand)
-        trail.visits[day], trail.fall_probability = entry, float(has_fallen)
-        trail.where = Whereabouts(
+        size_mm = sighting.diameter_mm or (track.where and track.where.diameter_mm)
+        number, by_hand = self.numbers.get(spot, (track.number, False))
+        track.visits[day] = TrackedVisit(
+            replace(sighting, confidence=confidence), spot.refs, by_hand
+        )
+        track.where = Whereabouts(
             spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
         )
-        trail.appearance = spot.appearance
-        self.numbering.note(spot.refs, self.trails.index(trail))
+        track.number, track.fall_probability, track.appearance = number, 0.0, spot.appearance
 
-    def _miss(self, trail: _Trail, day: date, pose: Pose, match_probability: float) -> None:
-        """Move an unmatched trail into today's frame, and judge whether it has fallen."""
-        assert trail.where is not None
-        center_mm, covariance = trail.where.center_mm, trail.where.covariance_mm2
+    def _miss(self, track: _OpenTrack, day: date, pose: Pose, match_probability: float) -> None:
+        """Move an unmatched track into today's frame, and judge whether it has fallen."""
+        assert track.where is not None
+        center_mm, covariance = track.where.center_mm, track.where.covariance_mm2
         covariance = pose.rotation @ covariance @ pose.rotation.T + BENT_SD_MM**2 * np.eye(3)
         covariance += pose.compute_error_mm2(center_mm)
-        trail.where = Whereabouts(pose.apply(center_mm), covariance, trail.where.diameter_mm)
-        missed = estimate_miss_probability(trail.where, self.survey)
-        fallen = update_fall_probability(trail.fall_probability, missed)
-        trail.fall_probability = fallen * max(1 - float(match_probability), 0.0)
-        absent = Sighting(Presence.NOT_SEEN)
-        trail.visits[day] = TrackedVisit(absent, fall_probability=trail.fall_probability)
+        track.where = Whereabouts(pose.apply(center_mm), covariance, track.where.diameter_mm)
+        missed = estimate_miss_probability(track.where, self.survey)
+        fallen = update_fall_probability(track.fall_probability, missed)
+        track.fall_probability = fallen * max(1 - float(match_probability), 0.0)
+        track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
 
-    def _doubt_falls(self, trails: Sequence[_Trail], day: date) -> None:
+    def _doubt_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
         """Keep today's missing fruitlets from counting as fallen, because a new one has appeared.
 
         That may be one of them, or a sign that the whole cluster was matched in a wrong pose.
         """
-        for trail in trails:
-            today = trail.visits[day]
-            if not today.refs and trail.was_present(day):
-                trail.fall_probability = min(trail.fall_probability, DOUBTED_FALL)
-                trail.visits[day] = replace(today, fall_probability=trail.fall_probability)
+        for track in tracks:
+            today = track.visits[day]
+            if not today.refs and track.was_present(day):
+                track.fall_probability = min(track.fall_probability, DOUBTED_FALL)
+                track.visits[day] = replace(today, fall_probability=track.fall_probability)
 
     def _rank(self, spot: Spot) -> tuple[int, bool, float]:
         """Order new spots by the view that first showed them, and then by decreasing size."""
@@ -251,29 +332,3 @@ class _Tracker:
             return len(self.survey.poses), False, self.survey.spots.index(spot)
         is_late = all(each.id != first.fruitlet.id for each in first.view.target)
         return order, is_late, -(first.fruitlet.diameter_mm or 0.0)
-
-    def _start_trails(self, new: Sequence[Spot], day: date) -> None:
-        """Give each new spot a trail: one that no view has shown so far, or else a new one."""
-        unplaced = [trail for trail in self.trails if trail.where is None]
-        for spot in new:
-            if unplaced:
-                self._see(unplaced.pop(0), day, spot, SIZE_RANK_CONFIDENCE)
-            else:
-                self.trails.append(_Trail())
-                self._see(self.trails[-1], day, spot)
-
-    def _add_unseen(self, new: Sequence[Spot], visit: ClusterVisit) -> None:
-        """Start a trail for each fruitlet that the operator added and no later view has found."""
-        order = {view.id: index for index, view in enumerate(visit.views)}
-        found = sorted(min(order[ref.result] for ref in spot.refs) + spot.is_manual for spot in new)
-        for added in visit.added:
-            if (
-                added.diameter_mm is None
-                and found
-                and found[-1] > order.get(added.after or "", math.inf)
-            ):
-                found.pop()
-                continue
-            presence = Presence.SEEN if added.diameter_mm is None else Presence.SIZED
-            entry = TrackedVisit(Sighting(presence, added.diameter_mm))
-            self.trails.append(_Trail({visit.day: entry}))

@@ -1,16 +1,15 @@
-"""The inputs and outputs of tracking: a cluster's views and corrections, and its tracks.
+"""The inputs and outputs of tracking: a cluster's scans, its tracks, and a block's record.
 
 This module does not load SciPy, so the app can import it at startup.
 """
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
-from itertools import takewhile
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import numpy as np
 import numpy.typing as npt
@@ -19,17 +18,15 @@ from fieldcam.types import (
     AnalysisResult,
     Answer,
     BlockRecord,
-    CaliperVisit,
     Detection,
+    DetectionRef,
     Flag,
-    FruitletNumbers,
     FruitletRecord,
-    FruitletRef,
-    MatchAnnotation,
     Presence,
     Sighting,
     SizeSource,
 )
+from fieldcam.types.scans import FruitletList
 
 F64 = npt.NDArray[np.float64]
 VIEW_CORRELATION = 0.3
@@ -77,7 +74,7 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
         diameter_mm, sd_mm = max(sized, key=lambda each: each[0])
         return Sighting(Presence.SIZED, diameter_mm, sd_mm=sd_mm)
     sizes, sds = np.array([(size, sd or math.nan) for size, sd in sized]).T
-    if np.isnan(sds).any():  # Early versions stated no standard deviation.
+    if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
     off = np.abs(sizes - (median_mm := np.median(sizes)))
     agree = off <= OUTVOTED_SD * np.hypot(sds, np.median(sds))
@@ -111,12 +108,10 @@ class View:
     """One analyzed stereo pair of a cluster, with the operator's corrections."""
 
     id: str
-    """The result's ID in the store."""
+    """The capture's ID."""
     result: AnalysisResult
     struck_out: frozenset[int] = frozenset()
     """The detections that the operator marked as not fruitlets."""
-    fallen: frozenset[int] = frozenset()
-    """The fruitlets that the operator saw fall after the capture."""
     cluster: int | None = None
     """The target cluster (`Detection.cluster`), if the operator corrected it."""
     is_kept: bool = False
@@ -135,51 +130,42 @@ class View:
         return [f for f in self.fruitlets if f.cluster == self.cluster or Flag.MANUAL in f.flags]
 
 
-@dataclass(frozen=True, slots=True)
-class AddedFruitlet:
-    """A fruitlet that the operator saw on the tree, although no view showed it."""
+class StoredNumber(NamedTuple):
+    """The number of the fruitlet that a detection shows."""
 
-    after: str | None = None
-    """The ID of the last view at that time, or None if the scan was over."""
-    diameter_mm: float | None = None
-    """The diameter, if it was measured by hand."""
+    value: int
+    is_confirmed: bool = False
+    """Whether the operator gave or checked it."""
+
+
+class Answered(NamedTuple):
+    """The operator's reason why a fruitlet has no size."""
+
+    answer: Answer
+    number: int
+    detection: DetectionRef | None = None
+    """A detection of the fruitlet on any visit. If it is tracked, it outranks the number."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class ClusterVisit:
-    """The scan of a cluster on one visit, and what the operator said about it."""
+class ScanInput:
+    """One scan of a cluster as the tracker takes it: the views, and what the operator said."""
 
     day: date
     views: tuple[View, ...]
-    answers: Mapping[FruitletRef | int, Answer] = field(default_factory=dict)
-    """By any detection of the fruitlet, or by its number if it was never photographed."""
-    added: tuple[AddedFruitlet, ...] = ()
-    counts: Mapping[Answer, int] = field(default_factory=dict)
-    """How many fruitlets were marked as fallen or hidden, in data of version 0.3.0 or earlier."""
+    numbers: Mapping[DetectionRef, StoredNumber] = field(default_factory=dict)
+    answers: tuple[Answered, ...] = ()
+    """Oldest first."""
+    added: Mapping[int, float | None] = field(default_factory=dict)
+    """The number of each fruitlet that was added by hand, with its diameter in mm if it has one."""
+    calipers: Mapping[int, Sighting] | None = None
+    """The caliper sheet by number, if the whole cluster was measured that way instead."""
+    is_finished: bool = False
 
-
-@dataclass(frozen=True, slots=True)
-class Label:
-    """The stored number of a detection."""
-
-    ref: FruitletRef
-    series: str
-    """Identifies the numbering. Two crews who each begin a cluster use different ones."""
-    number: int
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class ClusterRecords:
-    """Everything that is known about one cluster. Each sequence is ordered oldest first."""
-
-    visits: tuple[ClusterVisit, ...]
-    matches: tuple[MatchAnnotation, ...] = ()
-    """The operator's matches."""
-    labels: tuple[Label, ...] = ()
-    pinned: tuple[tuple[FruitletRef, int], ...] = ()
-    """The numbers that the operator gave to detections, which override the labels."""
-    calipers: tuple[CaliperVisit, ...] = ()
-    """The days on which the whole cluster was measured with calipers."""
+    @property
+    def source(self) -> SizeSource:
+        """The instrument that measured the cluster."""
+        return SizeSource.CAMERA if self.calipers is None else SizeSource.CALIPERS
 
 
 @dataclass(frozen=True, slots=True)
@@ -187,11 +173,10 @@ class TrackedVisit:
     """One fruitlet on one visit."""
 
     sighting: Sighting
-    refs: tuple[FruitletRef, ...] = ()
+    refs: tuple[DetectionRef, ...] = ()
     """The fruitlet in each of the visit's views that shows it."""
     by_hand: bool = False
-    """Whether the operator made or confirmed the match."""
-    source: SizeSource = SizeSource.CAMERA
+    """Whether the operator gave or checked its number."""
     fall_probability: float = 0.0
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None
@@ -207,52 +192,39 @@ class Track:
     """One fruitlet of a cluster, tracked across visits."""
 
     number: int
-    """The fruitlet's name on all screens and reports. See `fieldcam.tracking.numbering`."""
+    """The fruitlet's name on all screens and reports."""
     visits: dict[date, TrackedVisit]
     """An entry for every visit of the cluster since the fruitlet first appeared, in date order."""
 
     @property
-    def refs(self) -> list[FruitletRef]:
+    def refs(self) -> list[DetectionRef]:
         """All of its detections, oldest first."""
         return [ref for visit in self.visits.values() for ref in visit.refs]
 
 
-def get_numbers(tracks: Iterable[Track]) -> FruitletNumbers:
-    """Return the number of each detection that belongs to a track."""
-    return {ref: track.number for track in tracks for ref in track.refs}
-
-
-@dataclass(frozen=True, slots=True)
-class TrackedCluster:
-    """A cluster with its fruitlet tracks."""
-
-    tag_id: int
-    days: tuple[date, ...]
-    """The days on which the cluster was photographed, marked or measured with calipers."""
-    tracks: tuple[Track, ...]
-
-
-def make_tracked_cluster(
-    tag_id: int, visits: Sequence[ClusterVisit], tracks: Sequence[Track]
-) -> TrackedCluster:
-    """Build a tracked cluster, dropping the visits' results to save memory."""
-    days = {visit.day for visit in visits}.union(*(track.visits for track in tracks))
-    return TrackedCluster(tag_id, tuple(sorted(days)), tuple(tracks))
-
-
-def build_block_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRecord:
-    """Convert tracked clusters to growth model input, naming fruitlets by their numbers.
+def build_block_record(
+    name: str, clusters: Mapping[int, Mapping[date, FruitletList]]
+) -> BlockRecord:
+    """Convert each tag's fruitlet lists by day to the input of the growth model.
 
     The block's source is the instrument that measured most of its clusters.
     """
     fruitlets: list[FruitletRecord] = []
     sources: dict[tuple[int, date], SizeSource] = {}
-    for cluster in clusters:
-        sources |= {(cluster.tag_id, day): SizeSource.CAMERA for day in cluster.days}
-        for track in _join_lost_and_new(cluster.tracks):
-            sources |= {(cluster.tag_id, day): each.source for day, each in track.visits.items()}
-            sightings = {day: each.sighting for day, each in track.visits.items()}
-            fruitlets.append(FruitletRecord(cluster.tag_id, str(track.number), sightings))
+    for tag_id, lists in clusters.items():
+        sightings: dict[int, dict[date, Sighting]] = {}
+        for day, listed in lists.items():
+            sources[tag_id, day] = listed.source
+            for each in listed.fruitlets:
+                sightings.setdefault(each.number, {})[day] = each.sighting
+        last = lists[max(lists)].fruitlets if lists else ()
+        # A fruitlet that was found again may have been lost again, so the earliest come first.
+        for lost in sorted(last, key=lambda each: min(sightings[each.number])):
+            if lost.found_as is not None:
+                found = sightings[lost.found_as]
+                found[min(found)] = replace(found[min(found)], confidence=0.0)
+                sightings[lost.found_as] = sightings.pop(lost.number) | found
+        fruitlets += (FruitletRecord(tag_id, str(n), seen) for n, seen in sorted(sightings.items()))
     days, counts = sorted({day for _, day in sources}), Counter(sources.values())
     source = max(SizeSource, key=counts.__getitem__)
     return BlockRecord(
@@ -263,25 +235,3 @@ def build_block_record(name: str, clusters: Iterable[TrackedCluster]) -> BlockRe
         tuple(fruitlets),
         by_other_source=frozenset(key for key, each in sources.items() if each is not source),
     )
-
-
-def _join_lost_and_new(tracks: Sequence[Track]) -> Iterator[Track]:
-    """Count a fruitlet that was lost for good, and one that was new on that visit, only once.
-
-    They may be the same one, and counting both would inflate the crop load. The joined track has
-    the new one's number, which is the one on today's list, and an uncertain match on that visit.
-    """
-    lost: dict[date, list[Track]] = {}
-    for track in tracks:
-        entries = list(track.visits.items())
-        missed = list(takewhile(lambda entry: not entry[1].is_present, reversed(entries)))
-        if missed and all(each.sighting.presence is Presence.NOT_SEEN for _, each in missed):
-            lost.setdefault(missed[-1][0], []).append(track)
-    joined: dict[int, Track] = {track.number: track for track in tracks}
-    for new in sorted(tracks, key=lambda track: min(track.visits)):
-        day, first = next(iter(new.visits.items()))
-        if first.is_present and lost.get(day):
-            earlier = joined.pop(lost[day].pop(0).number)
-            uncertain = replace(first, sighting=replace(first.sighting, confidence=0.0))
-            joined[new.number] = Track(new.number, earlier.visits | new.visits | {day: uncertain})
-    return iter(joined.values())

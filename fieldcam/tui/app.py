@@ -14,10 +14,13 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
-from fieldcam.dataset.block_report import write_block_report
+from fieldcam.dataset.forecast import write_block_report
 from fieldcam.errors import StorageError
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
+from fieldcam.session import messages
+from fieldcam.session.interface import Walk
 from fieldcam.session.setup import WalkSetup
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
@@ -37,7 +40,7 @@ from fieldcam.tui.screens.base import FullScreen, Page
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
-from fieldcam.tui.screens.growth_screen import GrowthMemory, GrowthScreen
+from fieldcam.tui.screens.growth_screen import GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.log_screen import LogScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
@@ -47,9 +50,7 @@ from fieldcam.tui.sound import Silence, Sound, Tune
 from fieldcam.tui.text.notices import Notice, to_notice
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainScrollBar
-from fieldcam.types import EntryId, events
-from fieldcam.types.commands import Refresh, RestartAnalysis, Walk
-from fieldcam.types.state import WalkState
+from fieldcam.types import EntryId
 from fieldcam.vision.model_registry import Models
 
 LOG_LINES = 500
@@ -124,7 +125,8 @@ class NavigationApp(BaseApp[None]):
         self.walk: Walk | None = None
         self.state: WalkState | None = None
         self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
-        self._growth_memory = GrowthMemory()
+        self._answers: dict[EntryId, Assumptions] = {}
+        """The answers on the Growth screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
         self.base_page: Page | None = None
         """The screen under all others during a walk."""
@@ -167,7 +169,7 @@ class NavigationApp(BaseApp[None]):
 
     def action_growth(self) -> None:
         """Open the Growth screen."""
-        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._growth_memory))
+        self.open_page(lambda walk, state: GrowthScreen(walk, state, self._answers))
 
     def action_device(self) -> None:
         """Open the Device screen."""
@@ -203,7 +205,7 @@ class NavigationApp(BaseApp[None]):
         ):
             self.pop_screen()
         if self.walk is not None:
-            self.walk.submit(Refresh())
+            self.walk.refresh()
 
     @property
     def mounted_screens(self) -> list[FullScreen]:
@@ -245,7 +247,7 @@ class FieldcamApp(NavigationApp):
 
     def __init__(
         self,
-        start: Callable[[events.Listener], Walk],
+        start: Callable[[messages.Listener], Walk],
         sound: Sound | None = None,
         lines: Iterable[str] = (),
         extra_commands: Sequence[ExtraCommand] = (),
@@ -272,7 +274,7 @@ class FieldcamApp(NavigationApp):
         self._first_notice: Notice | None = None
         """The first message of the next walk."""
         self._extra_commands = tuple(extra_commands)
-        self._frame: events.Previewed | None = None
+        self._frame: messages.Previewed | None = None
         """The newest live frame that is not shown yet."""
 
     def on_mount(self) -> None:
@@ -288,7 +290,7 @@ class FieldcamApp(NavigationApp):
         else:
             ask = Subject.BLOCK if self.opens_on_setup and self._setup.block is None else None
             self.push_screen(
-                SetUpScreen(self._setup, self._post_walk_event, ask, self.hidden_subjects)
+                SetUpScreen(self._setup, self._post_walk_message, ask, self.hidden_subjects)
             )
             if self._setup.block is not None and not self.opens_on_setup:
                 self.action_walk()
@@ -296,22 +298,22 @@ class FieldcamApp(NavigationApp):
             self.push_screen(NoticeDialog(self.log_lines))
         self._start_systemd_timers()
 
-    def _handle_walk_event(self, event: events.LiveEvent) -> None:
+    def _handle_walk_message(self, event: messages.Message) -> None:
         """Handle a walk event in the UI thread by showing a state, question or notice.
 
         A WalkCrashed event raises its error.
         """
-        if isinstance(event, events.WalkCrashed):
+        if isinstance(event, messages.WalkCrashed):
             raise event.error  # This ends the app. The next start resumes the walk.
-        if isinstance(event, events.Changed):
+        if isinstance(event, messages.Changed):
             self._show_state(event.state)
-        elif isinstance(event, events.ConfirmationRequested):
+        elif isinstance(event, messages.ConfirmationRequested):
             self._confirmations.ask(event, self.state)
-        elif isinstance(event, events.DateConfirmationRequested):
+        elif isinstance(event, messages.DateConfirmationRequested):
             self._ask_about_new_day()
         elif (notice := to_notice(event)) is not None:
             self._announce(notice)
-        if isinstance(event, events.Saved | events.StorageFailed):
+        if isinstance(event, messages.Saved | messages.StorageFailed):
             # After a capture, the next key is meant for the new photo.
             self.navigation_guard.reset()
 
@@ -330,7 +332,7 @@ class FieldcamApp(NavigationApp):
             self.back_to_walk()
             ask = Subject[subject] if subject else None
             self.push_screen(
-                SetUpScreen(self._setup, self._post_walk_event, ask, self.hidden_subjects)
+                SetUpScreen(self._setup, self._post_walk_message, ask, self.hidden_subjects)
             )
 
     def action_walk(self) -> None:
@@ -359,20 +361,20 @@ class FieldcamApp(NavigationApp):
             self.push_screen(ConfirmDialog(QUIT_QUESTION), lambda yes: self.exit() if yes else None)
 
     def action_report(self) -> None:
-        """Write the block's HTML report into the data folder, in the background."""
+        """Write the block's HTML report, in the background."""
         if self.state is not None:
             self._announce(Notice("Writing the report …"))
-            self._write_report(self.state.folder, self.state.route.block)
+            self._write_report(self.state.folder, self.state.season.block.id)
 
     @work(thread=True, group="report")
     def _write_report(self, folder: Path, block: EntryId) -> None:
-        answers = self._growth_memory.answers.get(block, NO_ASSUMPTIONS)
+        answers = self._answers.get(block, NO_ASSUMPTIONS)
         self.call_later(self._announce, publish_report(write_block_report, folder, block, answers))
 
     def action_restart_analysis(self) -> None:
         """Restart the analysis worker."""
         if self.walk is not None:
-            self.walk.submit(RestartAnalysis())
+            self.walk.restart_analysis()
 
     def action_help_quit(self) -> None:
         """Explain how to quit when Ctrl+C is pressed."""
@@ -395,7 +397,7 @@ class FieldcamApp(NavigationApp):
         """Start a walk and replace all screens with its Walk screen."""
         while len(self.screen_stack) > 1:
             self.pop_screen()
-        self.walk = self._start(self._post_walk_event)
+        self.walk = self._start(self._post_walk_message)
         self.state, self.base_page = None, self.create_base_page(self.walk)
         self.push_screen(self.base_page)
         if self.opens_on_advice:
@@ -441,7 +443,7 @@ class FieldcamApp(NavigationApp):
         try:
             self._setup.open_visit(day)
         except StorageError as error:
-            self._post_walk_event(events.StorageFailed(error))
+            self._post_walk_message(messages.StorageFailed(error))
         else:
             self._change_walk()
 
@@ -454,11 +456,11 @@ class FieldcamApp(NavigationApp):
 
     @work(thread=True, group="set-up")
     def _apply_change(self, change: Callable[[], str]) -> None:
-        self._post_walk_event(apply_change(change, self._apply_change))
+        self._post_walk_message(apply_change(change, self._apply_change))
 
-    def _post_walk_event(self, event: events.LiveEvent) -> None:
-        if not isinstance(event, events.Previewed):
-            self.call_later(self._handle_walk_event, event)
+    def _post_walk_message(self, event: messages.Message) -> None:
+        if not isinstance(event, messages.Previewed):
+            self.call_later(self._handle_walk_message, event)
             return
         self._frame = event  # A busy screen skips frames instead of falling behind.
         self.call_later(self._show_frame)

@@ -5,12 +5,12 @@ from collections.abc import Iterable
 from textual.app import SystemCommand
 from textual.screen import Screen
 
+from fieldcam.session import messages
+from fieldcam.session.interface import Walk
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
 from fieldcam.tui.text.setup import Subject
-from fieldcam.types import events
-from fieldcam.types.commands import Walk
 
 CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute")
 
@@ -47,6 +47,6 @@ class CaliperApp(FieldcamApp):
         else:
             super().action_walk()
 
-    def _handle_walk_event(self, event: events.LiveEvent) -> None:
-        if not isinstance(event, events.CameraFailed):
-            super()._handle_walk_event(event)
+    def _handle_walk_message(self, event: messages.Message) -> None:
+        if not isinstance(event, messages.CameraFailed):
+            super()._handle_walk_message(event)

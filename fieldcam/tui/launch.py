@@ -12,7 +12,6 @@ from fieldcam.camera.discovery import CameraFinder, check_camera_present
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import camera_log
-from fieldcam.dataset.numbers import open_numbered_store
 from fieldcam.errors import (
     CameraUnpluggedError,
     CorruptDatabaseError,
@@ -23,13 +22,13 @@ from fieldcam.errors import (
     UnsupportedSystemError,
 )
 from fieldcam.session.calibration import LatestCalibration
+from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.folder import find_database
-from fieldcam.store.recovery.integrity import check_images, check_rows
-from fieldcam.store.recovery.repair import format_recovery, recover
-from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.folder import LOG_NAME, find_database
+from fieldcam.store.recovery import check_images, recover, run_startup_check
 from fieldcam.store.store import Store
+from fieldcam.store.tables import open_with_tables
 from fieldcam.tui.base_app import run_to_answer
 from fieldcam.tui.dialogs.startup import (
     StartChoice,
@@ -41,7 +40,6 @@ from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.runner import load_appearance, run_app
 from fieldcam.tui.start_app import StartApp
 from fieldcam.types import DataKind
-from fieldcam.types.events import Listener
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import Models
 
@@ -59,8 +57,8 @@ def run_field_app(path: Path, models: Models | None, problems: Sequence[str] = (
     `models` is None if the networks are missing or corrupted. `problems` are shown at startup in
     addition to the findings of the startup check.
     """
-    with open_numbered_store(path, DataKind.FIELD) as store, camera_log(path / "logs"):
-        found = run_startup_check(store).messages
+    with open_with_tables(path, DataKind.FIELD) as store, camera_log(path / "logs"):
+        found = run_startup_check(store)
         calibration = LatestCalibration(store)
         rig = WalkConfig(
             CameraFinder(path).open,
@@ -87,10 +85,10 @@ def run_without_camera(path: Path, problems: Sequence[str] = ()) -> None:
         raise CameraUnpluggedError("This computer has no camera.")
 
     config = WalkConfig(open_no_camera, WorkerConfig(None, data=path))
-    with open_numbered_store(path, DataKind.FIELD) as store:
+    with open_with_tables(path, DataKind.FIELD) as store:
         if not (path / NO_CAMERA_NAME).exists():
             write_durably(path / NO_CAMERA_NAME, b"")
-        lines = [*problems, *run_startup_check(store).messages]
+        lines = [*problems, *run_startup_check(store)]
         while chosen := run_to_answer(StartApp(path, load_appearance(), lines)):
             setup, lines = WalkSetup(store), []
             setup.resume_operator()
@@ -114,11 +112,9 @@ def launch_app(
     """
     lines: list[str] = []
     try:
-        check_rows(path)
+        check_images(path)
     except (MissingRowsError, CorruptDatabaseError) as error:
         lines = _offer_recovery(path, error)
-    try:
-        check_images(path)
     except MissingImagesError as error:
         if not confirm_missing_images(error):
             raise
@@ -140,7 +136,7 @@ def launch_app(
 
 def _choose_start(path: Path) -> StartChoice | None:
     """Return how to start, asking only in a new data folder with no camera attached."""
-    is_new = not find_database(path).exists()
+    is_new = not (find_database(path).exists() or (path / LOG_NAME).exists())
     has_camera = system.IS_LINUX and not (path / NO_CAMERA_NAME).exists()
     if has_camera and not is_new:
         return StartChoice.CAMERA
@@ -155,4 +151,4 @@ def _offer_recovery(path: Path, error: StorageError) -> list[str]:
     """Offer recovery and return its messages, raising `error` if the operator declines."""
     if not confirm_recovery(error):
         raise error
-    return list(format_recovery(recover(path)))
+    return recover(path)

@@ -7,11 +7,11 @@ from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
+from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
+from fieldcam.session.state import WalkState
 from fieldcam.tui.base_app import BaseApp, exit_on_signals
 from fieldcam.tui.screens.monitor_screen import MonitorScreen
-from fieldcam.types.events import Previewed, PreviewStopped
-from fieldcam.types.state import WalkState
 
 PARENT_CHECK_S = 2.0
 """The interval at which the app checks that its parent process is alive."""

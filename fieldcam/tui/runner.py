@@ -8,7 +8,7 @@ from contextlib import suppress
 from functools import partial
 
 from fieldcam._util.systemd import ServiceState, get_service_manager
-from fieldcam.dataset.precompute import Precomputer
+from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk
 from fieldcam.tui import appearance, sound
@@ -20,7 +20,6 @@ from fieldcam.tui.keys import load_custom_keys
 from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import VARIABLE, choose_sound
 from fieldcam.tui.start_app import Task
-from fieldcam.types.events import Listener
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
 
@@ -80,9 +79,9 @@ def run_app(
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     appearance = load_appearance()
-    precomputer, custom_keys = Precomputer(), load_custom_keys(WALK_BINDINGS)
+    custom_keys = load_custom_keys(WALK_BINDINGS)
     app = (create if task is None else CaliperApp)(
-        lambda listener: start(precomputer.wrap(listener)),
+        start,
         lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
         extra_commands=extra_commands,
         models=models,
@@ -95,7 +94,7 @@ def run_app(
     app.manager = get_service_manager(os.environ)
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*GC_THRESHOLDS)
-    with precomputer, exit_on_signals(app):
+    with exit_on_signals(app):
         try:
             app.run()
         finally:

@@ -17,7 +17,7 @@ from textual.binding import Binding, BindingType
 from textual.widgets import OptionList
 
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.dataset.seasons import Season, load_spreadsheet_season, load_stored_seasons
+from fieldcam.dataset.progress import BlockProgress, load_spreadsheet_progress, load_stored_progress
 from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
 from fieldcam.errors import InputError
 from fieldcam.tui.appearance import Appearance, Tone
@@ -70,7 +70,7 @@ class StartScreen(FullScreen):
     def __init__(self, data: Path, today: Callable[[], date]) -> None:
         super().__init__()
         self._data, self._today = data, today
-        self._blocks: Sequence[Season] = ()
+        self._blocks: Sequence[BlockProgress] = ()
         self._actions: list[Callable[[], object]] = []
         """What each line of the list does."""
 
@@ -87,23 +87,23 @@ class StartScreen(FullScreen):
     @work(exclusive=True, group="seasons")
     async def _reload(self) -> None:
         today = self._today()
-        seasons: list[tuple[Season, Callable[[], object]]] = []
+        seasons: list[tuple[BlockProgress, Callable[[], object]]] = []
         self.show_bar("", today, False, shutil.disk_usage(self._data).free)
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
         try:
             # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
             sheets = [each for each in load_spreadsheets(self._data) if Path(each.path).exists()]
             for sheet in sheets[:MAX_SPREADSHEETS]:
-                season = await asyncio.to_thread(load_spreadsheet_season, sheet, today)
+                season = await asyncio.to_thread(load_spreadsheet_progress, sheet, today)
                 seasons.append((season, partial(self._open, sheet)))
-            self._blocks = await asyncio.to_thread(load_stored_seasons, self._data, today)
+            self._blocks = await asyncio.to_thread(load_stored_progress, self._data)
         except Exception as error:  # The other choices still work.
             self.call_later(self.show_notice, Notice(str(as_fieldcam_error(error)), bad=True))
         seasons += [(each, partial(self._choose_task, each.name)) for each in self._blocks]
         self.call_later(self._show_seasons, seasons, today)  # A closing screen drops this call.
 
     def _show_seasons(
-        self, seasons: Sequence[tuple[Season, Callable[[], object]]], today: date
+        self, seasons: Sequence[tuple[BlockProgress, Callable[[], object]]], today: date
     ) -> None:
         lines = [
             (Text(each.name, "bold").append(f"\n    {format_due(each, today)}", "not bold"), act)

@@ -1,8 +1,4 @@
-"""Immutable domain types shared by all packages, and their serialization.
-
-Import the domain types from this package. The messages between a walk and its screens have short,
-generic names, so import those from `commands`, `events` and `state`.
-"""
+"""Immutable domain types shared by all packages, and their serialization."""
 
 from fieldcam.types.blocks import (
     OPEN_STATES,
@@ -11,27 +7,22 @@ from fieldcam.types.blocks import (
     TAKEN_STATES,
     Action,
     Answer,
-    BlockSummary,
     ClusterState,
     ClusterTime,
     DataKind,
-    DayCorrection,
     EntryId,
-    MarkKind,
     PlannedRoute,
     PlannedStop,
     Progress,
     Setting,
     SprayRecord,
     Stop,
-    VisitSummary,
     VisitTimes,
     WalkRoute,
     is_pause,
 )
 from fieldcam.types.fruitlets import (
     BlockRecord,
-    CaliperVisit,
     FruitletRecord,
     Presence,
     Sighting,
@@ -45,6 +36,7 @@ from fieldcam.types.images import (
     Calibration,
     DisparityWindow,
     Ellipse,
+    Exposure,
     FloatMap,
     Floats,
     ImageU8,
@@ -60,22 +52,11 @@ from fieldcam.types.images import (
     WorkingRange,
 )
 from fieldcam.types.positions import GeoPoint, GpsStatus, Position, TreeLocation
-from fieldcam.types.records import (
-    ActiveAnnotation,
-    CaptureRecord,
-    FruitletNumbers,
-    FruitletRef,
-    FruitletSummary,
-    LastCamera,
-    MatchAnnotation,
-    ResultSummary,
-    ReviewedCapture,
-)
 from fieldcam.types.results import (
-    FIRST_UNTAGGED_ID,
     HIGHEST_TAG_ID,
     RESULT_SCHEMA_VERSION,
     TAG_SIZE_MM,
+    UNTAGGED_ID,
     AnalysisResult,
     Detection,
     Expectation,
@@ -90,5 +71,5 @@ from fieldcam.types.results import (
     TagPose,
     Verdict,
     cluster_name,
-    is_untagged,
 )
+from fieldcam.types.scans import DetectionRef

@@ -6,7 +6,7 @@ from enum import StrEnum
 from statistics import median
 
 EntryId = str
-"""The UUID of a database row."""
+"""The ID of a journal entry, and of the block, visit or capture that the entry creates."""
 PAUSE_S = 300.0
 """A longer gap between two accepted clusters is a pause, or the app was closed."""
 
@@ -17,13 +17,6 @@ class Action(StrEnum):
     ACCEPT = "accept"
     """It counts in a scan that is finished."""
     RETAKE = "retake"
-    DISCARD = "discard"
-
-    @property
-    def label(self) -> str:
-        """The decision as shown to the operator."""
-        labels = {Action.ACCEPT: "accepted", Action.RETAKE: "marked for retake"}
-        return labels.get(self, "discarded")
 
 
 class Answer(StrEnum):
@@ -31,21 +24,6 @@ class Answer(StrEnum):
 
     FALLEN = "fallen"
     HIDDEN = "hidden"
-
-
-class MarkKind(StrEnum):
-    """An observation by the operator that the camera cannot make."""
-
-    FALLEN = "fallen"
-    HIDDEN = "hidden"
-    KING = "king"
-    NOT_A_FRUITLET = "not_a_fruitlet"
-    ADDED_BY_HAND = "added_by_hand"
-
-    @property
-    def label(self) -> str:
-        """The name of the mark as shown to the operator."""
-        return "struck out" if self is MarkKind.NOT_A_FRUITLET else self.replace("_", " ")
 
 
 class Setting(StrEnum):
@@ -59,12 +37,8 @@ class Setting(StrEnum):
     """The trunk circumference at the height where it is measured every year."""
     TARGET_FRUIT_PER_CM2 = "target_fruit_per_cm2"
     """The target crop load in fruit per cm2 of trunk cross-sectional area (TCSA)."""
-    PRICE_PER_FRUIT = "price_per_fruit"
-    """No longer used, but data from version 0.2.0 may contain it."""
     TAG_SIZE_MM = "tag_size_mm"
     """The side length of the black square on the block's tags."""
-    WITHOUT_TAGS = "without_tags"
-    """No longer used, but data from versions 0.2.0 and 0.3.0 may contain it."""
 
 
 class DataKind(StrEnum):
@@ -75,44 +49,6 @@ class DataKind(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class BlockSummary:
-    """A block with its numbers of trees, clusters and visits."""
-
-    id: EntryId
-    name: str
-    orchard: str
-    variety: str
-    season: int
-    trees: int
-    clusters: int
-    visits: int
-
-
-@dataclass(frozen=True, slots=True)
-class VisitSummary:
-    """A visit to a block with its capture counts."""
-
-    id: EntryId
-    day: date
-    captures: int
-    accepted: int
-    """The number of clusters with an accepted capture."""
-    calipered: int = 0
-    """The number of clusters that were measured with calipers."""
-
-
-@dataclass(frozen=True, slots=True)
-class DayCorrection:
-    """A correction of a visit's date."""
-
-    given: date
-    """The date before the correction."""
-    who: str
-    """The operator's name, or empty if nobody was signed in."""
-    why: str
-
-
-@dataclass(frozen=True, slots=True)
 class SprayRecord:
     """A thinning spray application."""
 
@@ -120,8 +56,6 @@ class SprayRecord:
     product: str = ""
     """The product name, or empty if it was not recorded."""
     rate: str = ""
-    id: EntryId = ""
-    """The row ID, or empty if the spray is not stored."""
 
 
 class ClusterState(StrEnum):
@@ -155,12 +89,10 @@ class Stop:
     """A cluster on the route."""
 
     tag_id: int
-    tree: EntryId | None
-    tree_label: str
-    """The tree's label, or empty if the tree is unknown."""
+    tree: str | None
+    """The tree's label, or None if the tree is unknown."""
     state: ClusterState
-    captures: tuple[EntryId, ...]
-    """This visit's captures, except discarded ones."""
+    has_photos: bool = False
     is_calipered: bool = False
     """Whether all of its fruitlets were measured with calipers on this visit."""
 
@@ -180,9 +112,7 @@ class Progress:
 class WalkRoute:
     """The clusters of a block in walking order, with their state on one visit."""
 
-    block: EntryId
-    visit: EntryId
-    stops: tuple[Stop, ...]
+    stops: tuple[Stop, ...] = ()
     planned: bool = False
     """Whether the order was planned in advance rather than learned by walking."""
 

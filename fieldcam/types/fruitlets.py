@@ -59,15 +59,6 @@ class FruitletRecord:
         return sorted(self.sightings.items(), key=lambda entry: entry[0])
 
 
-@dataclass(frozen=True, slots=True)
-class CaliperVisit:
-    """The caliper measurements of a whole cluster on one day."""
-
-    day: date
-    sightings: tuple[tuple[int, Sighting], ...]
-    """The fruitlets' numbers and sightings, in ascending order."""
-
-
 def parse_fruit_number(name: str) -> int | None:
     """Return the number that a fruit name stands for, or None for a name such as `king`."""
     name = normalize_fruit_name(name)

@@ -286,17 +286,32 @@ class Calibration:
 
 
 @dataclass(frozen=True, slots=True)
+class Exposure:
+    """What the camera reported about a stereo pair. `RawPair` describes the fields."""
+
+    pixel_format: PixelFormat
+    taken_at: datetime
+    left_timestamp_ns: int = 0
+    right_timestamp_ns: int = 0
+    left_serial: str = ""
+    right_serial: str = ""
+    trigger_ordinal: int = 0
+    simulated: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class SavedCapture:
-    """A raw pair that is durably stored on disk."""
+    """A raw pair that is durably stored on disk, with all that its analysis needs."""
 
     key: str
-    """The UUID assigned when the capture was saved."""
+    """The capture's ID."""
     left: Path
     right: Path
-    record: Path
-    """The database that holds the capture's metadata."""
+    exposure: Exposure
     calibration: Path | None = None
-    """The calibration file of an imported capture. None selects that of the current camera."""
+    """The capture's calibration file. None selects that of the current camera."""
+    tag_size_mm: float | None = None
+    """The block's tag size, if it is set."""
 
 
 @dataclass(frozen=True, slots=True)

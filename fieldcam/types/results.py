@@ -11,17 +11,14 @@ PointPx = tuple[float, float]
 """An x, y position in the rectified left image."""
 SpanPx = tuple[float, float, float, float]
 """The x1, y1, x2, y2 of two opposite edges of a fruitlet in that image."""
-RESULT_SCHEMA_VERSION = 1
+RESULT_SCHEMA_VERSION = 2
 """Increment this whenever the serialized format of `AnalysisResult` changes."""
 TAG_SIZE_MM = 27.95
 """The side of the black square of the authors' tag36h11 tags. It is the default for a block."""
 HIGHEST_TAG_ID = 586
 """The highest ID in the tag36h11 family."""
-FIRST_UNTAGGED_ID = 10_000
-"""The first ID of untagged clusters, which are never revisited.
-
-The last four digits are a counter, and the leading digits identify the laptop.
-"""
+UNTAGGED_ID = 10_000
+"""The ID that stands for a cluster without a tag, which `size --untagged` measures."""
 
 
 class Status(StrEnum):
@@ -48,8 +45,6 @@ class ReasonCode(StrEnum):
     CUT_BY_BORDER = "cut_by_border"
     TOO_NEAR = "too_near"
     TOO_FAR = "too_far"
-    TOO_COARSE = "too_coarse"
-    """Occurs only in results of version 0.1.0. Such a capture is now TOO_FAR."""
     NO_DEPTH = "no_depth"
     SWAPPED_CAMERAS = "swapped_eyes"
     MISPAIRED = "mispaired"
@@ -57,9 +52,6 @@ class ReasonCode(StrEnum):
     CALIBRATION_DRIFT = "calibration_drift"
     OTHER_CAMERA = "other_camera"
     ALREADY_RECTIFIED = "already_rectified"
-    UNCERTAIN_FRUIT = "unsure_fruit"
-    OTHER_CLUSTER = "other_cluster"
-    """This and the previous code occur only in results of version 0.3.0 and earlier."""
 
 
 HARMLESS_FLAWS = frozenset(
@@ -67,7 +59,6 @@ HARMLESS_FLAWS = frozenset(
     | {ReasonCode.TOO_NEAR, ReasonCode.TOO_FAR, ReasonCode.SEVERAL_TAGS}
     | {ReasonCode.OTHER_CAMERA, ReasonCode.ALREADY_RECTIFIED}
     | {ReasonCode.FEWER_THAN_BEFORE, ReasonCode.MORE_THAN_BEFORE}
-    | {ReasonCode.UNCERTAIN_FRUIT, ReasonCode.OTHER_CLUSTER}
 )
 """The reasons in a RETAKE verdict that cost a photo some of its sizes, but do not bias the rest."""
 
@@ -88,16 +79,9 @@ class Verdict:
     reasons: tuple[Reason, ...] = ()
 
 
-def is_untagged(tag_id: int) -> bool:
-    """Return whether a cluster ID belongs to an untagged cluster."""
-    return tag_id >= FIRST_UNTAGGED_ID
-
-
 def cluster_name(tag_id: int | None) -> str:
-    """Return a name such as "tag 17", "cluster 3" (untagged) or, for None, "a new tag"."""
-    if tag_id is None:
-        return "a new tag"
-    return f"{'cluster' if is_untagged(tag_id) else 'tag'} {tag_id % FIRST_UNTAGGED_ID}"
+    """Return a name such as "tag 17" or, for None, "a new tag"."""
+    return "a new tag" if tag_id is None else f"tag {tag_id}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -195,10 +179,25 @@ class Detection:
     appearance: bytes = b""
     """The backbone's mean features over the mask as little-endian float16, or empty if unknown."""
 
+    @property
+    def reach_px(self) -> float:
+        """The distance within which the center of another outline is that of the same fruit."""
+        x0, y0, x1, y1 = self.box_px
+        return max(0.4 * math.sqrt(abs((x1 - x0) * (y1 - y0))), 2.0)
+
 
 def get_center_px(at_px: PointPx | SpanPx) -> PointPx:
     """Return a point itself, or the point halfway between the edges of a span."""
     return (at_px[0] + at_px[-2]) / 2, (at_px[1] + at_px[-1]) / 2
+
+
+def find_detection(detections: Iterable[Detection], point_px: PointPx) -> Detection | None:
+    """Return the detection that is centered nearest to a point, if the point is well inside it.
+
+    This finds a fruit again in another result of the same capture.
+    """
+    near = (each for each in detections if math.dist(each.center_px, point_px) < each.reach_px)
+    return min(near, key=lambda each: math.dist(each.center_px, point_px), default=None)
 
 
 def find_manual_fruitlet(
@@ -257,7 +256,7 @@ class Expectation:
     @property
     def untagged(self) -> bool:
         """Whether the target is the cluster at the image center rather than a tagged one."""
-        return self.tag_id is not None and is_untagged(self.tag_id)
+        return self.tag_id == UNTAGGED_ID
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -282,7 +281,7 @@ class AnalysisResult:
     tag_size_error: float | None = None
     """The relative error of the triangulated tag side, (measured - printed) / printed.
 
-    None if only one camera saw the tag or an early version produced the result.
+    None if only one camera saw the tag.
     """
     timing_ms: dict[str, float] = field(default_factory=dict)
     models: dict[str, str] = field(default_factory=dict)

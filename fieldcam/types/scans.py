@@ -4,9 +4,8 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from fieldcam.types.blocks import Answer, EntryId
-from fieldcam.types.fruitlets import Presence
+from fieldcam.types.fruitlets import Presence, Sighting, SizeSource
 from fieldcam.types.images import Ellipse
-from fieldcam.types.records import FruitletNumbers, FruitletRef
 
 FIRST_VISIT_VIEWS = 3
 """The separate angles that a first visit needs, because nobody knows what is hidden."""
@@ -31,6 +30,16 @@ class NextStep(StrEnum):
     """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
 
 
+@dataclass(frozen=True, slots=True, order=True)
+class DetectionRef:
+    """One detection in a view's current result. It is never stored, because results change."""
+
+    view: EntryId
+    """The capture's ID."""
+    detection: int
+    """The `Detection.id` in its result."""
+
+
 @dataclass(frozen=True, slots=True)
 class ListedFruitlet:
     """One fruitlet that a cluster has had, as it is on the list's day."""
@@ -50,14 +59,35 @@ class ListedFruitlet:
     """Whether it has both sizes, but they may not be those of one fruitlet."""
     answer: Answer | None = None
     """What the operator said about it today."""
-    refs: tuple[FruitletRef, ...] = ()
+    refs: tuple[DetectionRef, ...] = ()
     """Its detections in today's views."""
-    earlier_refs: tuple[FruitletRef, ...] = ()
+    earlier_refs: tuple[DetectionRef, ...] = ()
     """Its detections on earlier visits, oldest first."""
     expected: Ellipse | None = None
     """Where it should be in the last view, if that view does not show it."""
     place_mm: tuple[float, float, float] | None = None
     """Its center in the frame of the tag as last photographed, for marking it in a live preview."""
+    confidence: float = 1.0
+    """The probability that it is the fruitlet that had this number before."""
+    is_confirmed: bool = False
+    """Whether the operator gave or checked its number in today's views."""
+    found_as: int | None = None
+    """The number of a fruitlet that was new when this one was lost, and is taken to be this one.
+
+    The two count once, until the operator says what became of this one.
+    """
+    marks: tuple[str, ...] = ()
+    """What else the operator said about it today, such as "king"."""
+
+    @property
+    def sighting(self) -> Sighting:
+        """Its state and size, as input for the growth model."""
+        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm)
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether it had not already fallen by the previous visit."""
+        return not (self.presence is self.before is Presence.FALLEN)
 
     @property
     def is_settled(self) -> bool:
@@ -74,11 +104,12 @@ class FruitletList:
     turn_deg: int = 0
     """How far to move around the cluster, if the next step is left or right."""
     used: tuple[EntryId, ...] = ()
-    """The results of today's views that count, in the order in which they were taken."""
+    """Today's views that count, in the order in which they were taken."""
     cluster_mm: tuple[float, float, float] | None = None
     """The cluster's center in its tag's frame, once a view of today has located it."""
     final_step: NextStep = NextStep.RETAKE
     """The next step if no more views are taken: DONE, CONFIRM, or RETAKE if no view counts."""
+    source: SizeSource = SizeSource.CAMERA
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
@@ -90,11 +121,21 @@ class FruitletList:
         return tuple(each for each in self.fruitlets if not each.is_settled)
 
     @property
-    def numbers(self) -> FruitletNumbers:
+    def numbers(self) -> dict[DetectionRef, int]:
         """The number of each detection of today and of earlier visits."""
         return {
             ref: each.number for each in self.fruitlets for ref in (*each.earlier_refs, *each.refs)
         }
+
+    @property
+    def has_question(self) -> bool:
+        """Whether the camera lost sight of a fruitlet, and nobody has said what became of it."""
+        is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
+        return is_lost and self.source is SizeSource.CAMERA
+
+    def find(self, number: int) -> ListedFruitlet | None:
+        """Return the fruitlet with a number, or None if there is none."""
+        return next((each for each in self.fruitlets if each.number == number), None)
 
     def count(self, *presences: Presence) -> int:
         """Count the fruitlets that are in any of these states."""
@@ -104,9 +145,12 @@ class FruitletList:
     def count_before(self) -> int | None:
         """The number of fruitlets on the tree at the last visit, or None if there was none."""
         earlier = [each.before for each in self.fruitlets if each.before is not None]
-        return len(earlier) - earlier.count(Presence.FALLEN) if earlier else None
+        numbers = {each.number for each in self.fruitlets if each.before is not None}
+        twice = sum(each.found_as in numbers for each in self.fruitlets)
+        return len(earlier) - earlier.count(Presence.FALLEN) - twice if earlier else None
 
     @property
     def on_tree(self) -> int:
         """The number of fruitlets that are not known to have fallen."""
-        return len(self.fruitlets) - self.count(Presence.FALLEN)
+        twice = sum(each.found_as is not None for each in self.fruitlets)
+        return len(self.fruitlets) - self.count(Presence.FALLEN) - twice

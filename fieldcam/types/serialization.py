@@ -1,11 +1,7 @@
-"""Serialization of an `AnalysisResult` as one line of JSON.
+"""The JSON form of an `AnalysisResult`, and of the arrays in it.
 
-The worker serializes a result once, and that text is stored. Arrays are unpacked only on demand. A
-round trip changes disparities by at most 1/128 px and cloud points by at most 0.005 mm. `schema` is
-the format version: older results are upgraded on loading, and newer ones are rejected.
-
-The schema classes declare the names, types and order of the JSON fields. Fields that early versions
-did not write have a default that means unknown. All others are required.
+msgspec derives the format from the dataclasses, and this module adds the arrays. A round trip
+changes disparities by at most 1/128 px and cloud points by at most 0.005 mm.
 
 Masks are run-length encoded. Disparity maps and point clouds are stored as base64 of
 zlib-compressed integers. Each decoder knows the expected size and rejects any other, so corrupted
@@ -16,8 +12,8 @@ import base64
 import json
 import math
 import zlib
-from dataclasses import dataclass, fields
-from typing import Any, Self
+from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 import numpy as np
@@ -29,21 +25,9 @@ from fieldcam.types import (
     RESULT_SCHEMA_VERSION,
     AnalysisResult,
     BoolMask,
-    Calibration,
     Detection,
-    DisparityWindow,
-    Ellipse,
-    Expectation,
-    Flag,
     FloatMap,
-    Mask,
-    Matcher,
-    Method,
     Points,
-    Region,
-    Settings,
-    TagPose,
-    Verdict,
 )
 
 DISPARITY_STEPS_PER_PX = 64
@@ -53,8 +37,6 @@ UNKNOWN = 0
 MAX_STORED = int(np.iinfo(np.uint16).max)
 COMPRESSION_LEVEL = 3
 """Higher levels take several times longer and save only a few percent."""
-XY = tuple[float, float]
-XYZ = tuple[float, float, float]
 CORRUPTED_MESSAGE = "The stored result is corrupted."
 
 
@@ -105,16 +87,16 @@ def _floor_quantized(disparity_px: float) -> int:
 
 
 def decode_disparity(
-    text: str, width: int, height: int, lowest_px: float, steps_per_px: float
+    steps: str, width: int, height: int, lowest_px: float, steps_per_px: float
 ) -> FloatMap:
     """Unpack a (height, width) float32 disparity map, with NaN where it is unknown."""
     if not steps_per_px > 0:
         raise ValueError("the disparity step must be positive")
     size = _checked_pixels(width, height)
-    halves = np.frombuffer(_unpack(text, 2 * size), np.uint8).reshape(2, height, width)
-    steps = _delta_decode(halves[0].astype(np.uint16) << 8 | halves[1])
-    disparity_px = lowest_px + (steps.astype(np.float64) - 1) / steps_per_px
-    return np.where(steps == UNKNOWN, np.nan, disparity_px).astype(np.float32)
+    halves = np.frombuffer(_unpack(steps, 2 * size), np.uint8).reshape(2, height, width)
+    stored = _delta_decode(halves[0].astype(np.uint16) << 8 | halves[1])
+    disparity_px = lowest_px + (stored.astype(np.float64) - 1) / steps_per_px
+    return np.where(stored == UNKNOWN, np.nan, disparity_px).astype(np.float32)
 
 
 def encode_cloud(cloud_mm: Points) -> str:
@@ -171,273 +153,91 @@ def _unpack(text: str, size: int) -> bytes:
     return data
 
 
-class Schema(msgspec.Struct, frozen=True, eq=False):
-    """The base class of JSON object schemas. Unknown fields are ignored."""
-
-
-def dump_json(record: msgspec.Struct) -> str:
-    """Serialize a struct as one line of ASCII JSON, raising ValueError for NaN or infinity."""
-    document = msgspec.to_builtins(record, enc_hook=_to_builtin)
-    return json.dumps(document, separators=(",", ":"), allow_nan=False)
-
-
-def _to_builtin(value: object) -> object:
-    """Convert a NumPy scalar to a Python number."""
+def pack_array(value: object) -> object:
+    """Convert a NumPy value to JSON types. This is the `enc_hook` for msgspec."""
     if isinstance(value, np.generic):
         return value.item()
-    raise TypeError(f"{type(value).__name__} is not JSON serializable")
+    if not isinstance(value, np.ndarray):
+        raise TypeError(f"{type(value).__name__} is not JSON serializable")
+    height, width = value.shape
+    if value.dtype == np.bool_:
+        return {"width": width, "height": height, "runs": encode_mask(value)}
+    if width == 3 and np.isfinite(value).all():
+        return {"points": height, "cloud": encode_cloud(value)}
+    return encode_disparity(value)
 
 
-class TagSchema(Schema, frozen=True):
-    """The JSON schema of a `TagPose`."""
-
-    id: int
-    center_px: XY
-    corners_px: tuple[XY, XY, XY, XY]
-    translation_mm: XYZ | None
-    rotation: tuple[XYZ, XYZ, XYZ] | None
-    decision_margin: float
-
-    @classmethod
-    def from_value(cls, tag: TagPose) -> Self:
-        """Convert a tag pose to its stored format."""
-        return cls(**_dataclass_to_dict(tag))
-
-    def to_value(self) -> TagPose:
-        """Return the tag pose."""
-        return TagPose(**_struct_to_dict(self))
+def unpack_array(kind: type, packed: Any) -> object:  # noqa: ANN401
+    """Reverse `pack_array`, raising ValueError or TypeError. This is the `dec_hook` for msgspec."""
+    try:
+        if "runs" in packed:
+            return decode_mask(**packed)
+        if "cloud" in packed:
+            return decode_cloud(packed["cloud"], packed["points"])
+        return decode_disparity(**packed)
+    except (KeyError, OverflowError, zlib.error) as error:
+        raise ValueError("invalid array") from error
 
 
-class SettingsSchema(Schema, frozen=True):
-    """The JSON schema of `Settings`."""
-
-    method: Method
-    stereo: Matcher
-    whole_image: bool
-    tag_size_mm: float
-
-    def to_value(self) -> Settings:
-        """Return the settings."""
-        return Settings(**_struct_to_dict(self))
+def dump_json(value: object) -> bytes:
+    """Serialize a value as one line of ASCII JSON, raising ValueError for NaN or infinity."""
+    # msgspec's own encoder would turn NaN into null, which means "not measured".
+    document = msgspec.to_builtins(value, enc_hook=pack_array)
+    return json.dumps(document, separators=(",", ":"), allow_nan=False).encode()
 
 
-class MaskSchema(Schema, frozen=True):
-    """The JSON schema of a `Mask`."""
+def load_result(content: bytes) -> AnalysisResult:
+    """Parse what `dump_json` made of a result.
 
-    x0: int
-    y0: int
-    width: int
-    height: int
-    runs: list[int]
-    """The output of `encode_mask`."""
-
-    @classmethod
-    def from_value(cls, mask: Mask) -> Self:
-        """Run-length encode a mask."""
-        height, width = mask.window.shape
-        runs = encode_mask(mask.window)
-        return cls(x0=mask.x0, y0=mask.y0, width=width, height=height, runs=runs)
-
-    @property
-    def area_px(self) -> int:
-        """The number of foreground pixels."""
-        return sum(self.runs[1::2])
-
-    def to_value(self) -> Mask:
-        """Decode the mask."""
-        return Mask(self.x0, self.y0, decode_mask(self.runs, self.width, self.height))
+    Raises:
+        InvalidResultError: If the content is not a result, or has a newer format version.
+    """
+    try:
+        version = msgspec.json.decode(content, type=_Version).schema_version
+        if version <= RESULT_SCHEMA_VERSION:
+            result = msgspec.json.decode(content, type=AnalysisResult, dec_hook=unpack_array)
+            _check_shapes(result)
+            return result
+    except (msgspec.DecodeError, ValueError, RecursionError) as error:
+        raise InvalidResultError(CORRUPTED_MESSAGE) from error
+    raise InvalidResultError(
+        f"The result was stored by a newer version of fieldcam (format version {version};"
+        f" this one supports up to {RESULT_SCHEMA_VERSION}).",
+        "Update fieldcam on this machine.",
+    )
 
 
-class WindowSchema(Schema, frozen=True):
-    """The JSON schema of a `DisparityWindow`."""
-
-    x0: int
-    y0: int
-    width: int
-    height: int
-    lowest_px: float
-    steps_per_px: float
-    steps: str
-    """The packed values from `encode_disparity`."""
-
-    @classmethod
-    def from_value(cls, window: DisparityWindow) -> Self:
-        """Pack a disparity window."""
-        packed = encode_disparity(window.disparity_px)
-        return cls(x0=window.region.x0, y0=window.region.y0, **packed)
-
-    def to_value(self) -> DisparityWindow:
-        """Unpack the disparity window."""
-        region = Region(self.x0, self.y0, self.x0 + self.width, self.y0 + self.height)
-        disparity_px = decode_disparity(
-            self.steps, self.width, self.height, self.lowest_px, self.steps_per_px
-        )
-        return DisparityWindow(region, disparity_px)
+class _Version(msgspec.Struct):
+    schema_version: int
 
 
-class FruitletSchema(Schema, frozen=True, kw_only=True):
-    """The JSON schema of a `Detection`."""
-
-    id: int
-    in_target: bool
-    diameter_mm: float | None
-    sd_mm: float | None = None
-    center_px: XY
-    box_px: tuple[float, float, float, float]
-    score: float
-    disparity_px: float | None
-    range_mm: float | None
-    visible_fraction: float
-    flags: tuple[Flag, ...]
-    mask: MaskSchema
-    outline: Ellipse | None
-    cluster: int | None
-    centroid_mm: XYZ | None
-    cloud_points: int
-    cloud: str
-    """The output of `encode_cloud`."""
-    appearance: bytes = b""
-
-    @classmethod
-    def from_value(cls, fruitlet: Detection) -> Self:
-        """Convert a fruitlet, packing its mask and point cloud."""
-        parts = _dataclass_to_dict(fruitlet)
-        cloud_mm = parts.pop("cloud_mm")
-        packed = {"cloud_points": len(cloud_mm), "cloud": encode_cloud(cloud_mm)}
-        return cls(**parts | packed | {"mask": MaskSchema.from_value(fruitlet.mask)})
-
-    def to_value(self) -> Detection:
-        """Return the fruitlet with its mask and point cloud unpacked."""
-        parts = _struct_to_dict(self)
-        cloud_mm = decode_cloud(parts.pop("cloud"), parts.pop("cloud_points"))
-        return Detection(**parts | {"mask": self.mask.to_value(), "cloud_mm": cloud_mm})
+def check_arrays(detection: Detection) -> None:
+    """Raise ValueError unless a parsed detection's arrays are a mask and a point cloud."""
+    if detection.mask.window.dtype != np.bool_ or detection.cloud_mm.shape[1] != 3:
+        raise ValueError("an array is of the wrong kind")
 
 
-class ResultSchema(Schema, frozen=True, kw_only=True):
-    """The JSON schema of an `AnalysisResult`."""
-
-    schema: int
-    software_version: str
-    processor: str = ""
-    models: dict[str, str]
-    timing_ms: dict[str, float]
-    calibration: Calibration
-    settings: SettingsSchema
-    expectation: Expectation
-    tag: TagSchema | None
-    tags_seen: tuple[int, ...]
-    verdict: Verdict
-    fruitlets: tuple[FruitletSchema, ...]
-    faint_px: tuple[XY, ...] = ()
-    unsure_px: tuple[XY, ...] = ()
-    tag_size_error: float | None = None
-    window: WindowSchema | None
-
-    @classmethod
-    def from_value(cls, result: AnalysisResult) -> Self:
-        """Convert a result, reusing the parts that already serialize correctly."""
-        parts = _dataclass_to_dict(result) | {"schema": RESULT_SCHEMA_VERSION}
-        del parts["schema_version"]
-        packed = {
-            "fruitlets": tuple(map(FruitletSchema.from_value, result.fruitlets)),
-            "window": None if result.window is None else WindowSchema.from_value(result.window),
-        }
-        return cls(**parts | packed)
-
-    @property
-    def target(self) -> tuple[FruitletSchema, ...]:
-        """The fruitlets of the tagged cluster."""
-        return tuple(each for each in self.fruitlets if each.in_target)
-
-    def to_value(self) -> AnalysisResult:
-        """Return the result, upgraded to the current schema version."""
-        parts = _struct_to_dict(self) | {
-            "settings": self.settings.to_value(),
-            "tag": None if self.tag is None else self.tag.to_value(),
-            "fruitlets": tuple(each.to_value() for each in self.fruitlets),
-            "window": None if self.window is None else self.window.to_value(),
-        }
-        del parts["schema"]
-        return AnalysisResult(**parts)
-
-
-def _struct_to_dict(record: Schema) -> dict[str, Any]:
-    return msgspec.structs.asdict(record)
-
-
-def _dataclass_to_dict(value: TagPose | Detection | AnalysisResult) -> dict[str, Any]:
-    return {each.name: getattr(value, each.name) for each in fields(value)}
+def _check_shapes(result: AnalysisResult) -> None:
+    for detection in result.fruitlets:
+        check_arrays(detection)
+    if (window := result.window) and window.disparity_px.shape != (
+        window.region.height,
+        window.region.width,
+    ):
+        raise ValueError("the disparity does not fill its region")
+    tag = result.tag
+    if tag and (len(tag.corners_px) != 4 or (tag.rotation is not None and len(tag.rotation) != 3)):
+        raise ValueError("the tag's pose is incomplete")
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class EncodedResult:
-    """A result in its stored format, with its arrays still packed."""
+    """A result with its JSON, which is stored just as the worker wrote it."""
 
-    text: str
-    parsed: ResultSchema
-    """The parsed text."""
-
-    def decode(self) -> AnalysisResult:
-        """Unpack the masks, clouds and disparity, raising InvalidResultError if corrupted."""
-        return unpack_result(self.parsed)
+    content: bytes
+    decoded: AnalysisResult
 
 
-def unpack_result(parsed: ResultSchema) -> AnalysisResult:
-    """Unpack a parsed result's arrays, raising InvalidResultError if they are corrupted."""
-    try:
-        return parsed.to_value()
-    except (OverflowError, ValueError, zlib.error) as error:
-        raise InvalidResultError(CORRUPTED_MESSAGE) from error
-
-
-def dump_result(result: AnalysisResult) -> str:
-    """Serialize a result, raising ValueError if a number is not finite."""
-    return dump_json(ResultSchema.from_value(result))
-
-
-def parse_result(text: str) -> EncodedResult:
-    """Parse a result without unpacking its arrays.
-
-    Raises:
-        InvalidResultError: If the text is not a result or has a newer format version.
-    """
-    _check_version(text)
-    try:
-        return EncodedResult(text, msgspec.json.decode(text, type=ResultSchema))
-    except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise InvalidResultError(CORRUPTED_MESSAGE) from error
-
-
-def load_result(text: str) -> AnalysisResult:
-    """Parse and fully decode a result, raising InvalidResultError if it is invalid."""
-    return parse_result(text).decode()
-
-
-def parse_fruitlet(text: str) -> FruitletSchema:
-    """Parse one fruitlet, raising InvalidResultError unless its mask and cloud can be unpacked."""
-    try:
-        parsed = msgspec.json.decode(text, type=FruitletSchema)
-        parsed.to_value()
-    except (msgspec.DecodeError, OverflowError, ValueError, RecursionError, zlib.error) as error:
-        raise InvalidResultError(CORRUPTED_MESSAGE) from error
-    return parsed
-
-
-class _Version(Schema, frozen=True):
-    schema: int
-
-
-def _check_version(text: str) -> None:
-    """Raise InvalidResultError unless the JSON is a result of a supported format version."""
-    try:
-        schema = msgspec.json.decode(text, type=_Version).schema
-    except msgspec.ValidationError as error:
-        raise InvalidResultError("The data is not a stored result.") from error
-    except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise InvalidResultError("The stored result is corrupted: it is not valid JSON.") from error
-    if schema > RESULT_SCHEMA_VERSION:
-        raise InvalidResultError(
-            f"The result was stored by a newer version of fieldcam (format version {schema};"
-            f" this one supports up to {RESULT_SCHEMA_VERSION}).",
-            "Update fieldcam on this machine.",
-        )
+def parse_result(content: bytes) -> EncodedResult:
+    """Parse a result and keep its JSON. See `load_result` for the errors."""
+    return EncodedResult(content, load_result(content))

@@ -19,7 +19,7 @@ from scipy.special import stdtrit
 
 from fieldcam.errors import InputError, ModelError
 from fieldcam.types import (
-    FIRST_UNTAGGED_ID,
+    UNTAGGED_ID,
     Calibration,
     Detection,
     Expectation,
@@ -69,7 +69,7 @@ def measure_balls(
     Returns:
         The sizes, labeled with the photo's `name`, and the problems of the photo.
     """
-    expectation, settings = Expectation(FIRST_UNTAGGED_ID), Settings(whole_image=True)
+    expectation, settings = Expectation(UNTAGGED_ID), Settings(whole_image=True)
     result = pipeline.analyze(pair, calibration, expectation, settings)
     problems = [each for each in result.verdict.reasons if each.code in IMAGE_PROBLEMS]
     if pair.torn:

@@ -17,7 +17,6 @@ from fieldcam.calibration.rectification import (
 from fieldcam.errors import CalibrationError
 from fieldcam.io.images import decode_stored, find_damaged_sides
 from fieldcam.store.captures import CaptureContent, read_capture
-from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -92,28 +91,23 @@ class CaptureAnalyzer:
 
         `expectation` holds the expected tag and fruitlet count.
         """
-        tag_size_mm = read_tag_size_mm(saved.record, saved.key)
-        return self.analyze_content(
-            read_capture(saved), saved.calibration, tag_size_mm, expectation
-        )
+        return self.analyze_content(read_capture(saved), saved.calibration, expectation)
 
     def analyze_content(
         self,
         content: CaptureContent,
         calibration: Path | None,
-        tag_size_mm: float | None,
         expectation: Expectation,
     ) -> AnalysisResult:
         """Analyze a pair that was loaded from disk on this or another machine.
 
-        `calibration` is the pair's own calibration file, if any. `tag_size_mm` is the block's tag
-        size, if it is set.
+        `calibration` is the pair's own calibration file, if any.
         """
-        raw, metadata = content.decode_pair(decode_stored), content.row
+        raw, saved = content.decode_pair(decode_stored), content.saved
         pair, is_yuyv = demosaic_pair(raw), raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
-            "left": (Path(metadata["left_file"]), pair.left if is_yuyv else raw.left),
-            "right": (Path(metadata["right_file"]), pair.right if is_yuyv else raw.right),
+            "left": (Path(saved.left.name), pair.left if is_yuyv else raw.left),
+            "right": (Path(saved.right.name), pair.right if is_yuyv else raw.right),
         }
         camera = self._get_camera(calibration, pair.size_px)
         pair = replace(
@@ -123,7 +117,7 @@ class CaptureAnalyzer:
             has_flash=raw.has_flash,
             is_one_frame=raw.pixel_format.is_side_by_side,
         )
-        settings = self._get_settings(tag_size_mm)
+        settings = self._get_settings(saved.tag_size_mm)
         return self._pipeline.analyze(
             camera.rectify(pair), camera.calibration, expectation, settings
         )

@@ -35,9 +35,8 @@ from fieldcam.errors import (
 )
 from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.folder import CALIBRATION_SUFFIX
-from fieldcam.store.queries.captures import read_tag_size_mm
 from fieldcam.types import AnalysisResult, Calibration, Expectation, SavedCapture, Settings
-from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
+from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
 from fieldcam.worker.main import prepare_worker
@@ -93,12 +92,10 @@ class PackedCapture:
     content: CaptureContent
     calibration: bytes | None
     """The content of the pair's own calibration file."""
-    tag_size_mm: float | None
-    """The block's tag size, if it is set."""
 
     @classmethod
     def from_saved(cls, saved: SavedCapture) -> Self:
-        """Read a saved pair, its calibration and tag size for sending to a remote worker.
+        """Read a saved pair and its calibration for sending to a remote worker.
 
         Raises:
             StorageError: If its images are missing.
@@ -106,15 +103,17 @@ class PackedCapture:
         """
         own = saved.calibration
         calibration = None if own is None else read_untrusted(own, CALIBRATION)
-        return cls(read_capture(saved), calibration, read_tag_size_mm(saved.record, saved.key))
+        return cls(read_capture(saved), calibration)
 
 
-def analyze_locally(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
+def analyze_locally(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> bytes:
     """Return a pair's serialized result, in a process with access to the data folder."""
     return _serialize_result(lambda: _get_backend(setup).analyze(saved, expectation))
 
 
-def analyze_remotely(bundle: WorkerBundle, packed: PackedCapture, expectation: Expectation) -> str:
+def analyze_remotely(
+    bundle: WorkerBundle, packed: PackedCapture, expectation: Expectation
+) -> bytes:
     """Return a pair's serialized result, in a process on another machine."""
     with _deadline():
         return _serialize_result(lambda: _get_workspace(bundle).analyze(packed, expectation))
@@ -135,10 +134,10 @@ def _deadline() -> Iterator[None]:
         timer.cancel()
 
 
-def _serialize_result(analyze: Callable[[], AnalysisResult]) -> str:
+def _serialize_result(analyze: Callable[[], AnalysisResult]) -> bytes:
     """Run `analyze` and return its result as JSON, turning bugs into AnalysisError."""
     try:
-        return dump_result(analyze())
+        return dump_json(analyze())
     except FieldcamError:
         raise
     except Exception as error:  # Other exception types may not survive the process boundary.
@@ -186,9 +185,7 @@ class _Workspace:
         calibration = (
             None if packed.calibration is None else self._write_calibration(packed.calibration)
         )
-        return self._analyzer.analyze_content(
-            packed.content, calibration, packed.tag_size_mm, expectation
-        )
+        return self._analyzer.analyze_content(packed.content, calibration, expectation)
 
     def _write_calibration(self, content: bytes) -> Path:
         """Write a calibration under its hash, so that its rectification maps are cached."""
@@ -205,14 +202,14 @@ class Pool:
     executor: Executor
     size: int
     """The number of pairs analyzed in parallel."""
-    task: Callable[..., str]
+    task: Callable[..., bytes]
     """The task function, called with `setup`, the output of `pack` and the expectation."""
     setup: object
     pack: Callable[[SavedCapture], object]
     explain: Callable[[BaseException], FieldcamError]
     """A function that converts an executor's exception to the pair's error."""
 
-    def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[str]:
+    def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[bytes]:
         """Submit a pair for analysis and return a future for its result as JSON.
 
         `expectation` holds the expected tag and fruitlet count. Raise StorageError if the pair's
@@ -220,7 +217,7 @@ class Pool:
         """
         return self.executor.submit(self.task, self.setup, self.pack(saved), expectation)
 
-    def outcome(self, done: Future[str]) -> EncodedResult:
+    def outcome(self, done: Future[bytes]) -> EncodedResult:
         """Return a finished task's result, or raise its FieldcamError."""
         if done.cancelled():
             raise self.explain(CancelledError())

@@ -25,7 +25,6 @@ from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,
     dump_json,
-    dump_result,
     parse_result,
 )
 from fieldcam.types.state import WorkerConfig
@@ -97,13 +96,12 @@ def encode_reply(answer: Answer) -> bytes:
         case None:
             reply: _Reply = _DoneReply()
         case AnalysisResult():
-            text = dump_result(answer).encode("ascii")
-            return msgspec.json.encode(_ResultReply(msgspec.Raw(text)))
+            return msgspec.json.encode(_ResultReply(msgspec.Raw(dump_json(answer))))
         case FieldcamError(message=message, hint=hint):
             reply = _ErrorReply(
                 type(answer).__name__, _to_valid_utf8(message), _to_valid_utf8(hint)
             )
-    return dump_json(reply).encode("ascii")
+    return dump_json(reply)
 
 
 def decode_reply(document: bytes) -> Reply:
@@ -111,7 +109,7 @@ def decode_reply(document: bytes) -> Reply:
     try:
         match _decode(document):
             case _ResultReply(result):
-                return parse_result(bytes(result).decode())
+                return parse_result(bytes(result))
             case _ErrorReply(name, message, hint):
                 return _error_class(name)(message, hint)
             case _:

@@ -13,11 +13,18 @@ from support.walks.live import ScriptedCamera
 from torture.long_row import open_row
 
 from export.simulator import BlockPlan, render_capture
+from fieldcam.session.messages import (
+    AnalysisFailed,
+    Changed,
+    Listener,
+    Message,
+    Saved,
+    VerdictReady,
+)
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import Store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
-from fieldcam.types.events import AnalysisFailed, Changed, Listener, LiveEvent, Saved, VerdictReady
 from fieldcam.types.images import to_bayer
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.supervisor import WORKER_COMMAND, Supervisor
@@ -147,7 +154,7 @@ def _start(
     send: int,
     listener: Listener,
 ) -> LiveWalk:
-    def hear(event: LiveEvent) -> None:
+    def hear(event: Message) -> None:
         listener(event)
         if isinstance(event, Saved):
             os.write(send, f"saved {event.duration_ms} {event.capture.key}\n".encode())

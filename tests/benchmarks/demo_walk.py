@@ -27,11 +27,12 @@ from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.demo.app import DemoRun, run_demo
 from fieldcam.demo.block import CALIBRATION, VISITS
+from fieldcam.journal.events import BlockCreated
+from fieldcam.session import messages
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import open_store
 from fieldcam.tui.runner import run_app
-from fieldcam.types import DataKind, Presence, Preview, SideBySideFrame, events
+from fieldcam.types import DataKind, Presence, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewProcess
 
@@ -42,20 +43,20 @@ PASS_S, TAGS = 8.25, 3
 Log = list[dict[str, Any]]
 
 
-def log_events(path: Path, listener: events.Listener) -> events.Listener:
+def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
     """Return a listener that also appends the events of interest to a file."""
 
-    def hear(event: events.LiveEvent) -> None:
+    def hear(event: messages.Message) -> None:
         listener(event)
         facts: dict[str, object] = {}
         match event:
-            case events.Previewed():
+            case messages.Previewed():
                 facts = {"kind": "frame"}
-            case events.Saved(tag_id=tag_id, duration_ms=duration_ms):
+            case messages.Saved(tag_id=tag_id, duration_ms=duration_ms):
                 facts = {"kind": "saved", "tag": tag_id, "saving_s": duration_ms / 1000}
-            case events.VerdictReady(tag_id=tag_id):
+            case messages.VerdictReady(tag_id=tag_id):
                 facts = {"kind": "result", "tag": tag_id}
-            case events.Changed(state):
+            case messages.Changed(state):
                 facts = {"kind": "state", "sized": state.fruitlets.count(Presence.SIZED)}
         with path.open("a") as file:
             file.write(
@@ -189,20 +190,20 @@ def run_long_walk(folder: Path) -> None:
             seen, tags=tuple(replace(t, id=t.id + TAGS * camera.laps) for t in seen.tags)
         )
 
-    def start(listener: events.Listener) -> LiveWalk:
-        def hear(event: events.LiveEvent) -> None:
+    def start(listener: messages.Listener) -> LiveWalk:
+        def hear(event: messages.Message) -> None:
             listener(event)
-            waiting[0] = event.state.waiting if isinstance(event, events.Changed) else waiting[0]
+            waiting[0] = event.state.waiting if isinstance(event, messages.Changed) else waiting[0]
 
         config = VISITS[0].configure_walk(store, folder, Playback())
-        visit = store.ensure_visit(store.ensure_block(Block("Long row")), VISITS[0].day)
+        visit = store.ensure_visit(store.ensure_block(BlockCreated("Long row")), VISITS[0].day)
         config = replace(config, open_camera=lambda: camera)
         return config.start_walk(store, visit, log_events(folder / "log", hear))
 
     use_sixel(folder)
     PreviewProcess.analyze = rename  # type: ignore[method-assign, assignment]
     with open_store(folder / "data", DataKind.SIMULATED) as store:
-        store.sign_in("benchmark")
+        store.operator = "benchmark"
         run_app(start)
 
 

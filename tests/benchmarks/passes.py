@@ -19,9 +19,8 @@ from fieldcam.camera.recording import read_video_info
 from fieldcam.cli import main as run_fieldcam
 from fieldcam.demo.headless import identify_detections
 from fieldcam.demo.truth import load_truth
-from fieldcam.session.view import VisitView
-from fieldcam.store.queries.blocks import list_blocks, list_visits
-from fieldcam.store.read_only import open_read_only
+from fieldcam.session.visit import VisitReader
+from fieldcam.store.store import open_read_only
 
 SPEEDS = (0.5, 1.0, 2.0)
 
@@ -45,12 +44,12 @@ def measure_errors_mm(video: Path, data: Path) -> list[float | None]:
     options = "--block", "Bench", "--calibration", str(video.with_name("camera.yml"))
     run_fieldcam(["--data", str(data), "import", str(video), *options, "--accept-confirm"])
     store, errors_mm = open_read_only(data), list[float | None]()
-    view = VisitView(store, list_visits(store.database, list_blocks(store.database)[0].id)[0].id)
+    view = VisitReader(store, next(iter(store.choose_season(None).days)))
     started_at = read_video_info(video).recorded_at
     assert started_at is not None
     for filmed in load_truth(video).passes:
-        at, sizes_mm = identify_detections(view, video, started_at, filmed.tag_id), {}
-        for row in view.get_list(filmed.tag_id).fruitlets:
+        at, sizes_mm = identify_detections(view.now, video, started_at, filmed.tag_id), {}
+        for row in view.now.load_list(filmed.tag_id).fruitlets:
             for true, _ in Counter(at[ref] for ref in row.refs).most_common(1):
                 sizes_mm[true] = row.diameter_mm
         found = ((sizes_mm.get(each), each.diameter_mm) for each in filmed.fruitlets)

@@ -17,18 +17,16 @@ from time import perf_counter
 
 import numpy as np
 from support.sync import Laptop, Office
-from support.walks.stored import StoredWalk
+from support.walks.stored import START, StoredWalk
 
-from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import Objects, find_database
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.base import Draft, new_id
-from fieldcam.store.rows.walk import Capture, Event, EventKind
+from fieldcam.journal.events import Captured, Decided, StoredFile
+from fieldcam.store.folder import Objects
+from fieldcam.store.store import open_read_only
 from fieldcam.sync.state import forget_remote
-from fieldcam.types import Action
+from fieldcam.types import Action, Exposure, PixelFormat
 
 SHAPE = (1080, 1440)
-TOGETHER = 500
+TOGETHER = 50
 
 
 def main(folder: Path, rounds: int = 1, captures: int = 10_000, pairs: int = 200) -> None:
@@ -48,13 +46,13 @@ def main(folder: Path, rounds: int = 1, captures: int = 10_000, pairs: int = 200
     office.admit(laptop)
     _time("ingest, with the images", lambda: office.ingest(inbox))
     _time("ingest with nothing new", lambda: office.ingest(inbox))
-    database = connect_read_only(find_database(office.path))
-    count = fetch_rows(database, "SELECT count(*) AS n FROM entry")[0]["n"]
-    sys.stdout.write(f"The office has {count:,} rows.\n")
+    with open_read_only(office.path) as store:
+        count = store.journal.version
+    sys.stdout.write(f"The office has {count:,} entries.\n")
 
 
 def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
-    """Add captures, each with a time and a decision, that reuse this many image pairs."""
+    """Add captures, each with a decision, that reuse this many image pairs."""
     rng = np.random.default_rng(1)
     with laptop.opened() as store:
         objects, walk = Objects(laptop.path), StoredWalk(store)
@@ -63,21 +61,18 @@ def _fill(laptop: Laptop, captures: int, pairs: int) -> None:
         names = [objects.save(head + rng.bytes(SHAPE[0] * SHAPE[1]), ".pgm").name
                  for _ in range(2 * pairs)]  # fmt: skip
         size = len(head) + SHAPE[0] * SHAPE[1]
-        drafts: list[Draft] = []
-        for number in range(captures):
-            left, right = names[2 * (number % pairs)], names[2 * (number % pairs) + 1]
-            key = new_id()
-            capture = Capture(
-                visit, 11, 1, None, left, right, size, size, "bayer_rg8",
-                "2026-05-21T09:00:00+02:00", 1, 1, "L1", "R1", number, False,
-            )  # fmt: skip
-            event = Event(EventKind.SHUTTER, visit, key, 11)
-            drafts += [Draft(capture, key), Draft(event, new_id())]
-            drafts.append(Draft(Decision(key, Action.ACCEPT), new_id()))
-            if len(drafts) >= TOGETHER:
-                store.append(*drafts)
-                drafts.clear()
-        store.append(*drafts)
+        files, exposure = (
+            [StoredFile(name, size) for name in names],
+            Exposure(PixelFormat.BAYER_RG8, START),
+        )
+
+        def add(numbers: range) -> None:
+            for first in (2 * (number % pairs) for number in numbers):
+                key = store.append(Captured(visit, files[first], files[first + 1], exposure, 11))
+                store.append(Decided(key, Action.ACCEPT))
+
+        for start in range(0, captures, TOGETHER):
+            store.transact(add, range(start, min(start + TOGETHER, captures)))
 
 
 def _time(what: str, action: Callable[[], object]) -> None:

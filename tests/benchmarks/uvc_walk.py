@@ -17,21 +17,25 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, sleep
 
+from support.requests import SHOOT, STOP_PREVIEW, ask, do
+
 from fieldcam.camera.discovery import CameraFinder
+from fieldcam.journal.events import BlockCreated, TagAssigned
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.store import open_store
-from fieldcam.types import DataKind
-from fieldcam.types.commands import FinishScan, GoTo, Retake, Shoot, StartPreview, StopPreview
-from fieldcam.types.events import (
+from fieldcam.session.messages import (
     AnalysisFailed,
     CameraFailed,
-    LiveEvent,
+    Message,
     Previewed,
     Saved,
     VerdictReady,
 )
+from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.store import open_store
+from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 
 TAG_ID = 8
@@ -41,40 +45,40 @@ PREVIEWS = 5
 
 def walk(data: Path, captures: int, name: str = "Bench", days_ago: str = "0") -> None:
     """Photograph one cluster repeatedly, as the app does, and print a line for each capture."""
-    events: SimpleQueue[LiveEvent] = SimpleQueue()
+    events: SimpleQueue[Message] = SimpleQueue()
     with open_store(data, DataKind.FIELD) as store:
-        store.sign_in("benchmark")
-        block = store.ensure_block(Block(name))
-        store.append(Cluster(block, TAG_ID))
+        store.operator = "benchmark"
+        block = store.ensure_block(BlockCreated(name))
+        store.append(TagAssigned(block, TAG_ID))
         worker, limits = WorkerConfig(None, data=data), WorkerLimits(pair_s=PATIENCE_S)
         config = WalkConfig(
             CameraFinder(data).open, worker, limits, PATIENCE_S, LatestCalibration(store)
         )
         visit = store.ensure_visit(block, date.today() - timedelta(int(days_ago)))
         with closing(config.start_walk(store, visit, events.put)) as live:
-            live.submit(GoTo(TAG_ID))
+            do(go_to, TAG_ID).send(live)
             for number in range(captures):
                 sleep(0.5 if number else 0)
                 rate_hz = aim(live, events, wait_s=0.4 * number / captures) if number % 2 else 0.0
                 pressed_s = saved_s = perf_counter()
-                live.submit(Shoot())
+                SHOOT.send(live)
                 while not isinstance(event := events.get(timeout=PATIENCE_S), VerdictReady):
                     if isinstance(event, CameraFailed | AnalysisFailed):
                         raise event.error
                     if isinstance(event, Saved):
                         saved_s = perf_counter()
-                        live.submit(StopPreview())
+                        STOP_PREVIEW.send(live)
                 # Without the retakes, the scan would end early.
-                live.submit(Retake() if number + 1 < captures else FinishScan())
+                do(retake) if number + 1 < captures else do(finish_scan).send(live)
                 times_s = saved_s - pressed_s, perf_counter() - pressed_s
                 memory_mb = measure_memory_mb(Path("/proc/self"))
                 figures = event.verdict.status, *times_s, rate_hz, memory_mb
                 sys.stdout.write(" ".join(map(str, figures)) + "\n")
 
 
-def aim(live: LiveWalk, events: SimpleQueue[LiveEvent], wait_s: float) -> float:
+def aim(live: LiveWalk, events: SimpleQueue[Message], wait_s: float) -> float:
     """Start previews and return their rate, in Hz, `wait_s` after the last."""
-    live.submit(StartPreview(is_automatic=False))
+    ask("set_preview", True, False).send(live)
     times_s: list[float] = []
     while len(times_s) <= PREVIEWS:
         if isinstance(events.get(timeout=PATIENCE_S), Previewed):

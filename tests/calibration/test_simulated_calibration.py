@@ -28,7 +28,7 @@ def test_calibration_is_stored_with_each_capture(tmp_path: Path) -> None:
         assert known is not None and known.problem == "" and known.check_serials(("L", "R")) == ""
         walk = StoredWalk(store)
         completed = known.attach_to(walk.take(walk.visit(), 11))
-        assert completed.calibration == store.objects.path(known.name)
+        assert completed.calibration == store.objects.path(known.stored.name)
         assert known.attach_to(completed) is completed
         assert store_fixed_calibration(store, CAMERA) == known
         assert store_fixed_calibration(store, known.file) == known

@@ -8,7 +8,7 @@ from support.factories.results import make_analysis_result
 
 from fieldcam.calibration.drift import TAG_SIZE_BIAS, TagSizes, collect_tag_sizes
 from fieldcam.types import TAG_SIZE_MM, AnalysisResult, Settings
-from fieldcam.types.serialization import dump_result, load_result
+from fieldcam.types.serialization import dump_json, load_result
 
 
 def make_tag_result(error: float | None, printed_mm: float = TAG_SIZE_MM) -> AnalysisResult:
@@ -29,7 +29,7 @@ def test_device_and_verdict_agree(wider: float) -> None:
 
 def test_result_stores_the_tag_size_error() -> None:
     for error in (None, -0.0123):
-        assert load_result(dump_result(make_tag_result(error))).tag_size_error == error
+        assert load_result(dump_json(make_tag_result(error))).tag_size_error == error
 
 
 def test_results_without_a_tag_size_are_excluded() -> None:

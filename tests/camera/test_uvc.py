@@ -27,6 +27,7 @@ from support.emulated_uvc import (
 )
 from support.prerequisites import skip_unless_required
 from support.uvc_app import App
+from support.walks.stored import save
 
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.calibration.rectification import demosaic_pair
@@ -96,7 +97,7 @@ def test_the_cameras_own_bytes_are_stored_once(
     app.call(App.open)
     frame = app.call(App.capture)
     with open_store(tmp_path, DataKind.FIELD) as store:
-        saved = store.save(frame)
+        saved = save(store, frame)
     assert saved.left == saved.right
     assert saved.left.read_bytes().endswith(camera.encode(scene, formats[0]))
     pair = demosaic_pair(load_raw(saved, decode_stored))

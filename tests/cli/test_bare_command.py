@@ -10,17 +10,22 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.walks.stored import (
+    StoredWalk,
+    delete_database,
+    raw_pair,
+    read_files,
+    save,
+    small_store,
+)
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli import console, launcher, main
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
-from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.queries.blocks import find_block
-from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.orchard import Block
-from fieldcam.store.store import Store, open_store
+from fieldcam.journal.events import BlockCreated
+from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
+from fieldcam.store.store import Store, open_read_only, open_store
 from fieldcam.tui.dialogs.startup import (
     CameraPrompt,
     MissingImagesPrompt,
@@ -59,7 +64,7 @@ def data(tmp_path: Path) -> Path:
     """A data folder with one capture."""
     path = tmp_path / "data"
     with open_store(path, DataKind.FIELD) as store:
-        store.save(raw_pair())
+        save(store, raw_pair())
     return path
 
 
@@ -177,7 +182,9 @@ def age(data: Path) -> None:
 
 
 def make_simulated(data: Path) -> None:
-    (data / "fieldcam-data.json").write_text('{"kind": "simulated"}')
+    (data / "fieldcam-data.json").write_text(
+        (data / "fieldcam-data.json").read_text().replace("field", "simulated")
+    )
 
 
 def hide_behind_a_file(data: Path) -> None:
@@ -243,7 +250,7 @@ def test_app_opens_with_warnings_about_folder(
         assert main(["--data", str(data)]) == ExitCode.OK
     first, missing, in_use = opened[0]
     assert first == "The networks are not whole."
-    assert missing.startswith("Missing image files: 1")
+    assert missing.startswith("Missing files: 1")
     assert in_use == "Another fieldcam process has this data folder open."
 
 
@@ -261,7 +268,9 @@ def test_last_years_block_rejects_routes_and_tag_printing(capsys: Capture, tmp_p
     data, table = tmp_path / "d", tmp_path / "route.csv"
     table.write_text("tree,tag\n1,5\n")
     with open_store(data, DataKind.FIELD) as store:
-        store.ensure_visit(store.ensure_block(Block("North")), date.today() - timedelta(days=400))
+        store.ensure_visit(
+            store.ensure_block(BlockCreated("North")), date.today() - timedelta(days=400)
+        )
     for command in (["route", "import", str(table)], ["tags-print", str(tmp_path / "tags.pdf")]):
         assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
         assert "A block covers one season" in capsys.readouterr().err
@@ -269,10 +278,7 @@ def test_last_years_block_rejects_routes_and_tag_printing(capsys: Capture, tmp_p
 
 
 def planned(store: Store) -> list[int]:
-    block = find_block(store.database, "North")
-    assert block is not None
-    visit = store.ensure_visit(block.id, FIRST_DAY)
-    return [stop.tag_id for stop in load_route(store.database, visit).stops]
+    return list(store.choose_season("North").route)
 
 
 @pytest.mark.parametrize("rest", [["import"], ["import", "absent.csv", "--block", "North"], []])
@@ -320,9 +326,10 @@ def test_recovery_is_confirmed_before_any_write(
     file = data / DATABASE_NAME
     if failure == "lost":
         file.unlink()
+        (data / LOG_NAME).unlink()
     else:
         damage(data)
-    before = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
+    before = read_files(data)
     asked: list[str] = []
 
     def may_recover(error: StorageError) -> bool:
@@ -333,9 +340,11 @@ def test_recovery_is_confirmed_before_any_write(
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert len(asked) == 1
     if yes:
-        assert any("Rebuilt the records of" in line for line in opened[0])
+        assert len(opened) == 1
+        with open_read_only(data) as read:
+            assert read.journal.count_captures(read.own_devices[0]) == (failure == "damaged")
     else:
-        after = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
+        after = read_files(data)
         assert after == before
         assert asked[0] in capsys.readouterr().err
 
@@ -354,13 +363,13 @@ def test_partly_copied_folder_needs_confirmation(
         for tag in (11, 12, 21):
             walk.take(walk.visit(), tag)
     shutil.rmtree(data / "objects")
-    before = {path: path.read_bytes() for path in data.rglob("*") if path.is_file()}
+    before = read_files(data)
     monkeypatch.setattr("fieldcam.tui.launch.confirm_missing_images", lambda error: yes)
     assert main(["--data", str(data)]) == (ExitCode.OK if yes else ExitCode.STORAGE)
     assert bool(opened) is yes
     if not yes:
         assert "still being copied?" in capsys.readouterr().err
-        assert {path: path.read_bytes() for path in data.rglob("*") if path.is_file()} == before
+        assert read_files(data) == before
 
 
 @pytest.mark.parametrize(
@@ -393,3 +402,11 @@ def test_replay_checks_video_before_terminal(capsys: Capture, name: str, sentenc
     assert main(["demo", "--replay", video, "--calibration", str(CALIBRATION)]) == 2
     out, err = capsys.readouterr()
     assert out == "" and sentence in err and len(err.splitlines()) == 1
+
+
+def test_deleted_database_is_rebuilt_without_a_question(
+    data: Path, opened: list[Sequence[str]]
+) -> None:
+    delete_database(data)
+    assert main(["--data", str(data)]) == ExitCode.OK
+    assert any(line.startswith("Records restored to the database") for line in opened[0])

@@ -1,4 +1,4 @@
-"""Every command gives the same error for a zero-byte database, as a pulled card leaves."""
+"""Every command gives the same error for an empty log and database, as a pulled card leaves."""
 
 from pathlib import Path
 
@@ -7,7 +7,7 @@ from support.sync import Laptop
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.folder import DATABASE_NAME
+from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
 
 COMMANDS = """
 sync
@@ -32,7 +32,8 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A data folder with captures."""
     laptop = Laptop(tmp_path_factory.mktemp("empty") / "one")
     laptop.walk(11, 12)
-    (laptop.path / DATABASE_NAME).write_bytes(b"")
+    for name in (DATABASE_NAME, LOG_NAME):
+        (laptop.path / name).write_bytes(b"")
     return laptop.path
 
 
@@ -42,17 +43,13 @@ def test_every_command_gives_same_error(
 ) -> None:
     given = command.format(other=tmp_path).split()
     assert main(["--data", str(folder), *given]) == ExitCode.STORAGE
-    assert "contains 2 photos, but fieldcam.db has no record of any" in capsys.readouterr().err
+    assert "contains photos, but neither" in capsys.readouterr().err
     assert not (folder / DATABASE_NAME).stat().st_size
 
 
-@pytest.mark.parametrize("command", ["sync --status", "office status", "growth"])
-def test_same_error_before_first_capture(
-    tmp_path: Path, command: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    laptop = Laptop(tmp_path)
-    with laptop.opened():
-        pass
-    (tmp_path / DATABASE_NAME).write_bytes(b"")
-    assert main(["--data", str(tmp_path), *command.split()]) == ExitCode.STORAGE
-    assert "fieldcam.db is empty" in capsys.readouterr().err
+@pytest.mark.parametrize("command", ["sync --status", "export csv {}/sizes.csv"])
+def test_log_stands_in_for_an_empty_database(tmp_path: Path, command: str) -> None:
+    laptop = Laptop(tmp_path / "data")
+    laptop.walk(11)
+    (laptop.path / DATABASE_NAME).write_bytes(b"")
+    assert main(["--data", str(laptop.path), *command.format(tmp_path).split()]) == ExitCode.OK

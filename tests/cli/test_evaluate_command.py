@@ -15,7 +15,7 @@ from fieldcam.errors import ExitCode
 from fieldcam.evaluation import blocks
 from fieldcam.evaluation.scores import FateScore
 from fieldcam.evaluation.text import format_fates
-from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.journal.events import Calipered
 
 pytestmark = pytest.mark.integration
 
@@ -106,9 +106,9 @@ def test_typed_sizes_that_differ_from_table_are_reported(
     _, out, _ = run(capsys, *command)
     assert json.loads(out)["notes"] == []
     with small_store(field) as store:
-        block = StoredWalk(store).block
-        for fruit, mm in (("1", START[11][0] + OFF_MM), ("2", 3.0), ("3", 4.0), ("9", 9.0)):
-            store.append(CaliperSize(block, 11, DAYS[0], fruit, mm))
+        visit = StoredWalk(store).visit()
+        for number, mm in ((1, START[11][0] + OFF_MM), (2, 3.0), (3, 4.0), (9, 9.0)):
+            store.append(Calipered(visit, 11, number=number, diameter_mm=mm))
     _, out, _ = run(capsys, *command)
     (note,) = json.loads(out)["notes"]
     assert (
@@ -143,7 +143,7 @@ def test_one_shared_visit_has_sizes_and_no_forecast(
         ({"--block": "South"}, 'Blocks: "North".'),
         ({"--calipers": "missing.csv"}, "missing.csv"),
         ({"--calipers": "nameless.csv"}, "never by size"),
-        ({"--calipers": "others.csv"}, "same tag, name and date"),
+        ({"--calipers": "others.csv"}, "same tag, number and date"),
         ({"--report": "page.txt"}, "must end in .html"),
         ({"--csv": "nowhere/figures.csv"}, "nowhere"),
     ],
@@ -160,7 +160,7 @@ def test_invalid_input_gives_one_line_error(
     monkeypatch.chdir(tmp_path)
     caliper_table(tmp_path / "calipers.csv")
     caliper_table(tmp_path / "nameless.csv", fruit="")
-    caliper_table(tmp_path / "others.csv", fruit="red {}")
+    caliper_table(tmp_path / "others.csv", days=("2026-06-01", "2026-06-05"))
     options = {"--data": str(field), "--block": "North", "--calipers": "calipers.csv"} | change
     done = run(capsys, "evaluate", *(part for option in options.items() for part in option))
     assert_one_line_error(*done, ExitCode.BAD_INPUT)

@@ -17,8 +17,7 @@ from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode
 from fieldcam.io.ply import VERTEX
-from fieldcam.store.queries.captures import get_row
-from fieldcam.store.rows.orchard import Block
+from fieldcam.journal.events import BlockCreated
 
 
 @pytest.fixture
@@ -35,20 +34,21 @@ def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> No
     out = tmp_path / "all.csv"
     assert run(capsys, "export", "csv", out, "--data", field)[0] == ExitCode.OK
     first = {row["detection"]: row for row in read_rows(out, cluster="11", view="1")}
-    assert [first["0"][name] for name in ("fruit", "diameter_mm", "calipers_mm", "marks")] == [
-        "fl3", "9.0", "9.2", "king",
+    assert [first["0"][name] for name in ("fruitlet", "diameter_mm", "calipers_mm", "marks")] == [
+        "5", "9.0", "9.2", "king",
     ]  # fmt: skip
-    assert first["1"]["marks"] == "not_a_fruitlet"
+    assert first["1"]["is_struck"] == "True"
     assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")
     assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.0"]
     assert {row["notes"] for row in first.values()} == {"'=windy"}
-    # On a first visit, an old mark of two hidden fruitlets adds two.
-    added = read_rows(out, cluster="11", marks="added_by_hand", capture="", tree="tree 1")
-    assert [(row["state"], row["measured_by"]) for row in added] == [
-        ("sized", "calipers"), ("seen", ""), ("seen", ""),
-    ]  # fmt: skip
+    (added,) = read_rows(out, cluster="11", capture="", tree="tree 1")
+    assert (added["state"], added["measured_by"], added["diameter_mm"]) == (
+        "sized",
+        "calipers",
+        "7.5",
+    )
     moved = read_rows(out, cluster="12", in_target="True")
-    assert [(row["detection"], row["corrected"]) for row in moved] == [("3", "target")]
+    assert [row["detection"] for row in moved] == ["3"]
     (unread,) = read_rows(out, cluster="21")
     assert (unread["verdict"], unread["decision"], unread["fruitlet"]) == ("", "", "")
 
@@ -66,8 +66,8 @@ def test_pycocotools_reads_export(capsys: Capture, field: Path, tmp_path: Path) 
     assert image[7, 40, ::-1].tolist()[:2] == [WINDOW.x0 + 40, WINDOW.y0 + 7]
     kept = data.loadAnns(data.getAnnIds(first["id"]))
     # Fruitlet 1 was marked as a false positive.
-    assert [each["attributes"]["fruitlet"] for each in kept] == [3, 2, None]
-    assert kept[0]["attributes"]["fruit"] == "fl3" and first["attributes"]["without_mask"] == 1
+    assert [each["attributes"]["fruitlet"] for each in kept] == [5, 3, None]
+    assert first["attributes"]["without_mask"] == 1
     disc = disc_mask(TARGET[0][0] - WINDOW.x0, TARGET[0][1] - WINDOW.y0, 18)
     shown = np.asarray(data.annToMask(kept[0]), np.bool_)
     assert (shown[disc.region.slices] == disc.window).all() and shown.sum() == disc.area_px
@@ -82,7 +82,7 @@ def test_point_clouds_label_fruitlets_and_target(
     assert run(capsys, "export", "ply", out, "--data", field)[0] == ExitCode.OK
     first, second = sorted(out.iterdir(), key=lambda path: path.name.split("_")[1])
     heading, _, points = first.read_bytes().partition(b"end_header\n")
-    assert b"comment fruitlet 0 is number 3 ('fl3'): 9.00 mm, target" in heading
+    assert b"comment fruitlet 0 is number 5: 9.00 mm, target" in heading
     vertices = np.frombuffer(points, VERTEX)
     assert f"element vertex {len(vertices)}\n".encode() in heading
     assert len(vertices) == pytest.approx((WINDOW.height - 10) * WINDOW.width, rel=0.05)
@@ -101,8 +101,8 @@ def test_unusable_capture_is_reported(capsys: Capture, tmp_path: Path) -> None:
     with field.store as store:
         field.take(11)
         field.take(12, calibrated=False)
-        gone, _ = field.take(21)
-        store.objects.path(get_row(store.database, "capture", gone)["left_file"]).unlink()
+        gone = field.take(21)
+        store.objects.path(store.load_capture(gone).taken.left.name).unlink()
     out = tmp_path / "labels"
     code, _, err = run(capsys, "export", "coco", out, "--data", tmp_path / "field")
     reported = [line for line in err.splitlines() if line.startswith("Skipped ")]
@@ -164,7 +164,7 @@ def test_full_disk_leaves_no_partial_output(
 @pytest.mark.parametrize(("shape", "out"), [("csv", "a.csv"), ("coco", "a"), ("ply", "a")])
 def test_empty_block_is_reported(capsys: Capture, tmp_path: Path, shape: str, out: str) -> None:
     with small_store(tmp_path / "field") as store:
-        store.ensure_block(Block("East", "Home", "Gala", 2026))
+        store.ensure_block(BlockCreated("East", "Home", "Gala", 2026))
     done = run(capsys, "export", shape, tmp_path / out, "--data", tmp_path / "field")
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "nothing to export" in done[2] and not (tmp_path / out).exists()

@@ -10,7 +10,7 @@ from support.walks.grown import DAYS, grown_field
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.store.rows.orchard import Block
+from fieldcam.journal.events import BlockCreated
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def test_the_table_has_a_column_for_each_visit(
 
 def test_default_block_is_same_as_for_growth(capsys: Capture, field: Path, tmp_path: Path) -> None:
     with small_store(field) as store:
-        store.ensure_visit(store.ensure_block(Block("East", "Home", "Gala", 2026)), DAYS[1])
+        store.ensure_visit(store.ensure_block(BlockCreated("East", "Home", "Gala", 2026)), DAYS[1])
     out = tmp_path / "north.csv"
     assert "of block North" in run(capsys, "export", "wide", out, "--data", field)[2]
     empty = run(capsys, "export", "wide", tmp_path / "e.csv", "--block", "East", "--data", field)

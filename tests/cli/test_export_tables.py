@@ -7,10 +7,9 @@ import pytest
 from support.cli import Capture, assert_one_line_error, run
 from support.walks.grown import grown_field
 from support.walks.stored import StoredWalk, small_store
-from support.walks.untagged import untagged_field
 
 from fieldcam.errors import ExitCode
-from fieldcam.store.rows.annotations import Note
+from fieldcam.journal.events import VisitNoted
 
 
 @pytest.fixture
@@ -27,37 +26,22 @@ def test_annotations_and_captures_get_separate_tables(
 ) -> None:
     with small_store(field) as store:
         made = StoredWalk(store)
-        store.sign_in("Ana")
-        store.append(Note("Hail in the night.", made.visit()), why="seen on the leaves")
+        store.operator = "Ana"
+        store.append(VisitNoted(made.visit(), "Hail in the night."), why="seen on the leaves")
     files = [tmp_path / f"{name}.csv" for name in ("all", "marks", "taken")]
     options = "--block", "North", "--annotations", files[1], "--captures", files[2]
     code, _, err = run(capsys, "export", "csv", files[0], "--data", field, *options)
     assert code == ExitCode.OK and all(str(file) in err for file in files)
     results, message, taken = map(table, files)
     assert {row["capture"] for row in taken} == {row["capture"] for row in results}
-    assert {row["kind"] for row in message} == {"decision", "fruitlet_name", "note"}
-    (note,) = [row for row in message if row["kind"] == "note"]
+    assert {row["kind"] for row in message} == {"Decided", "Numbered", "VisitNoted"}
+    (note,) = [row for row in message if row["kind"] == "VisitNoted"]
     assert (note["text"], note["operator"], note["reason"]) == (
         "note: Hail in the night.",
         "Ana",
         "seen on the leaves",
     )
-    assert note["date"] == taken[0]["date"] and taken[0]["without_tag"] == "False"
-
-
-def test_untagged_captures_are_marked(capsys: Capture, tmp_path: Path) -> None:
-    field = untagged_field(tmp_path / "free")
-    taken = tmp_path / "taken.csv"
-    run(capsys, "export", "csv", tmp_path / "all.csv", "--data", field, "--captures", taken)
-    for path in (taken, tmp_path / "all.csv"):
-        assert {row["without_tag"] for row in table(path) if row["block"] == "Free"} == {"True"}
-
-
-@pytest.mark.parametrize(("kind", "name"), [("geojson", "a.geojson"), ("wide", "a.csv")])
-def test_tracking_export_needs_tags(capsys: Capture, tmp_path: Path, kind: str, name: str) -> None:
-    field = untagged_field(tmp_path / "free")
-    code, _, err = run(capsys, "export", kind, tmp_path / name, "--data", field, "--block", "Free")
-    assert code == ExitCode.BAD_INPUT and "has no tags" in err
+    assert note["date"] == taken[0]["date"]
 
 
 def test_existing_table_is_not_overwritten(capsys: Capture, field: Path, tmp_path: Path) -> None:

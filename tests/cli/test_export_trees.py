@@ -7,13 +7,11 @@ import geojson
 import pytest
 from support.cli import Capture, assert_one_line_error, run
 from support.walks.grown import grown_field
-from support.walks.stored import small_store
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.rows.orchard import BlockSetting, Cluster
-from fieldcam.store.rows.walk import CapturePosition
-from fieldcam.types import GeoPoint, Setting
+from fieldcam.journal.events import SettingChanged, TagAssigned, Undone
+from fieldcam.types import GeoPoint, Position, Setting
 
 GATE = GeoPoint(42.2531, -72.3601)
 APART_M = 20.0
@@ -22,15 +20,15 @@ APART_M = 20.0
 @pytest.fixture(scope="module")
 def field(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Two clusters of tree 1, whose GPS positions put them in two different trees."""
-    folder = grown_field(tmp_path_factory.mktemp("field"))
+    points = {11: GATE, 12: GATE.translate(0.0, APART_M)}
+    positions = {
+        tag: Position(e.latitude_deg, e.longitude_deg, 2.5, 0.4) for tag, e in points.items()
+    }
+    folder = grown_field(tmp_path_factory.mktemp("field"), positions=positions)
     with small_store(folder) as store:
-        (block,) = fetch_rows(store.database, "SELECT id FROM block")
-        store.append(BlockSetting(block["id"], Setting.BLOOM_CLUSTERS_PER_TREE, 70))
-        store.append(BlockSetting(block["id"], Setting.TARGET_FRUIT_PER_TREE, 10))
-        for row in fetch_rows(store.database, "SELECT id, tag_id FROM current_capture"):
-            at = GATE.translate(0.0, APART_M * (row["tag_id"] - 11))
-            position = CapturePosition(row["id"], at.latitude_deg, at.longitude_deg, 2.5, 0.4)
-            store.append(position)
+        block = StoredWalk(store).block
+        store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 70))
+        store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 10))
     return folder
 
 
@@ -64,15 +62,13 @@ def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Cap
 def test_corrections_from_screens_apply(field: Path, tmp_path: Path, capsys: Capture) -> None:
     """A tag is reassigned to another tree, and a tree without a position is reported."""
     with small_store(field) as store:
-        (block,) = fetch_rows(store.database, "SELECT id FROM block")
-        tree = store.ensure_tree(block["id"], "tree 2")
-        (moved,) = store.append(Cluster(block["id"], 12, tree))
+        moved = store.append(TagAssigned(StoredWalk(store).block, 12, "tree 2"))
     trees, _ = export_trees(capsys, field, tmp_path / "two.geojson")
     places = [GeoPoint(*reversed(each.geometry.coordinates)) for each in trees.values()]
     assert list(trees) == ["tree 1", "tree 2"]
     assert places[0].offset_m(places[1]) == pytest.approx((0.0, APART_M), abs=0.1)
     with small_store(field) as store:
-        store.undo(moved)
+        store.append(Undone(moved))
 
 
 def test_missing_position_is_not_invented(tmp_path: Path, capsys: Capture) -> None:

@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import sys
-from contextlib import closing
 from itertools import product
 from pathlib import Path
 
@@ -22,10 +21,7 @@ from export.simulator.capture import SimulatedCapture
 from export.simulator.scoring import match_to_truth
 from export.simulator.truth import TrueFruitlet
 from fieldcam.io.images import write_png
-from fieldcam.session.view import VisitView
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.blocks import choose_block, list_visits
-from fieldcam.store.read_only import open_read_only
+from fieldcam.store.store import open_read_only
 from fieldcam.types import Calibration, ImageU8
 from fieldcam.types.images import as_rgb
 from fieldcam.types.scans import ListedFruitlet
@@ -54,13 +50,12 @@ def pair_with_truth(
     data: Path, seed: int, day: int, capture: SimulatedCapture
 ) -> list[tuple[ListedFruitlet, TrueFruitlet]]:
     """Return each sized row of a visit with the cluster's true fruitlet at its position."""
-    with closing(open_read_only(data)) as store:
-        visits = list_visits(store.database, choose_block(store.database, str(seed)).id)
-        listed = VisitView(store, visits[day // DAYS].id).get_list(TAG_ID)
-        result = fetch_result(store.database, *listed.used)
-    assert result is not None
+    with open_read_only(data) as store:
+        season = store.choose_season(str(seed))
+    listed = season.load_list(TAG_ID, list(season.visits)[day // DAYS])
+    result = season.load_view(season.captures[listed.used[0]]).result
     at = {found.id: true for found, true in match_to_truth(result.fruitlets, capture.truth.target)}
-    rows = [(row, at[row.refs[0].fruitlet]) for row in listed.fruitlets if row.diameter_mm]
+    rows = [(row, at[row.refs[0].detection]) for row in listed.fruitlets if row.diameter_mm]
     pairs = [(row, true) for row, true in rows if true is not None]
     assert pairs and len(pairs) == len(rows)
     return pairs

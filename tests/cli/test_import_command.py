@@ -4,7 +4,7 @@ import json
 import os
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -21,9 +21,9 @@ from fieldcam.cli import main
 from fieldcam.cli.console import format_time_left, show_progress
 from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.io.images import write_png
-from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DiskSpace
-from fieldcam.types import Reason, ReasonCode, Status
+from fieldcam.store.store import open_read_only
+from fieldcam.types import Action, Reason, ReasonCode, Status
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 
@@ -217,8 +217,8 @@ def test_confirm_verdict_is_accepted_on_request(
 
 
 def accepted(tmp_path: Path) -> int:
-    with closing(connect_read_only(tmp_path / "data/fieldcam.db")) as database:
-        return len(fetch_rows(database, "SELECT 1 FROM current_decision WHERE action = 'accept'"))
+    with open_read_only(tmp_path / "data") as store:
+        return sum(e.action is Action.ACCEPT for e in store.choose_season(None).captures.values())
 
 
 def test_captures_that_need_retake_are_listed(
@@ -361,9 +361,9 @@ def test_real_worker_analyzes_png(capsys: Capture, tmp_path: Path) -> None:
     )  # fmt: skip
     assert code == ExitCode.OK
     assert json.loads(out)["analyzed"] == 1
-    database = connect_read_only(data / "fieldcam.db")
-    (result,) = fetch_rows(database, "SELECT tag_read FROM result")
-    assert result["tag_read"] == self_test.TAG_ID
+    with open_read_only(data) as store:
+        (capture,) = store.choose_season(None).captures.values()
+    assert capture.tag_id == self_test.TAG_ID
 
 
 NOT_UTF_8 = os.fsdecode(b"caf\xe9 \x1b]0;owned\x07")

@@ -15,8 +15,7 @@ from fieldcam.errors import ExitCode, StorageError
 from fieldcam.evaluation import reanalysis
 from fieldcam.evaluation.blocks import iter_named_clusters
 from fieldcam.evaluation.scores import NamedCluster
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.read_only import ReadOnlyStore, open_read_only
+from fieldcam.store.store import StoreReader, open_read_only
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 
 SMALLER_MM = 0.3
@@ -24,7 +23,7 @@ Reread = Callable[[SavedCapture], AnalysisResult]
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Iterator[ReadOnlyStore]:
+def store(tmp_path: Path) -> Iterator[StoreReader]:
     with closing(open_read_only(grown_field(tmp_path / "field"))) as opened:
         yield opened
 
@@ -49,31 +48,20 @@ def other_reader(monkeypatch: pytest.MonkeyPatch) -> None:
             pass
 
         def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
-            with closing(open_read_only(saved.record.parent)) as opened:
-                (key,) = (
-                    row["id"]
-                    for row in opened.database.query(
-                        "SELECT id FROM result WHERE capture = ?", [saved.key]
-                    )
-                )
-                return make_modified_result(reanalyze_capture(opened, key))
+            with open_read_only(saved.left.parents[2]) as opened:
+                season = opened.choose_season(None)
+            return make_modified_result(season.load_view(season.captures[saved.key]).result)
 
     monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Reader)
 
 
-def reanalyze_capture(store: ReadOnlyStore, key: str) -> AnalysisResult:
-    from fieldcam.store.captures import fetch_result
-
-    return fetch_result(store.database, key)
-
-
-def reanalyze_block(store: ReadOnlyStore) -> list[NamedCluster]:
-    (block,) = list_blocks(store.database)
-    clusters = iter_named_clusters(store.database, block.id)
-    return list(reanalysis.reanalyze_clusters(store.database, clusters, None, Settings()))  # type: ignore[arg-type]
+def reanalyze_block(store: StoreReader) -> list[NamedCluster]:
+    season = store.choose_season(None)
+    clusters = iter_named_clusters(season)
+    return list(reanalysis.reanalyze_clusters(season, clusters, None, Settings()))  # type: ignore[arg-type]
 
 
-def test_names_carry_over_by_mask(store: ReadOnlyStore) -> None:
+def test_names_carry_over_by_pixel(store: StoreReader) -> None:
     for cluster, sizes in zip(reanalyze_block(store), START, strict=True):
         first = cluster.visits[0]
         (view,) = first.views
@@ -81,19 +69,19 @@ def test_names_carry_over_by_mask(store: ReadOnlyStore) -> None:
             cluster.names[place]: fruitlet.diameter_mm
             for fruitlet in view.result.fruitlets
             for place in cluster.names
-            if (place.result, place.fruitlet) == (view.id, fruitlet.id)
+            if (place.view, place.detection) == (view.id, fruitlet.id)
         }
         expected = {str(n): mm - SMALLER_MM for n, mm in enumerate(START[sizes], start=1)}
         assert named == pytest.approx(expected)
 
 
-def test_new_fruitlet_has_no_name(store: ReadOnlyStore) -> None:
+def test_new_fruitlet_has_no_name(store: StoreReader) -> None:
     for cluster in reanalyze_block(store):
-        assert 9 not in {place.fruitlet for place in cluster.names}
+        assert 9 not in {place.detection for place in cluster.names}
 
 
 def test_captures_with_corrupt_files_are_skipped(
-    store: ReadOnlyStore, monkeypatch: pytest.MonkeyPatch
+    store: StoreReader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     class Blind:
         def __init__(self, *_: object) -> None:

@@ -71,12 +71,11 @@ def test_json_matches_text(capsys: Capture, field: Path) -> None:
     assert (found["in_use"], found["changed"]) == (False, 0)
     _, out, _ = run(capsys, "reprocess", "--data", field, "--use", "--json")
     found = json.loads(out)
-    assert (found["in_use"], found["changed"], found["annotations_transferred"]) == (True, 4, 12)
+    assert (found["in_use"], found["changed"], len(found["unmatched"])) == (True, 4, 4)
     _, out, _ = run(capsys, "reprocess", "--data", field, "--back", "--json")
     assert json.loads(out) == {
         "changed": 4,
-        "annotations_transferred": 0,
-        "annotations_not_transferred": [],
+        "unmatched": [],
     }
 
 

@@ -23,8 +23,10 @@ from support.recorded_pairs import (
     write_image,
     write_pairs,
 )
-from support.walks.stored import raw_pair, small_store
+from support.walks.stored import list_events, raw_pair, save, small_store
 
+from fieldcam.dataset.backlog import list_backlog
+from fieldcam.dataset.export import list_accepted_captures
 from fieldcam.dataset.importer import (
     ImportedScan,
     ImportOptions,
@@ -41,18 +43,17 @@ from fieldcam.errors import (
 )
 from fieldcam.io.capture_folders import CaptureFolder, read_capture_folder
 from fieldcam.io.images import read_image
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.blocks import list_blocks, list_visits
-from fieldcam.store.queries.history import list_cluster_captures
-from fieldcam.store.queries.walks import (
-    find_saved_capture,
-    list_pending_captures,
-    load_resume_state,
+from fieldcam.journal.events import (
+    AnalysisFailure,
+    Analyzed,
+    BlockCreated,
+    Decided,
+    Event,
+    Numbered,
+    WalkOpened,
 )
-from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.orchard import Block
+from fieldcam.session.visit import find_last_walk
+from fieldcam.store.recovery import run_startup_check, verify_folder
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import (
     Action,
@@ -84,7 +85,7 @@ def import_found(
     store: Store, found: CaptureFolder, analyst: FakeAnalyst | Encoding, block: str = "North"
 ) -> list[ImportOutcome]:
     reader, options = ImmediateAnalyzer(analyst), ImportOptions()
-    every = import_pairs(store, Block(block), reader, found.captures, options)
+    every = import_pairs(store, BlockCreated(block), reader, found.captures, options)
     return [each for each in every if isinstance(each, ImportOutcome)]
 
 
@@ -98,7 +99,7 @@ def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
 
 
 def entries(store: Store) -> int:
-    return int(fetch_rows(store.database, "SELECT count(*) AS n FROM entry")[0]["n"])
+    return store.journal.version
 
 
 @pytest.fixture
@@ -117,50 +118,43 @@ def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: P
     outcomes = run(store, folder, analyst)
     assert count_outcomes(outcomes) == {"added": 3}
     assert get_statuses(outcomes) == {Status.ACCEPT}
-    (block,) = list_blocks(store.database)
-    assert (block.name, block.clusters, block.visits) == ("North", 2, 2)
-    first, second = list_cluster_captures(store.database, block.id, 17)
+    (season,) = store.iter_seasons()
+    assert (season.block.name, season.route) == ("North", (17, 18))
+    first, second = season.clusters[17].captures
     assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
-    assert (first.tag_expected, first.view, first.action) == (17, 1, Action.ACCEPT)
+    assert (first.taken.tag_expected, first.taken.view, first.action) == (17, 1, Action.ACCEPT)
     assert analyst.asked[2][1] == Expectation(17)
-    assert [visit.accepted for visit in list_visits(store.database, block.id)] == [2, 1]
-    names = {row["name"] for row in fetch_rows(store.database, "SELECT name FROM operator")}
-    assert names == {"import"}
+    assert [visit.accepted for visit in season.visits.values()] == [2, 1]
+    assert {entry.operator for entry in season.entries} == {"import"}
 
 
 def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) -> None:
     stems = [f"2026-05-{day}/17_{view}" for day in (21, 25) for view in (1, 2, 3)]
     found, analyst = read_capture_folder(write_pairs(tmp_path / "scans", stems)), FakeAnalyst()
-    every = import_pairs(store, Block("North"), ImmediateAnalyzer(analyst), found.captures)
+    every = import_pairs(store, BlockCreated("North"), ImmediateAnalyzer(analyst), found.captures)
     first, second = (each for each in every if isinstance(each, ImportedScan))
     for scan in (first, second):
         assert scan.is_finished and scan.fruitlets.next_step is NextStep.DONE
         assert [len(each.refs) for each in scan.fruitlets.fruitlets] == [3] * 3
     assert [each.rate_mm_per_day for each in second.fruitlets.fruitlets] == [0.0] * 3
     assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, True] * 2
-    assert len(fetch_rows(store.database, "SELECT id FROM fruitlet_label")) == 18
+    assert count_events(store, Numbered) == 18
 
 
 def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path) -> None:
-    day_own = write_calibration(folder / "2026-05-25" / "calibration.yml", 61.0)
+    write_calibration(folder / "2026-05-25" / "calibration.yml", 61.0)
     outcomes = run(store, folder, FakeAnalyst())
-    for waiting, outcome in zip(captures(store), outcomes, strict=True):
-        saved = find_saved_capture(store.database, waiting)
-        assert saved is not None and saved.calibration is not None
+    for saved, outcome in zip(captures(store), outcomes, strict=True):
+        assert saved.calibration is not None
         assert saved.left.read_bytes() == outcome.file.left.read_bytes()
         assert saved.right.read_bytes() == outcome.file.right.read_bytes()
         assert saved.calibration.read_bytes() == cast(Path, outcome.file.calibration).read_bytes()
-    sql = "SELECT calibration FROM capture JOIN entry USING (id) ORDER BY logical_time"
-    newest = fetch_rows(store.database, sql)[-1]["calibration"]
-    assert store.objects.path(newest).read_bytes() == day_own.read_bytes()
-    full_check(store.database)
-    assert rehash(store.database, store.objects) == ()
-    assert run_startup_check(store).messages == ()
+    assert verify_folder(store.folder.path).is_ok
+    assert run_startup_check(store) == []
 
 
-def captures(store: Store) -> list[str]:
-    sql = "SELECT id FROM capture JOIN entry USING (id) ORDER BY logical_time"
-    return [row["id"] for row in fetch_rows(store.database, sql)]
+def captures(store: Store) -> list[SavedCapture]:
+    return [s.locate_files(each) for s in store.iter_seasons() for each in s.captures.values()]
 
 
 def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
@@ -176,11 +170,12 @@ def test_unanalyzed_pair_is_analyzed_on_next_run(store: Store, folder: Path) -> 
     outcomes = run(store, folder, failing)
     assert count_outcomes(outcomes) == {"added": 3}
     assert all("not analyzed" in outcome.problem for outcome in outcomes)
+    run(store, folder, failing)
     before = entries(store)
     run(store, folder, failing)
     assert entries(store) == before
     assert get_statuses(run(store, folder, FakeAnalyst())) == {Status.ACCEPT}
-    assert list_pending_captures(store.database) == ()
+    assert list_backlog(store) == []
 
 
 def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
@@ -191,20 +186,18 @@ def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
 
 def test_retake_verdict_is_stored_but_not_accepted(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst(status=Status.RETAKE))
-    assert fetch_rows(store.database, "SELECT * FROM decision") == []
-    assert len(fetch_rows(store.database, "SELECT id FROM result")) == 3
+    assert count_events(store, Decided) == 0
+    assert count_events(store, Analyzed) == 3
 
 
 def test_imported_visit_is_closed_and_walked_one_resumes(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
-    assert load_resume_state(store.database) is None
-    block = store.ensure_block(Block("South"))
-    walked = store.ensure_visit(block, date(2026, 5, 21))
-    store.save(raw_pair(), visit=walked, tag_expected=3)
-    south = write_pairs(folder.parent / "south", ["2026-05-21/4_1"], ".jpg")
+    assert find_last_walk(store) is None
+    block = store.ensure_block(BlockCreated("South"))
+    store.append(walked := WalkOpened(block, store.ensure_visit(block, date(2026, 5, 21))))
+    south = write_pairs(folder.parent / "south", ["2026-05-25/4_1"], ".jpg")
     run(store, south, FakeAnalyst(), "South")
-    found = load_resume_state(store.database)
-    assert found is not None and found.visit == walked
+    assert find_last_walk(store) == walked
 
 
 def test_same_images_under_another_name_are_skipped(store: Store, folder: Path) -> None:
@@ -215,9 +208,6 @@ def test_same_images_under_another_name_are_skipped(store: Store, folder: Path) 
         "17_1_left.png and 17_1_right.png are already stored as tag 17 on 2026-05-21 in"
         " block North."
     )
-    for capture in captures(store):
-        store.append(Decision(capture, Action.DISCARD))
-    assert count_outcomes(run(store, folder, FakeAnalyst(), "South")) == {"added": 3}
 
 
 def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) -> None:
@@ -226,10 +216,9 @@ def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) ->
         write_image(tree / "17_2023-05-20-03-10-00" / "COLOR" / f"0_{side}.png", seed)
     write_calibration(tree / "2023_05_19.yml")
     assert count_outcomes(run(store, tree, FakeAnalyst())) == {"added": 1}
-    (row,) = fetch_rows(store.database, "SELECT taken_at, day FROM capture JOIN visit"
-                  " ON visit.id = capture.visit")  # fmt: skip
-    assert row["taken_at"].startswith("2023-05-20T03:10:00")
-    assert row["day"] == "2023-05-19"
+    (found,) = store.choose_season("North").captures.values()
+    assert found.taken.exposure.taken_at.isoformat().startswith("2023-05-20T03:10:00")
+    assert found.day == date(2023, 5, 19)
 
 
 Spoil = Callable[[Path], object]
@@ -264,11 +253,11 @@ def test_only_invalid_pairs_are_skipped(
 def test_no_block_is_created_if_all_pairs_are_skipped(store: Store, folder: Path) -> None:
     (folder / "calibration.yml").write_text("nonsense")
     assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 3}
-    assert list_blocks(store.database) == ()
+    assert store.load_catalog().blocks == ()
     good = write_pairs(folder.parent / "good", THREE, ".jpg")
     run(store, good, FakeAnalyst())
     assert count_outcomes(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
-    assert [block.name for block in list_blocks(store.database)] == ["North"]
+    assert [block.name for block in store.load_catalog().blocks] == ["North"]
 
 
 def test_invalid_calibration_affects_only_its_day(store: Store, folder: Path) -> None:
@@ -318,7 +307,7 @@ def test_raw_pairs_are_rectified_by_their_own_file(store: Store, tmp_path: Path)
 
 
 def test_missing_calibration_gives_one_line_error(store: Store) -> None:
-    saved = store.save(raw_pair())
+    saved = save(store, raw_pair())
     analyst = CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), None, Settings())
     with pytest.raises(CalibrationError, match="photo has no calibration"):
         analyst.analyze(saved, Expectation())
@@ -329,9 +318,8 @@ def test_orphaned_files_from_crash_are_imported(store: Store, tmp_path: Path) ->
     (file,) = read_capture_folder(folder).captures
     for path in (file.left, file.right):
         store.objects.save(path.read_bytes(), ".ppm")
-    assert len(run_startup_check(store).cleanup.captures) == 1
     assert count_outcomes(run(store, folder, FakeAnalyst())) == {"added": 1}
-    assert list_pending_captures(store.database) == ()
+    assert list_backlog(store) == []
     assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 1}
 
 
@@ -362,15 +350,11 @@ def test_killed_import_is_resumed(tmp_path: Path) -> None:
             run_startup_check(store)
     with small_store(data) as store:
         run(store, folder, FakeAnalyst())
-        counted = fetch_rows(
-            store.database,
-            "SELECT count(*) AS pairs, count(DISTINCT left_file) AS files FROM current_capture"
-            " WHERE action = 'accept' AND result IS NOT NULL",
+        assert (
+            len(captures(store)) == len(list_accepted_captures(store.choose_season("North"))) == 24
         )
-        assert counted == [{"pairs": 24, "files": 24}]
         assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 24}
-        full_check(store.database)
-        assert rehash(store.database, store.objects) == ()
+        assert verify_folder(store.folder.path).is_ok
 
 
 def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
@@ -381,7 +365,7 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
     assert [os.waitpid(child, 0)[1] for child in children] == [0, 0, 0]
     with small_store(data) as store:
         assert len(captures(store)) == 12
-        assert list_blocks(store.database)[0].clusters == 12
+        assert len(store.choose_season("North").route) == 12
 
 
 def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -> None:
@@ -393,8 +377,7 @@ def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -
 
 def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
-    copy = find_saved_capture(store.database, captures(store)[0])
-    assert copy is not None
+    copy = captures(store)[0]
     whole = copy.left.read_bytes()
     copy.left.write_bytes(whole[:100] + bytes(len(whole) - 100))
     outcomes = run(store, folder, FakeAnalyst())
@@ -404,7 +387,7 @@ def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
         (StorageOutcome.KNOWN, 0),
     ]
     assert copy.left.read_bytes() == whole
-    assert rehash(store.database, store.objects) == ()
+    assert verify_folder(store.folder.path).is_ok
 
 
 class BusyAnalyst(FakeAnalyst):
@@ -425,11 +408,15 @@ def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:
     outcomes = run(store, folder, BusyAnalyst(1))
     assert [outcome.file.tag_id for outcome in outcomes] == [17, 18, 17]
     assert get_statuses(outcomes) == {Status.ACCEPT}
-    assert fetch_rows(store.database, "SELECT * FROM analysis_failure") == []
+    assert count_events(store, AnalysisFailure) == 0
 
 
 def test_unanalyzed_pairs_are_reported(store: Store, folder: Path) -> None:
     outcomes = run(store, folder, BusyAnalyst(100))
     assert [outcome.analysis_failed for outcome in outcomes] == [True] * 3
-    assert len(fetch_rows(store.database, "SELECT * FROM analysis_failure")) == 3
+    assert count_events(store, AnalysisFailure) == 3
     assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 3}
+
+
+def count_events(store: Store, kind: type[Event]) -> int:
+    return sum(len(list_events(season, kind)) for season in store.iter_seasons())

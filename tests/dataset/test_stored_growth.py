@@ -15,12 +15,10 @@ from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.dataset.history import load_block_days, load_cluster_days
+from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.journal.events import BlockCreated, Decided
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.orchard import Block
 from fieldcam.types import Action, SizeSource
 
 pytestmark = pytest.mark.integration
@@ -70,24 +68,24 @@ def test_block_and_cluster_have_the_sizes_behind_the_forecast(
     with small_store(field) as store:
         walk = StoredWalk(store)
         photograph(walk, walk.visit(LATER_DAYS), 11, SECOND_VIEWS[name])
-        (block,) = load_block_days(store.database, walk.block)[1:]
-        of_clusters = [load_cluster_days(store.database, walk.block, tag)[1] for tag in (11, 12)]
+        (block,) = load_block_days(walk.season)[1:]
+        of_clusters = [walk.season.load_list(tag, DAYS[1]) for tag in (11, 12)]
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     day = str(DAYS[1])
     sizes = sorted(
         each["sizes_mm"][day] for each in json.loads(out)["fruitlets"] if day in each["sizes_mm"]
     )
     assert list(block.sizes_mm) == pytest.approx(sizes, abs=0.005)
-    shown = sorted(size for each in of_clusters for size in each.sizes_mm)
+    shown = sorted(row.diameter_mm or 0 for each in of_clusters for row in each.fruitlets)
     assert shown == list(block.sizes_mm)
-    assert [len(each.captures) for each in of_clusters] == [2, 1]
-    assert len(of_clusters[0].fruitlets or ()) == len(of_clusters[0].sizes_mm)
 
 
 def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
-        store.ensure_visit(store.ensure_block(Block("South, upper", "Home", "Gala", 2026)), DAYS[1])
-        store.ensure_block(Block("East", "Home", "Gala", 2026))
+        store.ensure_visit(
+            store.ensure_block(BlockCreated("South, upper", "Home", "Gala", 2026)), DAYS[1]
+        )
+        store.ensure_block(BlockCreated("East", "Home", "Gala", 2026))
     _, out, err = run(capsys, "growth", "--data", field, "--json")
     assert json.loads(out)["block"] == "North"
     assert 'Using "North", one of 3 blocks.' in err
@@ -98,13 +96,14 @@ def test_default_is_newest_block_with_two_visits(capsys: Capture, field: Path) -
 
 def test_qualified_name_selects_among_same_named_blocks(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
-        known = store.ensure_block(Block("North"))
-        store.append(Block("North", "Home", "Fuji", 2025), Block("North", "Home", "Fuji", 2024))
-        (facts,) = (block for block in list_blocks(store.database) if block.id == known)
+        known = store.ensure_block(BlockCreated("North"))
+        for year in (2025, 2024):
+            store.append(BlockCreated("North", "Home", "Fuji", year))
+        (facts,) = (block for block in store.load_catalog().blocks if block.id == known)
         full = f"North, {facts.variety}, {facts.season}"
         with pytest.raises(InputError, match="3 blocks are named"):
-            store.ensure_block(Block("North"))
-        assert store.ensure_block(Block(full)) == known
+            store.ensure_block(BlockCreated("North"))
+        assert store.ensure_block(BlockCreated(full)) == known
     _, out, err = run(capsys, "growth", "--data", field, "--json")
     assert f'Using "{full}"' in err
     assert json.loads(out)["block"] == full
@@ -118,8 +117,8 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
         walk = StoredWalk(store)
         visit = walk.visit(LATER_DAYS)
-        discarded = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
-        store.append(Decision(discarded, Action.DISCARD))
+        rejected = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
+        store.append(Decided(rejected, Action.RETAKE))
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
@@ -134,7 +133,7 @@ def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
             walk.read(walk.take(visit, tag).key, tag)
         turned_down = walk.take(visit, 23).key
         walk.read(turned_down, 23)
-        store.append(Decision(turned_down, Action.DISCARD))
+        store.append(Decided(turned_down, Action.RETAKE))
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert "2 clusters" in document["undecided_captures"]

@@ -23,8 +23,8 @@ from fieldcam.dataset.importer import ImportOptions, ImportOutcome
 from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
+from fieldcam.journal.events import BlockCreated
 from fieldcam.session.blocks import import_route
-from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,
@@ -57,10 +57,10 @@ def iter_outcomes(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> Iterator
     checked = check_video(video, CALIBRATION, DAY, tmp_path)
     with open_store(tmp_path / "data", DataKind.FIELD) as store:
         chooser, analyzer = (
-            prepare_chooser(store, Block("North"), checked),
+            prepare_chooser(store, BlockCreated("North"), checked),
             ImmediateAnalyzer(analyst),
         )
-        for each in import_video(store, Block("North"), analyzer, chooser, ImportOptions()):
+        for each in import_video(store, BlockCreated("North"), analyzer, chooser, ImportOptions()):
             if isinstance(each, ImportOutcome):
                 yield each
 
@@ -105,7 +105,7 @@ def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> 
 def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys: Capture) -> None:
     with open_store(tmp_path / "data", DataKind.FIELD) as store:
         route = PlannedRoute((PlannedStop("1", 30),), ())
-        import_route(store, store.ensure_block(Block("North")), route)
+        import_route(store, store.ensure_block(BlockCreated("North")), route)
     assert run_import(tmp_path, cut_short(tmp_path / "walk.mp4", 0.1)) == ExitCode.BAD_INPUT
     assert "Tag 8 has no pass, because it is not on the block's route." in capsys.readouterr().err
 

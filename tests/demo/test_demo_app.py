@@ -8,8 +8,7 @@ import pytest
 from support.terminals import Terminal
 
 from fieldcam.demo.app import run_demo
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.read_only import open_read_only
+from fieldcam.store.store import open_read_only
 
 pytestmark = pytest.mark.integration
 CTRL_Q, CTRL_R = "\x11", "\x12"
@@ -27,4 +26,4 @@ def test_demo_pauses_restarts_and_ends_on_the_recommendation(tmp_path: Path) -> 
         terminal.press(CTRL_Q)
         assert terminal.ended() == 0
     with closing(open_read_only(tmp_path / "demo")) as store:
-        assert [each.visits for each in list_blocks(store.database)] == [1, 2]
+        assert [len(each.visits) for each in store.iter_seasons()] == [1, 2]

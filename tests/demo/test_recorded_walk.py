@@ -2,7 +2,6 @@
 
 import json
 from collections import Counter
-from contextlib import closing
 from pathlib import Path
 from shutil import copytree
 from typing import NoReturn
@@ -18,10 +17,8 @@ from fieldcam.demo.block import FOLDER, VISITS, create_block
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.read_only import open_read_only
-from fieldcam.store.store import open_store
-from fieldcam.types import DataKind
+from fieldcam.store.store import open_read_only, open_store
+from fieldcam.types import Action, DataKind
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.worker.supervisor import Supervisor
 
@@ -60,9 +57,11 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     growth = json.loads(capsys.readouterr().out)
     assert growth["recommendation"]["code"] == walked_demo.document["recommendation"]["code"]
     assert growth["recommendation"]["code"] != "none" and growth["not_seen"] == 0
-    with closing(open_read_only(walked_demo.folder)) as store:
-        sql = "SELECT DISTINCT simulated, action, substr(left_file, -4) FROM current_capture"
-        assert store.database.execute(sql).fetchall() == [(1, "accept", ".png")]
+    with open_read_only(walked_demo.folder) as store:
+        captures = store.choose_season(None).captures.values()
+    assert {(e.taken.exposure.simulated, e.action, e.taken.left.name[-4:]) for e in captures} == {
+        (True, Action.ACCEPT, ".png")
+    }
 
 
 def test_tutorial_shows_current_output(walked_demo: WalkedDemo) -> None:
@@ -107,7 +106,7 @@ def test_demo_refuses_a_folder_with_real_captures(tmp_path: Path) -> None:
 def test_each_run_gets_a_block_of_its_own(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.SIMULATED) as store:
         assert create_block(store) != create_block(store)
-        assert [each.clusters for each in list_blocks(store.database)] == [40, 40]
+        assert [len(each.route) for each in store.iter_seasons()] == [40, 40]
 
 
 def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -134,10 +133,10 @@ def test_season_is_the_finished_block_even_after_a_restart(
     walked_demo: WalkedDemo, tmp_path: Path
 ) -> None:
     with open_store(copytree(walked_demo.folder, tmp_path / "season"), DataKind.SIMULATED) as store:
-        (finished,), run = list_blocks(store.database), DemoRun(store, tmp_path)
+        (finished,), run = store.load_catalog().blocks, DemoRun(store, tmp_path)
         run.begin(0)
         run.resume_season()
-    assert run.block == finished.id
+        assert run.setup.block == finished.id
 
 
 def test_gps_receiver_is_ignored_with_a_notice() -> None:

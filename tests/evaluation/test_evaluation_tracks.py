@@ -3,7 +3,6 @@
 from datetime import date
 
 import pytest
-from support.factories.clusters import track
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.evaluation.scores import (
@@ -18,7 +17,7 @@ from fieldcam.evaluation.scores import (
     summarize_times,
 )
 from fieldcam.tracking.tracks import Association, Track, TrackedVisit
-from fieldcam.types import BlockRecord, FruitletRef, MatchAnnotation, Presence, Sighting
+from fieldcam.types import BlockRecord, DetectionRef, Presence, Sighting
 
 NAN = float("nan")
 GROWN = named_cluster(17, {0: [[9.0, 8.0, 7.5, 8.5]], 4: [[12.0, 9.0, 9.5, 8.9]]})
@@ -31,7 +30,7 @@ def tracked(number: int, *visits: tuple[int, list[tuple[str, int]] | Presence]) 
         if isinstance(what, Presence):
             found[day(on)] = TrackedVisit(Sighting(what), ())
         else:
-            places = tuple(FruitletRef(*place) for place in what)
+            places = tuple(DetectionRef(*place) for place in what)
             found[day(on)] = TrackedVisit(Sighting(Presence.SIZED, 9.0), places)
     return Track(number, found)
 
@@ -79,7 +78,7 @@ def test_match_with_an_unnamed_fruitlet_is_wrong() -> None:
 
 
 def test_captures_without_names_are_not_scored() -> None:
-    names = {place: name for place, name in GROWN.names.items() if place.result == "17/0/0"}
+    names = {place: name for place, name in GROWN.names.items() if place.view == "17/0/0"}
     half = NamedCluster(17, GROWN.visits, names)
     assert score_association(half, joined((0, 0), (1, 2))) == NO_MATCHES
 
@@ -153,14 +152,6 @@ def test_results_are_scored_from_captures_to_forecasts() -> None:
 def test_fruitlets_without_names_are_counted() -> None:
     cluster = named_cluster(17, {0: [[9.0, 8.0], [9.0]], 4: [[12.0, 9.0]]}, "a?")
     assert score_results("raft", [cluster], caliper_block([]), lambda _: None).unnamed == 2
-
-
-def test_operator_annotations_are_applied() -> None:
-    phrase = (MatchAnnotation(FruitletRef("17/0/0", 0), FruitletRef("17/4/0", 1)),)
-    turned = NamedCluster(17, GROWN.visits, GROWN.names, phrase)
-    message = score_results("raft", [turned], caliper_block([]), lambda _: None)
-    assert message.tracking[0].association.right < 4
-    assert score_association(GROWN, track(*GROWN.visits)).right == 4
 
 
 def test_differences_need_both_forecasts() -> None:

@@ -15,11 +15,11 @@ from export.train import adapt
 from export.train.segmentation_trainer import Schedule
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.main import main as fieldcam
+from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.io.images import write_png
-from fieldcam.store.read_only import run_query
-from fieldcam.store.rows.annotations import FruitletMark
-from fieldcam.store.store import open_store
-from fieldcam.types import MarkKind
+from fieldcam.journal.events import Struck
+from fieldcam.session.actions.scans import to_pixel
+from fieldcam.store.store import open_read_only, open_store
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,
@@ -62,9 +62,9 @@ def run(data: Path, *options: str) -> int:
 
 
 def get_networks_in_results(data: Path) -> set[str]:
-    sql = "SELECT models FROM result JOIN current_capture ON current_capture.result = result.id"
-    rows = run_query(data, lambda database: list(database.query(sql)))
-    return {json.loads(row["models"])["segmentation"] for row in rows}
+    with open_read_only(data) as store:
+        captures = store.choose_season(None).captures.values()
+    return {each.result.models["segmentation"] for each in captures if each.result}
 
 
 def install_blind_network(data: Path) -> str:
@@ -113,14 +113,16 @@ def test_missing_data_folder_is_reported_and_not_created(tmp_path: Path) -> None
 
 def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
     def load() -> list[int]:
-        clusters = run_query(data, adapt.load_clusters).values()
+        clusters = adapt.load_clusters(data).values()
         return [photo.window.image.size for photos in clusters for photo in photos]
 
     before = load()
     with open_store(data) as store:
-        sql = "SELECT result, fruitlet FROM current_fruitlet WHERE NOT in_target"
-        for result, fruitlet in store.database.execute(sql).fetchall():
-            store.append(FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, fruitlet))
+        season = store.choose_season(None)
+        for capture in list_accepted_captures(season):
+            for each in load_reviewed_capture(season, capture).result.fruitlets:
+                if not each.in_target:
+                    store.append(Struck(capture.id, to_pixel(each.center_px), 99))
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
 
@@ -130,7 +132,7 @@ def test_the_detector_learns_and_the_mask_branch_stays(data: Path, tmp_path: Pat
     with torch.no_grad():
         next(model.masks.parameters()).add_(0.25)
     save_weights(model, metadata, start := tmp_path / "own.safetensors")
-    photos = [each for photos in run_query(data, adapt.load_clusters).values() for each in photos]
+    photos = [each for photos in adapt.load_clusters(data).values() for each in photos]
     backbone, schedule = Backbone.from_file(BACKBONE_PATH), Schedule(3, 1e-2, batch=2)
     adapted, about = adapt.fit_detector(start, photos[:1], schedule, backbone, tmp_path)
     for part, is_same in (("masks", True), ("detector", False)):

@@ -5,8 +5,10 @@ import pytest
 from export.evaluate.study import compute_study_forecast, count_own_rates
 from export.evaluate.study_captures import DAYS, to_study_date
 from fieldcam.evaluation.scores import NamedCluster
-from fieldcam.tracking.tracks import Track, TrackedVisit, build_block_record, make_tracked_cluster
-from fieldcam.types import FruitletRef, Presence, Sighting
+from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.tracker import Tracking
+from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit, build_block_record
+from fieldcam.types import DetectionRef, Presence, Sighting
 
 pytestmark = pytest.mark.export
 FIRST, LAST = DAYS[0], DAYS[-1]
@@ -17,7 +19,7 @@ def make_track(number: int, confidence: float) -> Track:
     visits = {
         to_study_date(day): TrackedVisit(
             Sighting(Presence.SIZED, 8 + day / 2, confidence=confidence if day else 1.0),
-            (FruitletRef(str(day), number),),
+            (DetectionRef(str(day), number),),
         )
         for day in (FIRST, LAST)
     }
@@ -39,7 +41,8 @@ def test_only_a_rate_from_one_fruitlet_is_its_own(
 ) -> None:
     tracks = [make_track(1, 1.0), make_track(2, confidence)]
     labels = {(FIRST, 1): "a", (LAST, 1): "a", (FIRST, 2): first, (LAST, 2): last}
-    names = {FruitletRef(str(day), id_): name for (day, id_), name in labels.items() if name}
-    block = build_block_record("Gala", [make_tracked_cluster(17, (), tracks)])
+    names = {DetectionRef(str(day), id_): name for (day, id_), name in labels.items() if name}
+    scans = {day: ScanInput(day, ()) for day in tracks[0].visits}
+    block = build_block_record("Gala", {17: list_visits(Tracking(scans, tuple(tracks)))})
     forecast = compute_study_forecast(block)
     assert count_own_rates(NamedCluster(17, (), names), tracks, forecast) == own

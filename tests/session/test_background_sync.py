@@ -7,18 +7,18 @@ from queue import Queue
 from unittest.mock import Mock
 
 import pytest
+from support.requests import ask
 from support.sync import Laptop, give_each_folder_its_disk, images
 from support.walks.live import PATIENCE_S, open_walk_harness
 
-from fieldcam.session.background import BackgroundSync, summarize_sync
+from fieldcam.session.background import BackgroundSync, SyncSummary, summarize_sync
 from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.messages import Done, SyncEnded, SyncOutcome, SyncResult
 from fieldcam.store.folder import DataFolder
-from fieldcam.store.read_only import run_query
+from fieldcam.store.store import open_read_only
 from fieldcam.sync.push import PushProgress
 from fieldcam.tui.text.notices import to_notice
 from fieldcam.types import DataKind
-from fieldcam.types.commands import StartSync
-from fieldcam.types.events import Done, SyncEnded, SyncOutcome, SyncResult
 
 
 @pytest.fixture(autouse=True)
@@ -31,6 +31,11 @@ def laptop(tmp_path: Path) -> Laptop:
     laptop = Laptop(tmp_path / "laptop")
     laptop.walk(11)
     return laptop
+
+
+def summarize(laptop: Laptop) -> SyncSummary:
+    with open_read_only(laptop.path) as store:
+        return summarize_sync(store)
 
 
 def sync(laptop: Laptop, target: str = "") -> tuple[SyncResult, ...]:
@@ -55,13 +60,13 @@ def test_an_unreachable_remote_does_not_block_the_others(laptop: Laptop, tmp_pat
     outcomes = {each.target: each.outcome for each in sync(laptop)}
     assert outcomes == {str(stick): SyncOutcome.FAILED, str(disk): SyncOutcome.SENT}
     assert images(disk) == images(laptop.path)
-    assert run_query(laptop.path, summarize_sync).waiting == 0
+    assert summarize(laptop).waiting == 0
 
 
 def test_captures_are_pushed_once_to_a_new_remote(laptop: Laptop, tmp_path: Path) -> None:
     stick = tmp_path / "stick"
     assert sync(laptop, str(stick)) == (SyncResult(str(stick), SyncOutcome.SENT, 1),)
-    assert run_query(laptop.path, summarize_sync).target == str(stick)
+    assert summarize(laptop).target == str(stick)
     assert images(stick) == images(laptop.path)
     assert sync(laptop) == (SyncResult(str(stick), SyncOutcome.NO_NEW_PHOTOS),)
 
@@ -99,7 +104,7 @@ def test_closing_reports_a_canceled_sync(
 def test_the_walk_reports_the_end_after_the_start(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path / "data") as walk:
         walk.start()
-        _, state = walk.after(StartSync(str(tmp_path / "stick")), SyncEnded)
+        _, state = walk.after(ask("start_sync", str(tmp_path / "stick")), SyncEnded)
         assert not state.sync.running
         assert any(isinstance(event, Done) for event in walk.listener.events)
 
@@ -116,4 +121,4 @@ def test_sync_does_not_start_without_remote(laptop: Laptop) -> None:
     with pytest.raises(CommandRefusedError, match="Run `fieldcam sync TARGET` once"):
         home.start()
     home.close()
-    assert run_query(laptop.path, summarize_sync).reached_at is None
+    assert summarize(laptop).reached_at is None

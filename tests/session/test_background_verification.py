@@ -7,11 +7,10 @@ import pytest
 from support.walks.live import open_walk_harness
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.session import messages
 from fieldcam.session.background import verify_old_files
-from fieldcam.store.recovery.integrity import NEWEST
-from fieldcam.store.recovery.startup import run_startup_check
+from fieldcam.store.recovery import NEWEST, run_startup_check
 from fieldcam.tui.text.notices import to_notice
-from fieldcam.types import events
 
 
 def store_many_captures(folder: Path) -> Path:
@@ -25,8 +24,8 @@ def store_many_captures(folder: Path) -> Path:
     return oldest.left
 
 
-def collect_scan_events(folder: Path) -> list[events.LiveEvent]:
-    listener: list[events.LiveEvent] = []
+def collect_scan_events(folder: Path) -> list[messages.Message]:
+    listener: list[messages.Message] = []
     verify_old_files(folder, listener.append, threading.Event(), pause_s=0.0)
     return listener
 
@@ -41,9 +40,9 @@ def test_corruption_of_oldest_file_is_reported(tmp_path: Path, missing: bool) ->
         content[-1] ^= 1
         image.write_bytes(content)
         with small_store(tmp_path) as store:
-            assert run_startup_check(store).problems == ()
+            assert not any("Corrupted" in each for each in run_startup_check(store))
     (event,) = collect_scan_events(tmp_path)
-    assert isinstance(event, events.CorruptionFound)
+    assert isinstance(event, messages.CorruptionFound)
     assert f"tag 11 on {FIRST_DAY:%d %b %Y}" in event.message
     notice = to_notice(event)
     assert notice is not None and notice.bad and not notice.unsaved
@@ -65,6 +64,8 @@ def test_internal_error_in_the_scan_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.session.background.rehash_old", lambda *_: 1 / 0)
+    monkeypatch.setattr("fieldcam.session.background.check_file", lambda *_: 1 / 0)
     store_many_captures(tmp_path / "data")
-    assert [type(event) for event in collect_scan_events(tmp_path / "data")] == [events.TaskFailed]
+    assert [type(event) for event in collect_scan_events(tmp_path / "data")] == [
+        messages.TaskFailed
+    ]

@@ -10,9 +10,9 @@ from support.factories.cues import RANGE, tag
 from support.hand import FRAME_S, Frames, Hand
 
 from fieldcam.session.capture import MAX_FAILURES, MAX_PASSES, CaptureMachine, MoveTo, TakePhoto
+from fieldcam.session.messages import PassEnded, PassStarted
 from fieldcam.types import ClusterState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
-from fieldcam.types.events import PassEnded, PassStarted
 from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
@@ -23,8 +23,8 @@ class Operator:
     """A machine with a scripted hand, whose photos are saved at once and analyzed on request."""
 
     def __init__(self, planned: bool = True) -> None:
-        stops = tuple(Stop(each, None, "", ClusterState.TODO, ()) for each in (TAG, NEXT, 13))
-        self.route, self.tag_id = WalkRoute("", "", stops, planned), TAG
+        stops = tuple(Stop(each, None, ClusterState.TODO) for each in (TAG, NEXT, 13))
+        self.route, self.tag_id = WalkRoute(stops, planned), TAG
         self.machine, self.hand = CaptureMachine(self.route), Hand(TAG)
         self.lists: dict[int, FruitletList] = {}
         self.analyzing: set[int] = set()

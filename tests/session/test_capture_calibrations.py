@@ -8,15 +8,14 @@ from pathlib import Path
 
 import pytest
 from support.recorded_pairs import write_calibration
+from support.requests import SHOOT, START_PREVIEW, do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.cli.doctor import Health, check_calibration
+from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.walks import find_saved_capture
-from fieldcam.types.commands import FinishScan, Shoot, StartPreview
-from fieldcam.types.events import CameraReady, Previewed, Saved
+from fieldcam.session.messages import CameraReady, Previewed, Saved
 from fieldcam.types.state import CameraState
 
 
@@ -32,9 +31,9 @@ def calibrate(walk: WalkHarness, comment: str = "") -> bytes:
 def capture_and_get_calibration(walk: WalkHarness) -> bytes | None:
     """Take a capture and return its calibration file, as a later start would find it."""
     walk.analysis.outcomes.append(make_walk_result(11))
-    saved, _ = walk.after(Shoot(), Saved)
-    found = find_saved_capture(walk.store.database, saved.capture.key)
-    assert found is not None and found.calibration == saved.capture.calibration
+    saved, _ = walk.after(SHOOT, Saved)
+    found = walk.now.season.locate_files(walk.store.load_capture(saved.capture.key))
+    assert found.calibration == saved.capture.calibration
     return None if found.calibration is None else found.calibration.read_bytes()
 
 
@@ -44,9 +43,9 @@ def test_capture_records_active_calibration(tmp_path: Path) -> None:
         walk.start(LatestCalibration(walk.store))
         assert capture_and_get_calibration(walk) == first
         second = calibrate(walk, "made while the app runs")
-        walk.live.submit(FinishScan())
+        walk.send(do(finish_scan))
         assert capture_and_get_calibration(walk) == second
-        assert len(fetch_rows(walk.store.database, "SELECT file FROM object_file")) == 2
+        assert len({each.taken.calibration for each in walk.captures}) == 2
 
 
 def test_uncalibrated_capture_records_none(tmp_path: Path) -> None:
@@ -62,7 +61,7 @@ def test_aiming_picks_up_first_calibration_without_restart(
     with open_walk_harness(tmp_path) as walk:
         own = LatestCalibration(walk.store)
         walk.start(own)
-        walk.live.submit(StartPreview())
+        walk.send(START_PREVIEW)
         walk.listener.next(Previewed)
         assert set(walk.previews.calibrations) == {None}
         calibrate(walk)
@@ -79,7 +78,7 @@ def test_unreadable_calibrations_block_nothing(
         monkeypatch.setattr(Path, "iterdir", unreadable)
         state = walk.start(LatestCalibration(walk.store))
         assert re.search(r"Cannot read \S+/calibrations: Permission denied\.", state.uncalibrated)
-        walk.after(Shoot(), Saved)
+        walk.after(SHOOT, Saved)
         monkeypatch.undo()
         assert capture_and_get_calibration(walk) == first
 
@@ -138,5 +137,5 @@ def test_corrupt_calibration_is_reported_and_not_used(tmp_path: Path) -> None:
         (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
         file.write_text("P: [")
         own = LatestCalibration(walk.store)
-        assert own.name is None
+        assert own.stored is None
         assert own.problem.startswith(f"Photos are saved but not analyzed: {file}")

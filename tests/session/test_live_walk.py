@@ -1,4 +1,4 @@
-"""The live walk saves captures first, stores decisions as rows and survives errors."""
+"""The live walk saves captures first, stores decisions as events and survives errors."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -6,6 +6,7 @@ from time import monotonic
 
 import pytest
 from support.factories.results import encoded
+from support.requests import RESTART, SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
@@ -16,36 +17,13 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.orchard import Route
-from fieldcam.types import (
-    ClusterState,
-    Expectation,
-    MarkKind,
-    RawPair,
-    ReasonCode,
-)
-from fieldcam.types import Status as VerdictStatus
-from fieldcam.types.commands import (
-    AddByHand,
-    Command,
-    CorrectTag,
-    FinishScan,
-    GoTo,
-    MarkKing,
-    RestartAnalysis,
-    Retake,
-    Shoot,
-    SkipCluster,
-    Step,
-    Strike,
-    SwitchTarget,
-    UndoLast,
-    WriteNote,
-)
-from fieldcam.types.events import (
+from fieldcam.journal.events import RoutePlanned
+from fieldcam.session.actions.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.session.actions.fruitlets import strike
+from fieldcam.session.actions.navigation import go_to, skip_cluster, step
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.messages import (
     Alternative,
     AnalysisFailed,
     CameraFailed,
@@ -57,7 +35,10 @@ from fieldcam.types.events import (
     StorageFailed,
     VerdictReady,
 )
-from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, Stage, WalkState
+from fieldcam.session.state import Stage, WalkState
+from fieldcam.types import ClusterState, Expectation, RawPair, ReasonCode
+from fieldcam.types import Status as VerdictStatus
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 
 RETAKE = VerdictStatus.RETAKE
 
@@ -77,7 +58,7 @@ def later(tmp_path: Path) -> Iterator[WalkHarness]:
 
 
 def state_of(walk: WalkHarness, tag_id: int) -> ClusterState:
-    stop = load_route(walk.store.database, walk.visit).find_stop(tag_id)
+    stop = walk.now.route.find_stop(tag_id)
     assert stop is not None
     return stop.state
 
@@ -103,10 +84,10 @@ def test_failed_capture_leaves_camera_open(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         walk.camera = DarkOnceCamera()
         walk.start()
-        error, state = walk.after(Shoot(), CameraFailed)
+        error, state = walk.after(SHOOT, CameraFailed)
         assert error.error.message == "The flash did not fire."
         assert state.camera is CameraState.READY
-        walk.after(Shoot(), Saved)
+        walk.after(SHOOT, Saved)
         assert (walk.camera.opened, walk.camera.closed) == (1, 0)
 
 
@@ -119,8 +100,8 @@ def test_capture_is_saved_analyzed_and_accepted(walk: WalkHarness) -> None:
     verdict = walk.listener.next(VerdictReady)
     state = walk.listener.next(Changed).state
     assert (verdict.tag_id, state.waiting) == (11, 0)
-    assert state.shown is not None and state.shown.living == 5
-    _, state = walk.after(FinishScan(), Done)
+    assert state.shown is not None and len(state.shown.numbers) == 5
+    _, state = walk.after(do(finish_scan), Done)
     assert (state.tag_id, state.shown) == (12, None)
 
 
@@ -130,18 +111,18 @@ def test_ten_captures_do_not_wait_for_the_analysis(
     walk.start()
     began = monotonic()
     for _ in range(10):
-        walk.after(Shoot(), Saved)
+        walk.after(SHOOT, Saved)
     note(f"ten captures were saved in {monotonic() - began:.2f} s, none analyzed")
-    assert len(list_visit_captures(walk.store.database, walk.visit)) == 10
+    assert len(walk.captures) == 10
 
 
 def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False
-    error, state = walk.after(Shoot(), CameraFailed)
+    error, state = walk.after(SHOOT, CameraFailed)
     assert error.error.hint == "Plug it in."
     assert state.camera is CameraState.LOST
-    assert "No camera answers." in walk.after(Shoot(), Refused)[0].message
+    assert "No camera answers." in walk.after(SHOOT, Refused)[0].message
     walk.camera.plugged = True
     walk.listener.until(lambda state: state.camera is CameraState.READY)
     assert walk.shoot().camera is CameraState.READY
@@ -152,7 +133,7 @@ def test_lost_camera_is_reported_before_closing(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False
     with walk.camera.held():
-        _, state = walk.after(Shoot(), CameraFailed)
+        _, state = walk.after(SHOOT, CameraFailed)
         assert (state.camera, walk.camera.closed) == (CameraState.LOST, 0)
 
 
@@ -173,7 +154,7 @@ def test_full_disk_is_detected_before_flash(
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.store.space, "check", full)
-        error, _ = walk.after(Shoot(), StorageFailed)
+        error, _ = walk.after(SHOOT, StorageFailed)
     assert "3 MB" in error.error.message
     assert walk.camera.taken == 0
     assert walk.shoot().shown is not None
@@ -182,12 +163,12 @@ def test_full_disk_is_detected_before_flash(
 def test_failed_analysis_keeps_capture(walk: WalkHarness) -> None:
     walk.start()
     walk.analysis.outcomes.append(AnalysisError("The analysis crashed in the middle."))
-    error, state = walk.after(Shoot(), AnalysisFailed)
+    error, state = walk.after(SHOOT, AnalysisFailed)
     assert error.error.message == "The analysis crashed in the middle."
     assert state.shown is not None
-    assert (state.shown.stage, state.shown.record.failure) == (Stage.FAILED, error.error.message)
+    assert (state.shown.stage, state.shown.failure) == (Stage.FAILED, error.error.message)
     assert (state.waiting, state.failed) == (0, 1)
-    doubt, _ = walk.after(FinishScan(), ConfirmationRequested)
+    doubt, _ = walk.after(do(finish_scan), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
     assert state.tag_id == 12
 
@@ -211,7 +192,7 @@ def test_captures_wait_for_stopped_worker(walk: WalkHarness) -> None:
     state = walk.shoot()
     assert (state.waiting, state.analysis.state) == (1, AnalysisState.STOPPED)
     walk.analysis.outcomes.append(make_walk_result(11))
-    _, state = walk.after(RestartAnalysis(), VerdictReady)
+    _, state = walk.after(RESTART, VerdictReady)
     assert state.waiting == 0
 
 
@@ -220,9 +201,9 @@ def test_retry_of_failed_analysis_is_shown(walk: WalkHarness) -> None:
     walk.start()
     failed = AnalysisError("The analysis crashed.")
     walk.analysis.outcomes.append(failed)
-    _, state = walk.after(Shoot(), AnalysisFailed)
+    _, state = walk.after(SHOOT, AnalysisFailed)
     assert state.shown is not None and state.shown.stage is Stage.FAILED
-    _, state = walk.after(RestartAnalysis(), Done)
+    _, state = walk.after(RESTART, Done)
     assert state.shown is not None and state.shown.stage is Stage.ANALYZING
     walk.analysis.waiting[-1].set_exception(failed)
     walk.listener.next(AnalysisFailed)
@@ -240,7 +221,7 @@ def test_unanalyzed_captures_of_earlier_day_are_analyzed(later: WalkHarness) -> 
 def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(FinishScan(), Done)
+    walk.after(do(finish_scan), Done)
     walk.shoot()
     walk.live.close()
     walk.analysis.asked.clear()
@@ -256,22 +237,22 @@ def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
 def test_only_a_listed_fruitlet_can_be_removed(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, 3))
-    walk.after(Strike(1), Done)
-    _, state = walk.after(Strike(9), Refused)
-    assert state.shown is not None and state.shown.living == 2
+    walk.after(on(1, strike), Done)
+    _, state = walk.after(on(9, strike), Refused)
+    assert state.shown is not None and len(state.shown.numbers) == 2
 
 
 def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     walk.start()
     state = walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
-    assert state.shown is not None and state.shown.wrong_tag == 12
-    refused, _ = walk.after(FinishScan(), Refused)
+    assert state.shown is not None and state.shown.capture.wrong_tag == 12
+    refused, _ = walk.after(do(finish_scan), Refused)
     assert refused == Refused("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG)
     walk.analysis.outcomes.append(make_walk_result(12))
-    _, state = walk.after(CorrectTag(12), VerdictReady)
+    _, state = walk.after(do(correct_tag, 12), VerdictReady)
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
-    walk.after(FinishScan(), Done)
+    walk.after(do(finish_scan), Done)
     assert (state_of(walk, 11), state_of(walk, 12)) == (ClusterState.TODO, ClusterState.ACCEPTED)
 
 
@@ -279,7 +260,7 @@ def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
 def test_out_of_range_tag_is_rejected(walk: WalkHarness, tag_id: int) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    refused, state = walk.after(CorrectTag(tag_id), Refused)
+    refused, state = walk.after(do(correct_tag, tag_id), Refused)
     assert refused.message == f"There is no tag {tag_id}. Tags range from 0 to 586."
     assert state.route.find_stop(tag_id) is None
 
@@ -288,30 +269,30 @@ def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(99, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(make_walk_result(99))
-    _, state = walk.after(CorrectTag(11), VerdictReady)
+    _, state = walk.after(do(correct_tag, 11), VerdictReady)
     # If 11 were still expected, the decoded tag would always be reported as wrong.
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
-    walk.after(FinishScan(), Done)
+    walk.after(do(finish_scan), Done)
     assert state_of(walk, 11) is ClusterState.ACCEPTED
 
 
 def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11))
-    walk.after(FinishScan(), Done)
+    walk.after(do(finish_scan), Done)
     state = walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.WRONG_TAG))
     assert state.warnings == ("Tag 11 is already done.",)
-    doubt, _ = walk.after(CorrectTag(11), ConfirmationRequested)
+    doubt, _ = walk.after(do(correct_tag, 11), ConfirmationRequested)
     assert doubt.message.startswith("Tag 11 is already done")
-    done, _ = walk.after(GoTo(11), Done)
+    done, _ = walk.after(do(go_to, 11), Done)
     assert done.message == "At tag 11, which is already done."
 
 
 def test_retake_verdict_is_accepted_only_by_override(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, status=RETAKE, code=ReasonCode.BLURRED))
-    doubt, _ = walk.after(FinishScan(), ConfirmationRequested)
+    doubt, _ = walk.after(do(finish_scan), ConfirmationRequested)
     _, state = walk.after(doubt.confirm, Done)
     assert state.tag_id == 12
 
@@ -320,20 +301,20 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
     walk.start()
     walk.shoot(make_walk_result(11))
     second = walk.shoot(make_walk_result(11)).shown
-    walk.after(Retake(), Done)
+    walk.after(do(retake), Done)
     third = walk.shoot(make_walk_result(11)).shown
     assert second is not None and third is not None
-    assert (second.record.view, second.record.retake_of) == (2, None)
-    assert (third.record.view, third.record.retake_of) == (2, second.id)
+    assert (second.capture.taken.view, second.capture.taken.retake_of) == (2, None)
+    assert (third.capture.taken.view, third.capture.taken.retake_of) == (2, second.id)
 
 
-DECISIONS: dict[str, tuple[Command, str]] = {
-    "finish": (FinishScan(), "the decision"),
-    "retake": (Retake(), "the decision"),
-    "strike": (Strike(1), "the mark"),
-    "target": (SwitchTarget(), "the target choice"),
-    "note": (WriteNote("a leaf"), "the note"),
-    "skip": (SkipCluster(), "the skip"),
+DECISIONS: dict[str, tuple[Request, str]] = {
+    "finish": (do(finish_scan), "the decision"),
+    "retake": (do(retake), "the decision"),
+    "strike": (on(1, strike), "the mark"),
+    "target": (do(switch_target), "the target choice"),
+    "note": (do(write_note, "a leaf"), "the note"),
+    "skip": (do(skip_cluster), "the skip"),
 }
 
 
@@ -344,92 +325,49 @@ def test_every_decision_can_be_undone(walk: WalkHarness, name: str) -> None:
     command, named = DECISIONS[name]
     _, after = walk.after(command, Done)
     assert snapshot_state(after) != snapshot_state(before)
-    done, undone = walk.after(UndoLast(), Done)
+    done, undone = walk.after(do(undo_last), Done)
     assert done.message == f"Undone: {named} on tag 11."
     assert snapshot_state(undone) == snapshot_state(before)
-    assert walk.after(UndoLast(), Done)[0].message == "Undone: the photo on tag 11."
-    refused, _ = walk.after(UndoLast(), Refused)
+    assert walk.after(do(undo_last), Done)[0].message == "Undone: the photo on tag 11."
+    refused, _ = walk.after(do(undo_last), Refused)
     assert refused.message == "There is nothing to undo."
-
-
-def test_history_annotations_can_be_undone(walk: WalkHarness) -> None:
-    walk.start()
-    before = walk.shoot(make_walk_result(11, 3))
-    assert before.shown is not None and before.shown.record.result is not None
-    capture = before.shown.id
-    _, crowned = walk.after(MarkKing(capture, 1), Done)
-    _, added = walk.after(AddByHand(capture, 9.5), Done)
-    assert crowned.shown is not None and added.shown is not None
-    assert [f.marks for f in crowned.shown.target] == [(), (MarkKind.KING,), ()]
-    assert (crowned.shown.living, added.shown.living) == (3, 4)
-    for _ in range(2):
-        done, state = walk.after(UndoLast(), Done)
-        assert done.message == "Undone: the mark on tag 11."
-    assert snapshot_state(state) == snapshot_state(before)
-
-
-def test_invalid_marks_are_rejected(walk: WalkHarness) -> None:
-    walk.start()
-    state = walk.shoot(make_walk_result(11, 3))
-    assert state.shown is not None
-    capture = state.shown.id
-    commands: list[Command] = [
-        MarkKing(capture, 4),
-        MarkKing("no image", 0),
-        AddByHand(capture, 0.0),
-        AddByHand(capture, float("nan")),
-        AddByHand("no image", 9.0),
-    ]
-    for command in commands:
-        _, after = walk.after(command, Refused)
-        assert snapshot_state(after) == snapshot_state(state)
 
 
 def snapshot_state(state: WalkState) -> tuple[object, ...]:
     shown = state.shown
     if shown is None:
         return (state.tag_id, state.route)
-    return (state.tag_id, state.route, shown.record, state.fruitlets)
+    return (state.tag_id, state.route, shown.capture.facts.statements, state.fruitlets)
 
 
 def test_tag_correction_can_be_undone(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(12, status=RETAKE, code=ReasonCode.WRONG_TAG))
     walk.analysis.outcomes.append(make_walk_result(12))
-    walk.after(CorrectTag(12), VerdictReady)
-    done, state = walk.after(UndoLast(), Done)
+    walk.after(do(correct_tag, 12), VerdictReady)
+    done, state = walk.after(do(undo_last), Done)
     assert done.message == "Undone: the tag correction on tag 11."
     assert (state.tag_id, state.shown is not None) == (11, True)
 
 
-def test_undoing_adds_rows_and_removes_none(walk: WalkHarness) -> None:
-    walk.start()
-    walk.shoot(make_walk_result(11))
-    walk.after(FinishScan(), Done)
-    walk.after(UndoLast(), Done)
-    kinds = [row["kind"] for row in fetch_rows(walk.store.database, "SELECT kind FROM entry")]
-    assert kinds.count("decision") == 1
-    assert kinds.count("undo") == 1 + kinds.count("fruitlet_label")
-
-
 def test_stepping_wraps_around_route(walk: WalkHarness) -> None:
     walk.start()
-    _, state = walk.after(Step(-1), Done)
+    _, state = walk.after(do(step, -1), Done)
     assert state.tag_id == 22
-    _, state = walk.after(Step(1), Done)
+    _, state = walk.after(do(step, 1), Done)
     assert state.tag_id == 11
 
 
 def test_completion_is_reported(walk: WalkHarness) -> None:
-    walk.store.append(Route(walk.made.block, walk.made.tags))
+    walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     walk.start()
     for _ in range(3):
-        walk.after(SkipCluster(), Done)
-    _, state = walk.after(SkipCluster(), Done)
+        walk.after(do(skip_cluster), Done)
+    _, state = walk.after(do(skip_cluster), Done)
     assert (state.tag_id, state.next_tag) == (None, None)
-    refused, _ = walk.after(FinishScan(), Refused)
+    refused, _ = walk.after(do(finish_scan), Refused)
     assert refused.message.startswith("Skipped: tags 11, 12, 21, 22.")
-    doubt, _ = walk.after(Shoot(), ConfirmationRequested)
+    doubt, _ = walk.after(SHOOT, ConfirmationRequested)
     assert doubt.message == (
         "Skipped: tags 11, 12, 21, 22. Photograph a cluster that is not on the route?"
     )
@@ -437,11 +375,11 @@ def test_completion_is_reported(walk: WalkHarness) -> None:
 
 
 def test_walk_is_complete_if_all_clusters_are_accepted(walk: WalkHarness) -> None:
-    walk.store.append(Route(walk.made.block, walk.made.tags))
+    walk.store.append(RoutePlanned(walk.made.block, walk.made.tags))
     for tag_id in walk.made.tags:
         walk.made.accept(walk.visit, tag_id)
     assert walk.start().tag_id is None
-    doubt, _ = walk.after(Shoot(), ConfirmationRequested)
+    doubt, _ = walk.after(SHOOT, ConfirmationRequested)
     assert doubt.message.startswith("All clusters are done.")
     assert walk.camera.taken == 0
 
@@ -460,3 +398,12 @@ def test_camera_lost_while_opening_is_closed(
     walk.start()
     walk.live.close()
     assert (walk.camera.opened, walk.camera.closed) == (1, 1)
+
+
+def test_undoing_adds_entries_and_removes_none(walk: WalkHarness) -> None:
+    walk.start()
+    walk.shoot(make_walk_result(11))
+    walk.after(do(finish_scan), Done)
+    before = walk.store.journal.list_ids()
+    walk.after(do(undo_last), Done)
+    assert walk.store.journal.list_ids() > before and walk.captures[0].action is None

@@ -6,22 +6,22 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
+from support.requests import ask, do
 from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
-from support.walks.stored import FIRST_DAY
+from support.walks.stored import FIRST_DAY, NEAR_TAG
 
 from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
 from fieldcam.io.coco import _annotations
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.clusters import load_cluster_rows, load_tracks
-from fieldcam.store.queries.history import find_capture_record
-from fieldcam.store.rows.fruit import ManualFruitlet
+from fieldcam.journal.events import Outlined
+from fieldcam.session.actions.captures import switch_target
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_fruitlets, undo_last
+from fieldcam.session.messages import Done, Refused
+from fieldcam.session.state import WalkState
 from fieldcam.store.store import Store
-from fieldcam.types import Detection, EntryId, Flag, ResultSummary
-from fieldcam.types.commands import FinishScan, MeasureAt, SwitchTarget, UndoFruit, UndoLast
-from fieldcam.types.events import Done, Refused
-from fieldcam.types.state import WalkState
+from fieldcam.types import Detection, EntryId, Flag
 
 SPOT = (130.0, 140.0)
 POINTED = made_fruitlet(0, SPOT, 8.25, cluster=None, flags=(Flag.MANUAL,), sd_mm=0.2)
@@ -44,46 +44,37 @@ def point(
     walk: WalkHarness, capture: EntryId, found: Detection | None, outcome: type[Done | Refused]
 ) -> WalkState:
     walk.analysis.outcomes.append(make_analysis_result([] if found is None else [found]))
-    return walk.after(MeasureAt(capture, SPOT), outcome)[1]
-
-
-def list_sizes(result: ResultSummary) -> tuple[float, ...]:
-    return tuple(sorted(e.diameter_mm for e in result.target if e.living and e.diameter_mm))
+    return walk.after(ask("measure_at", capture, SPOT), outcome)[1]
 
 
 def get_sizes(store: Store, capture: EntryId) -> tuple[float, ...]:
-    """Return the target's sizes, on which the SQL views and the full result must agree."""
-    record = find_capture_record(store.database, capture)
-    assert record is not None and record.result is not None
-    result = load_reviewed_capture(store.database, record).result
-    assert sorted(each.id for each in result.fruitlets) == sorted(
-        each.id for each in record.result.fruitlets
-    )
-    assert record.result.living == len(result.target)
-    return list_sizes(record.result)
+    """Return the sizes on the list, with which the exported result must agree."""
+    found = store.load_capture(capture)
+    season = store.load_season(found.entry.block or "")
+    listed = season.load_list(found.tag_id, found.day)
+    sizes_mm = sorted(filter(None, (each.diameter_mm for each in listed.fruitlets)))
+    exported = load_reviewed_capture(season, found).result.target
+    assert sorted(filter(None, (each.diameter_mm for each in exported))) == sizes_mm
+    return tuple(sizes_mm)
 
 
 def test_pointed_fruitlet_joins_the_cluster_and_can_be_undone(walk: WalkHarness) -> None:
     capture = shoot(walk)
     shown = point(walk, capture, POINTED, Done).shown
     assert shown is not None and shown.result is not None
-    assert shown.living == len(shown.result.target) == 4
+    assert len(shown.numbers) == len(shown.result.target) == 4
     assert get_sizes(walk.store, capture) == (8.25, 9, 10, 11)
-    shown = walk.after(UndoLast(), Done)[1].shown
+    shown = walk.after(do(undo_last), Done)[1].shown
     assert shown is not None and shown.result is not None
-    assert shown.living == len(shown.result.target) == 3
+    assert len(shown.numbers) == len(shown.result.target) == 3
 
 
 def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarness) -> None:
-    capture, database = shoot(walk), walk.store.database
-    point(walk, capture, POINTED, Done)
-    walk.after(FinishScan(), Done)
-    rows = load_cluster_rows(database, walk.made.block, 11)
-    tracks = load_tracks(database, rows)
-    assert 8.25 in [track.visits[FIRST_DAY].sighting.diameter_mm for track in tracks]
-    record = find_capture_record(database, capture)
-    assert record is not None
-    reviewed = load_reviewed_capture(database, record)
+    point(walk, shoot(walk), POINTED, Done)
+    walk.after(do(finish_scan), Done)
+    season = walk.made.season
+    assert 8.25 in [each.diameter_mm for each in season.load_lists(11).by_day[FIRST_DAY].fruitlets]
+    reviewed = load_reviewed_capture(season, walk.captures[0])
     reviewed = replace(reviewed, result=replace(reviewed.result, window=None))
     assert list(_annotations(reviewed))[-1]["area"] == POINTED.mask.area_px
 
@@ -91,7 +82,7 @@ def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarnes
 def test_pointed_fruitlet_stays_when_the_target_changes(walk: WalkHarness) -> None:
     capture = shoot(walk)
     point(walk, capture, POINTED, Done)
-    walk.after(SwitchTarget(), Done)
+    walk.after(do(switch_target), Done)
     assert get_sizes(walk.store, capture) == (8.25,)
 
 
@@ -106,10 +97,9 @@ def test_span_replaces_the_outline_at_its_center_and_can_be_undone(
     capture = shoot(walk)
     spanned = made_fruitlet(0, (x_px, 100.0), 8.25, cluster=None, flags=(Flag.MANUAL,), sd_mm=0.3)
     walk.analysis.outcomes.append(make_analysis_result([spanned]))
-    shown = walk.after(MeasureAt(capture, (x_px - 9, 100, x_px + 9, 100)), Done)[1].shown
-    assert shown is not None and shown.record.result is not None
-    assert list_sizes(shown.record.result) == sizes_mm
-    walk.after(UndoFruit(11), Done)
+    walk.after(ask("measure_at", capture, (x_px - 9, 100, x_px + 9, 100)), Done)
+    assert get_sizes(walk.store, capture) == sizes_mm
+    walk.after(do(undo_fruitlets, 11), Done)
     assert get_sizes(walk.store, capture) == (9, 10, 11)
 
 
@@ -117,10 +107,10 @@ def test_uncertain_outline_is_counted_without_a_size(walk: WalkHarness) -> None:
     capture = shoot(walk)
     unsized = replace(POINTED, diameter_mm=None, sd_mm=None, flags=(Flag.UNCERTAIN, Flag.MANUAL))
     shown = point(walk, capture, unsized, Done).shown
-    assert shown is not None and shown.living == 4
+    assert shown is not None and len(shown.numbers) == 4
     point(walk, capture, unsized, Refused)
     shown = point(walk, capture, POINTED, Done).shown
-    assert shown is not None and shown.living == 4
+    assert shown is not None and len(shown.numbers) == 4
     assert get_sizes(walk.store, capture) == (8.25, 9, 10, 11)
 
 
@@ -136,7 +126,7 @@ def test_nothing_is_added_for_foliage_or_a_measured_fruitlet(
 def test_worker_error_is_a_refusal(walk: WalkHarness) -> None:
     capture = shoot(walk)
     walk.analysis.outcomes.append(InputError("No depth."))
-    assert walk.after(MeasureAt(capture, SPOT), Refused)[1].failed == 0
+    assert walk.after(ask("measure_at", capture, SPOT), Refused)[1].failed == 0
 
 
 @pytest.mark.parametrize("is_detected", [False, True])
@@ -146,8 +136,8 @@ def test_pointed_fruitlet_counts_once_after_reprocessing(
     capture = shoot(walk)
     point(walk, capture, POINTED, Done)
     again = [made_fruitlet(0, (100.0, 100.0), 9.1), made_fruitlet(1, (132.0, 139.0), 8.4)]
-    result = make_analysis_result(again[: 1 + is_detected])
-    walk.store.append(build_result_row(capture, encoded(result), 1.0))
+    result = make_analysis_result(again[: 1 + is_detected], tag=replace(NEAR_TAG, id=11))
+    walk.store.save_result(capture, encoded(result), 1.0)
     assert get_sizes(walk.store, capture) == (8.25, 9.1)
 
 
@@ -159,7 +149,7 @@ def test_pointed_fruitlet_reaches_the_office(
     stick.mkdir()
     (capture,) = laptop.walk(11)
     with laptop.opened() as store:
-        store.append(ManualFruitlet.from_fruitlet(capture, 0, POINTED))
+        store.append(Outlined(capture, POINTED))
     office.admit(laptop)
     laptop.send(stick)
     office.ingest(stick)

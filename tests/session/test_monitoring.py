@@ -13,14 +13,16 @@ from support.factories.cues import good_cue
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
+from fieldcam.journal.events import WalkOpened
+from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.session.previews import CUE_NAME, PreviewFile, get_preview_folder
+from fieldcam.session.state import WalkState
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.read_only import open_read_only
+from fieldcam.store.store import open_read_only
+from fieldcam.types import EntryId
 from fieldcam.types.aiming import ArcProgress, Cue, PreviewResult
-from fieldcam.types.events import Previewed, PreviewStopped
-from fieldcam.types.state import WalkState
 
 PATIENCE_S = 60.0
 
@@ -59,18 +61,23 @@ def start_monitor(folder: Path) -> Iterator[RecordingMonitor]:
         yield found
 
 
+def open_visit(made: StoredWalk, days_later: int = 0) -> EntryId:
+    made.store.append(WalkOpened(made.block, visit := made.visit(days_later)))
+    return visit
+
+
 def test_monitor_sees_each_step_of_a_walk(tmp_path: Path) -> None:
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         seen.unseen("No walk has been started yet.")
         made = StoredWalk(store)
-        visit = made.visit()
+        visit = open_visit(made)
         seen.walk(lambda state: state.tag_id == 11 and state.shown is None)
         capture = made.take(visit, 11).key
         state = seen.walk(lambda state: state.shown is not None)
         assert state.waiting == 1 and not state.simulated and state.block == "North"
         made.read(capture, 11)
-        state = seen.walk(lambda state: state.shown is not None and state.shown.living == 5)
-        assert state.shown is not None and state.shown.left.is_file() and state.waiting == 0
+        state = seen.walk(lambda state: state.shown is not None and len(state.shown.numbers) == 5)
+        assert state.shown is not None and state.shown.files.left.is_file() and state.waiting == 0
         made.accept(visit, 11, fruitlets=4)
         assert seen.walk(lambda state: state.tag_id == 12).next_tag == 21
 
@@ -78,10 +85,10 @@ def test_monitor_sees_each_step_of_a_walk(tmp_path: Path) -> None:
 def test_active_visit_is_monitored(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
-        made.accept(made.visit(), 11)
+        made.accept(open_visit(made), 11)
         with start_monitor(tmp_path) as seen:
             first = seen.walk(lambda state: True).day
-            made.take(made.visit(4), 12)
+            made.take(open_visit(made, 4), 12)
             later = seen.walk(lambda state: state.tag_id == 12 and state.shown is not None)
     assert (later.day - first).days == 4
 
@@ -91,7 +98,7 @@ def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.Monkey
     file = PreviewFile(get_preview_folder(tmp_path))
     image = np.arange(12, dtype=np.uint8).reshape(3, 4)
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
-        StoredWalk(store).visit()
+        open_visit(StoredWalk(store))
         for cue in (
             good_cue(12),
             good_cue(21, 700.0),
@@ -122,28 +129,14 @@ def test_folder_created_later_is_found(tmp_path: Path) -> None:
     with start_monitor(folder) as seen:
         seen.unseen(f"There is no data folder at {folder}.")
         with small_store(folder) as store:
-            StoredWalk(store).visit()
+            open_visit(StoredWalk(store))
             seen.walk(lambda state: True)
-
-
-def test_monitor_recovers_when_database_returns(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store:
-        made = StoredWalk(store)
-        made.take(made.visit(), 11)
-    file = tmp_path / DATABASE_NAME
-    copy = file.read_bytes()
-    with start_monitor(tmp_path) as seen:
-        seen.walk(lambda state: True)
-        file.unlink()
-        seen.unseen("but no database")
-        file.write_bytes(copy)
-        seen.walk(lambda state: True)
 
 
 @pytest.mark.integration
 def test_monitor_waits_for_a_locked_database(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
-        StoredWalk(store).visit()
+        open_visit(StoredWalk(store))
     with closing(sqlite3.connect(tmp_path / DATABASE_NAME, isolation_level=None)) as other:
         other.execute("PRAGMA locking_mode=EXCLUSIVE")
         other.execute("BEGIN EXCLUSIVE")
@@ -156,7 +149,7 @@ def test_monitor_waits_for_a_locked_database(tmp_path: Path) -> None:
 def test_monitor_never_blocks_writer(tmp_path: Path) -> None:
     with small_store(tmp_path) as store, start_monitor(tmp_path) as seen:
         made = StoredWalk(store)
-        visit = made.visit()
+        visit = open_visit(made)
         store.database.execute("PRAGMA busy_timeout=0")
         for _ in range(20):
             made.accept(visit, 11)
@@ -175,9 +168,8 @@ def user_version(version: int) -> Callable[[Path], object]:
 
 UNREADABLE: dict[str, tuple[Callable[[Path], object], str]] = {
     "newer": (user_version(99), "newer version of fieldcam"),
-    "older": (user_version(1), "with 0.3.0"),
+    "older": (user_version(1), "0.4.0"),
     "damaged": (lambda folder: (folder / DATABASE_NAME).write_bytes(b"x" * 5000), "corrupted"),
-    "missing": (lambda folder: (folder / DATABASE_NAME).unlink(), "no database"),
 }
 
 
@@ -196,7 +188,7 @@ def test_unreadable_database_is_reported(
 def test_monitoring_writes_nothing(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
-        made.take(made.visit(), 11)
+        made.take(open_visit(made), 11)
     before = read_mtimes(tmp_path)
     with start_monitor(tmp_path) as seen:
         seen.walk(lambda state: state.shown is not None)
@@ -214,3 +206,17 @@ def test_end_is_reported(tmp_path: Path) -> None:
     seen = RecordingMonitor(tmp_path)
     seen.follower.close()
     seen.unseen("Monitoring has stopped. Reload")
+
+
+def test_monitor_follows_a_walk_across_a_lost_database(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        made.take(open_visit(made), 11)
+    with start_monitor(tmp_path) as seen:
+        seen.walk(lambda state: state.tag_id == 11)
+        for path in tmp_path.glob(f"{DATABASE_NAME}*"):
+            path.unlink()
+        with small_store(tmp_path) as store:
+            made = StoredWalk(store)
+            made.take(made.visit(), 12)
+            seen.walk(lambda state: state.tag_id == 12)

@@ -7,29 +7,17 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
+from support.requests import SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.store.queries.blocks import get_tree_by_tag
-from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.store.rows.orchard import Block
-from fieldcam.types import Answer, CaptureRecord, ClusterState, RawPair
-from fieldcam.types.commands import (
-    Command,
-    CorrectTag,
-    FinishScan,
-    GoTo,
-    MarkMissing,
-    NextTree,
-    Retake,
-    Shoot,
-    SkipCluster,
-    Step,
-    Strike,
-    SwitchTarget,
-)
-from fieldcam.types.events import (
+from fieldcam.journal.events import BlockCreated
+from fieldcam.session.actions.captures import correct_tag, retake, switch_target
+from fieldcam.session.actions.fruitlets import mark_missing, strike
+from fieldcam.session.actions.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.messages import (
     Changed,
     DateChange,
     DateConfirmationRequested,
@@ -38,7 +26,9 @@ from fieldcam.types.events import (
     Saved,
     VerdictReady,
 )
-from fieldcam.types.state import CameraState, WalkState
+from fieldcam.session.state import WalkState
+from fieldcam.types import Answer, ClusterState, RawPair
+from fieldcam.types.state import CameraState
 
 BUSY = "A photo is being taken. Wait until it is saved."
 
@@ -84,15 +74,11 @@ def exposing(walk: WalkHarness) -> Iterator[None]:
     assert isinstance(camera, SlowCamera)
     camera.begun.clear()
     camera.go_on.clear()
-    walk.live.submit(Shoot())
+    walk.send(SHOOT)
     assert camera.begun.wait(60)
     walk.listener.until(lambda state: state.camera is CameraState.EXPOSING)
     yield
     camera.go_on.set()
-
-
-def list_captures(walk: WalkHarness) -> list[CaptureRecord]:
-    return list(list_visit_captures(walk.store.database, walk.visit))
 
 
 def wait_until_saved(walk: WalkHarness) -> WalkState:
@@ -104,25 +90,25 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
     """Pressing Space three times and Enter twice at tag 11 gives one capture, which is kept."""
     walk.start()
     with exposing(walk):
-        for press in (Shoot(), Shoot(), walk.camera.press):
+        for press in (SHOOT, SHOOT, walk.camera.press):
             assert walk.after(press, Refused)[0].message == BUSY
         walk.analysis.outcomes.append(make_walk_result(11))
     walk.listener.next(VerdictReady)
-    walk.after(FinishScan(), Done)
-    _, state = walk.after(FinishScan(), Refused)
-    assert (state.tag_id, [record.tag_id for record in list_captures(walk)]) == (12, [11])
+    walk.after(do(finish_scan), Done)
+    _, state = walk.after(do(finish_scan), Refused)
+    assert (state.tag_id, [record.tag_id for record in walk.captures]) == (12, [11])
     stop = state.route.find_stop(11)
     assert stop is not None and stop.state is ClusterState.ACCEPTED
 
 
-DECISIONS: dict[str, Command] = {
-    "finish": FinishScan(),
-    "retake": Retake(),
-    "fallen": MarkMissing(Answer.FALLEN),
-    "hidden": MarkMissing(Answer.HIDDEN),
-    "target": SwitchTarget(),
-    "strike": Strike(1),
-    "tag": CorrectTag(12),
+DECISIONS: dict[str, Request] = {
+    "finish": do(finish_scan),
+    "retake": do(retake),
+    "fallen": on(None, mark_missing, Answer.FALLEN),
+    "hidden": on(None, mark_missing, Answer.HIDDEN),
+    "target": do(switch_target),
+    "strike": on(1, strike),
+    "tag": do(correct_tag, 12),
 }
 
 
@@ -134,13 +120,13 @@ def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None
         refused, _ = walk.after(DECISIONS[name], Refused)
         assert refused.message == "A photo of this cluster is being taken. Wait until it appears."
     state = wait_until_saved(walk)
-    assert state.tag_id == 11 and all(record.action is None for record in list_captures(walk))
+    assert state.tag_id == 11 and all(record.action is None for record in walk.captures)
 
 
-MOVES: dict[str, Command] = {
-    "next": Step(1),
-    "far": GoTo(12),
-    "skip": SkipCluster(),
+MOVES: dict[str, Request] = {
+    "next": do(step, 1),
+    "far": do(go_to, 12),
+    "skip": do(skip_cluster),
 }
 
 
@@ -152,18 +138,18 @@ def test_late_capture_does_not_move_walk_back(walk: WalkHarness, name: str) -> N
         assert "was canceled" not in done.message
     state = wait_until_saved(walk)
     assert state.tag_id == 12
-    assert [record.tag_expected for record in list_captures(walk)] == [11]
+    assert [record.taken.tag_expected for record in walk.captures] == [11]
     with exposing(walk):
         pass
     wait_until_saved(walk)
-    assert [record.tag_expected for record in list_captures(walk)] == [11, 12]
+    assert [record.taken.tag_expected for record in walk.captures] == [11, 12]
 
 
 def test_capture_is_shown_on_return_to_cluster(walk: WalkHarness) -> None:
     walk.start()
     with exposing(walk):
-        walk.after(Step(1), Done)
-        walk.after(Step(-1), Done)
+        walk.after(do(step, 1), Done)
+        walk.after(do(step, -1), Done)
     state = wait_until_saved(walk)
     assert state.tag_id == 11 and state.shown is not None
 
@@ -174,44 +160,45 @@ def test_moving_on_cancels_queued_capture(tmp_path: Path, name: str) -> None:
         camera = walk.camera = SlowOpeningCamera()
         walk.start()
         assert camera.asked.wait(60)
-        walk.live.submit(Shoot())
+        walk.send(SHOOT)
         walk.listener.until(lambda state: state.camera is CameraState.EXPOSING)
         done, state = walk.after(MOVES[name], Done)
         assert done.message.endswith("The queued photo of tag 11 was canceled.")
         assert state.camera is not CameraState.EXPOSING
         camera.go_on.set()
         walk.listener.until(lambda state: state.camera is CameraState.READY)
-        walk.after(Shoot(), Saved)
-        assert [record.tag_expected for record in list_captures(walk)] == [12]
+        walk.after(SHOOT, Saved)
+        assert [record.taken.tag_expected for record in walk.captures] == [12]
 
 
 def test_new_tag_joins_tree_where_triggered(tmp_path: Path) -> None:
     """The tag does not join the tree that the operator has reached by the time it is saved."""
     with open_walk_harness(tmp_path) as walk:
-        block = walk.store.ensure_block(Block("South"))
+        block = walk.store.ensure_block(BlockCreated("South"))
         walk.visit = walk.store.ensure_visit(block, FIRST_DAY)
         walk.camera = SlowCamera()
         walk.start()
         walk.shoot(make_walk_result(5))
-        walk.after(FinishScan(), Done)
+        walk.after(do(finish_scan), Done)
         with exposing(walk):
-            done, _ = walk.after(NextTree(), Done)
+            done, _ = walk.after(do(go_to_next_tree), Done)
             assert done.message.startswith("You are at tree 2")
             walk.analysis.outcomes.append(make_walk_result(6))
         walk.listener.next(VerdictReady)
         walk.listener.next(Changed)
-        assert get_tree_by_tag(walk.store.database, block) == {5: "1", 6: "1"}
+        assert walk.store.load_season(block).tree_of == {5: "1", 6: "1"}
         walk.shoot(make_walk_result(7))
-        assert get_tree_by_tag(walk.store.database, block)[7] == "2"
+        assert walk.store.load_season(block).tree_of[7] == "2"
 
 
 def test_capture_on_another_day_waits_for_confirmation(walk: WalkHarness) -> None:
     """The camera's own button cannot bypass the question."""
     day = DateChange(FIRST_DAY, FIRST_DAY + timedelta(days=1))
-    asked = [day, day, None]
-    walk.start(another_day=lambda: asked.pop(0))
-    for press in (Shoot(), lambda: walk.camera.press()):
+    changes: list[DateChange | None] = [day]
+    walk.start(another_day=lambda: changes[-1])
+    for press in (SHOOT, lambda: walk.camera.press()):
         doubt, _ = walk.after(press, DateConfirmationRequested)
         assert doubt.day == day
-    assert list_captures(walk) == []
-    walk.after(Shoot(), Saved)
+    assert walk.captures == ()
+    changes.append(None)
+    walk.after(SHOOT, Saved)

@@ -1,7 +1,9 @@
 """Passes through a real walk and store, in any order of previews, photos, results and keys."""
 
-from collections.abc import Iterator
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -10,21 +12,48 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
-from support.factories.clusters import Pose, ring
+from support.crews import describe
+from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import tag
+from support.factories.results import encoded
+from support.requests import SHOOT, START_PREVIEW, STOP_PREVIEW, Request, apply, ask, do, on
+from support.walks.grown import photograph
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, Revisited
 from support.walks.stepped import SteppedWalk
-from support.walks.stored import FIRST_DAY
+from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, select, small_store
 
+from fieldcam.dataset.forecast import build_record, load_clusters
+from fieldcam.dataset.reprocess import activate_results, list_candidates
 from fieldcam.errors import StorageFullError
+from fieldcam.journal.events import BlockCreated, FruitletEvent
+from fieldcam.session import messages
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.fruitlets import (
+    Pick,
+    add_by_hand,
+    enter_size,
+    mark_king,
+    mark_missing,
+    match,
+    strike,
+)
+from fieldcam.session.actions.navigation import go_to, go_to_next_tree, step
+from fieldcam.session.actions.scans import finish_scan, record_finish
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.visit import OpenVisit
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.queries.blocks import get_tree_by_tag
-from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.store.rows.orchard import Block
-from fieldcam.types import Action, Answer, ClusterState, events
-from fieldcam.types import commands as c
-from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, NextStep
+from fieldcam.store.tables import update_tables
+from fieldcam.types import Action, Answer, ClusterState, EntryId, Presence
+from fieldcam.types.scans import (
+    MAX_TURN_DEG,
+    MAX_VIEWS,
+    PASS_VIEWS,
+    FruitletList,
+    ListedFruitlet,
+    NextStep,
+)
 from fieldcam.types.state import CameraState
 
 TAGS, UNTOUCHED, NEW = (11, 12, 21), 22, 99
@@ -33,7 +62,7 @@ TAGS, UNTOUCHED, NEW = (11, 12, 21), 22, 99
 def start(harness: WalkHarness, is_automatic: bool = True) -> SteppedWalk:
     walk = SteppedWalk(harness)
     walk.plug(True)
-    walk.submit(c.StartPreview(is_automatic))
+    walk.send(ask("set_preview", True, is_automatic))
     return walk
 
 
@@ -51,8 +80,8 @@ def second(harness: WalkHarness) -> SteppedWalk:
 
 
 def list_captures(walk: SteppedWalk) -> list[tuple[int | None, Action | None]]:
-    found = list_visit_captures(walk.harness.store.database, walk.harness.visit)
-    return [(each.tag_expected, each.action) for each in found]
+    found = walk.harness.captures
+    return [(each.taken.tag_expected, each.action) for each in found]
 
 
 def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: WalkHarness) -> None:
@@ -61,7 +90,7 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     walk.play(walk.hand.walk_to(12), walk.hand.hold(0.5), walk.hand.swing(40, 1))
     walk.analyze_all()
     assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ClusterState.ACCEPTED)
-    assert not any(e.next_step for e in walk.events if isinstance(e, events.VerdictReady))
+    assert not any(e.next_step for e in walk.events if isinstance(e, messages.VerdictReady))
     walk.play(walk.hand.swing(40, 1))
     walk.analyze_all()
     assert list_captures(walk) == [(n, Action.ACCEPT) for n in (11, 12) for _ in range(PASS_VIEWS)]
@@ -98,7 +127,7 @@ def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
         second.play(second.hand.swing(-25, 1), second.hand.hold(1))
         second.analyze_all(hidden=GONE)
     assert (second.state.fruitlets.next_step, len(list_captures(second))) == ("confirm", views)
-    second.submit(c.MarkMissing(Answer.FALLEN))
+    second.send(on(None, mark_missing, Answer.FALLEN))
     assert second.state.cluster_state is ClusterState.ACCEPTED
 
 
@@ -116,16 +145,16 @@ def test_one_usable_view_of_a_pass_does_not_finish_a_first_visit(harness: WalkHa
 def test_press_while_unplugged_is_refused_and_the_walk_goes_on(harness: WalkHarness) -> None:
     walk = start(harness)
     walk.plug(False)
-    for command in (c.Shoot(), c.Step(1), c.Shoot()):
-        walk.submit(command)
-    assert sum(isinstance(each, events.Refused) for each in walk.events) == 2
+    for command in (SHOOT, do(step, 1), SHOOT):
+        walk.send(command)
+    assert sum(isinstance(each, messages.Refused) for each in walk.events) == 2
     walk.plug(True)
     walk.scan(12)
     assert list_captures(walk) == [(12, None)] * PASS_VIEWS
 
 
 def learn_route(harness: WalkHarness) -> str:
-    block = harness.store.ensure_block(Block("South"))
+    block = harness.store.ensure_block(BlockCreated("South"))
     harness.visit = harness.store.ensure_visit(block, FIRST_DAY)
     return block
 
@@ -147,7 +176,7 @@ def test_undo_removes_the_tag_that_a_photo_added(harness: WalkHarness, is_analyz
     if is_analyzed:
         walk.analyze_all()
         assert [stop.tag_id for stop in walk.state.route.stops] == [NEW]
-    walk.submit(c.UndoLast())
+    walk.send(do(undo_last))
     walk.analyze_all()
     assert walk.state.route.stops == ()
 
@@ -157,11 +186,11 @@ def test_new_tag_joins_the_current_tree_with_a_later_view(harness: WalkHarness) 
     walk = start(harness)
     walk.scan(5)
     walk.analyze_all()
-    walk.submit(c.NextTree())
+    walk.send(do(go_to_next_tree))
     walk.scan(6)
     walk.analyze(is_blurred=True)
     walk.analyze_all()
-    assert get_tree_by_tag(harness.store.database, block) == {5: "1", 6: "2"}
+    assert harness.store.load_season(block).tree_of == {5: "1", 6: "2"}
 
 
 class Walker(RuleBasedStateMachine):
@@ -187,10 +216,10 @@ class Walker(RuleBasedStateMachine):
     @rule(neighbor=st.sampled_from([*TAGS, None]))
     def lose_tag_in_pass(self, neighbor: int | None) -> None:
         passes = [
-            e for e in self.walk.events if isinstance(e, events.PassStarted | events.PassEnded)
+            e for e in self.walk.events if isinstance(e, messages.PassStarted | messages.PassEnded)
         ]
         hand = self.walk.hand
-        if passes and passes[-1] == events.PassStarted(hand.at or 0) and neighbor != hand.at:
+        if passes and passes[-1] == messages.PassStarted(hand.at or 0) and neighbor != hand.at:
             hand.is_tag_readable, hand.neighbor = False, None if neighbor is None else tag(neighbor)
             self.walk.play(hand.swing(40, 1.5))
             hand.is_tag_readable, hand.neighbor = True, None
@@ -206,16 +235,23 @@ class Walker(RuleBasedStateMachine):
 
     @rule(
         key=st.sampled_from(
-            [c.Shoot(), c.Shoot(), c.UndoLast(), c.Retake(), c.FinishScan(), *map(c.GoTo, TAGS)]
+            [
+                SHOOT,
+                SHOOT,
+                do(undo_last),
+                do(retake),
+                do(finish_scan),
+                *(do(go_to, each) for each in TAGS),
+            ]
         )
     )
-    def press(self, key: c.Command) -> None:
-        self.walk.submit(key)
+    def press(self, key: Request) -> None:
+        self.walk.send(key)
 
     @rule()
     def switch_screen(self) -> None:
         self.is_live = not self.is_live
-        self.walk.submit(c.StartPreview() if self.is_live else c.StopPreview())
+        self.walk.send(START_PREVIEW if self.is_live else STOP_PREVIEW)
 
     @rule()
     def pull_or_plug_cable(self) -> None:
@@ -238,7 +274,7 @@ class Walker(RuleBasedStateMachine):
 
     @invariant()
     def check_no_task_failed(self) -> None:
-        failures = events.TaskFailed | events.WalkCrashed
+        failures = messages.TaskFailed | messages.WalkCrashed
         assert not [each for each in self.walk.events if isinstance(each, failures)]
 
     def teardown(self) -> None:
@@ -247,13 +283,13 @@ class Walker(RuleBasedStateMachine):
             walk = self.walk
             self.fill_or_free_disk(False)
             walk.plug(True)
-            walk.submit(c.StartPreview())
+            walk.send(START_PREVIEW)
             walk.play(walk.hand.walk_to(None), walk.hand.hold(1))
             walk.scan(UNTOUCHED)
             walk.analyze_all()
             tags = [tag_id for tag_id, _ in list_captures(walk)]
             assert tags[-PASS_VIEWS:] == [UNTOUCHED] * PASS_VIEWS and walk.state.waiting == 0
-            keys = [e.capture.key for e in walk.events if isinstance(e, events.Saved)]
+            keys = [e.capture.key for e in walk.events if isinstance(e, messages.Saved)]
             for saved, expected in walk.harness.analysis.asked:
                 subject, _ = walk.subjects[keys.index(saved.key)]
                 # A press without a tag in view is checked by its analysis instead.
@@ -262,3 +298,154 @@ class Walker(RuleBasedStateMachine):
 
 TestWalker = Walker.TestCase
 TestWalker.settings = settings(max_examples=settings().max_examples // 3, stateful_step_count=25)
+
+
+Fact = tuple[int, Callable[[FruitletList], bool]]
+"""A tag, and what its list must show because of a correction."""
+
+
+class Corrector(Walker):
+    """That operator on a second visit, with corrections, restarts, reprocessing and a crew."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        harness = self.walk.harness
+        self.store, self.day = harness.store, harness.now.day
+        for tag_id in TAGS:
+            photograph(
+                harness.made, harness.made.visit(-DAYS), tag_id, [e.diameter_mm for e in ring()]
+            )
+        folder = Path(self.stack.enter_context(TemporaryDirectory()))
+        self.other = self.stack.enter_context(small_store(folder))
+        self.seeds = count(5000)
+        self.corrections: dict[EntryId, Fact] = {}
+        self.sync(to_other=True)
+        self.walk.scan(TAGS[0], 20)
+        self.walk.analyze_all(hidden=GONE)
+
+    @rule(kind=st.sampled_from(["add", "king", "size", *Answer]), is_other=st.booleans())
+    def correct(self, kind: str, is_other: bool) -> None:
+        store, tag_id = self.other if is_other else self.store, self.walk.state.tag_id or TAGS[0]
+        visit = OpenVisit(store, self.walk.harness.visit)
+        season, listed = visit.now.season, visit.now.load_list(tag_id)
+        if not listed.used or not listed.fruitlets:
+            return
+        row = next(iter(listed.unsettled), listed.fruitlets[0])
+        picked, size_mm = Pick.of(tag_id, self.day, row), 9 + len(self.corrections) / 100
+        new = Pick.of_new(season, tag_id, self.day, listed)
+        choices: dict[str, tuple[Request, Callable[[ListedFruitlet], bool]]] = {
+            "add": (do(add_by_hand, new, size_mm), lambda each: each.diameter_mm == size_mm),
+            "king": (do(mark_king, picked), lambda each: "king" in each.marks),
+            "size": (do(enter_size, picked, row.number, size_mm), lambda each: True),
+            # A later view that shows the fruitlet outranks an answer.
+            **{
+                a: (do(mark_missing, picked, a), lambda e: bool(e.answer or e.refs)) for a in Answer
+            },
+        }
+        request, is_shown = choices[kind]
+        known = {each.id for each in season.entries}
+        if is_other:
+            with suppress(CommandRefusedError):
+                apply(visit, request, confirmed=True)
+        else:
+            self.walk.send(request)
+        for entry in visit.now.season.entries:
+            if entry.id not in known and isinstance(entry.events[0], FruitletEvent):
+                self.corrections[entry.id] = tag_id, lambda now: any(map(is_shown, now.fruitlets))
+
+    @rule(number=st.integers(1, 6), other=st.integers(0, 6), is_strike=st.booleans())
+    def strike_or_match(self, number: int, other: int, is_strike: bool) -> None:
+        self.corrections.clear()  # This may rightly remove the fruitlet that one was about.
+        self.walk.send(on(number, strike) if is_strike else on(number, match, other))
+
+    @rule(tag_id=st.sampled_from(TAGS))
+    def let_other_crew_scan(self, tag_id: int) -> None:
+        self.disk.close()  # A full disk is simulated for all stores at once.
+        walk = StoredWalk(self.other, self.seeds)
+        result = made_view("", ring(), Pose(orbit_deg=next(self.seeds) % 50)).result
+        assert result.tag is not None
+        visit, result = (
+            OpenVisit(self.other, self.walk.harness.visit),
+            replace(result, tag=replace(result.tag, id=tag_id)),
+        )
+        self.other.save_result(walk.take(visit.id, tag_id).key, encoded(result), 1.0)
+        self.other.transact(record_finish, visit, tag_id, self.day)
+
+    @rule(to_other=st.booleans())
+    def sync(self, to_other: bool) -> None:
+        source, target = (self.store, self.other) if to_other else (self.other, self.store)
+        for path in source.objects.iter_paths():
+            target.objects.save(path.read_bytes(), path.suffix)
+        devices = source.journal.list_devices()
+        target.ingest(
+            [e for each in devices for e in source.journal.read_range(each, 1, 10**6)][::-1]
+        )
+        self.walk.settle()
+
+    @rule()
+    def restart(self) -> None:
+        before = self.walk.state
+        is_exposing = bool(self.walk.shutter.shots)
+        forget_caches()
+        self.walk.restart()
+        self.walk.send(ask("set_preview", self.is_live))
+        after = self.walk.state
+        assert is_exposing or (after.tag_id, after.route) == (before.tag_id, before.route)
+
+    @rule()
+    def reprocess(self) -> None:
+        candidates = []
+        for each in list_candidates([self.walk.harness.made.season], None):
+            if each.capture.result is not None:
+                result = each.season.load_result(each.capture.result)
+                found = tuple(replace(e, id=9 - e.id) for e in reversed(result.fruitlets))
+                again = encoded(replace(result, fruitlets=found))
+                made = self.store.save_result(each.capture.id, again, 1.0, is_comparison=True)
+                candidates.append(replace(each, made=made))
+        assert activate_results(self.store, candidates).unmatched == ()
+        self.walk.settle()
+
+    @invariant()
+    def check_corrections_count(self) -> None:
+        season = self.walk.harness.made.season
+        for key, (tag_id, is_shown) in self.corrections.items():
+            statements = season.get_scan(tag_id, self.day).facts.statements
+            if key in [each.entry.id for each in statements]:  # It was not undone or replaced.
+                assert is_shown(season.load_list(tag_id, self.day))
+
+    @invariant()
+    def check_screen_table_and_forecast_agree(self) -> None:
+        state, season = self.walk.state, self.walk.harness.made.season
+        if state.tag_id is None or not season.get_scan(state.tag_id, self.day).is_finished:
+            return
+        shown = state.fruitlets.fruitlets
+        update_tables(self.store)
+        sql = "SELECT number, state, diameter_mm, rate_mm_per_day FROM fruitlets"
+        sql += " WHERE tag = ? AND date = ?"
+        assert select(self.store, f"{sql} ORDER BY number", state.tag_id, str(self.day)) == [
+            (each.number, each.presence, each.diameter_mm, each.rate_mm_per_day) for each in shown
+        ]
+        record = build_record(season, load_clusters(season))
+        used = [
+            e.sightings[self.day]
+            for e in record.fruitlets
+            if e.tag_id == state.tag_id and self.day in e.sightings
+        ]
+        assert sum(each.presence is not Presence.FALLEN for each in used) == state.fruitlets.on_tree
+        assert sorted(e.diameter_mm for e in used if e.diameter_mm) == sorted(
+            e.diameter_mm for e in shown if e.diameter_mm
+        )
+
+    def teardown(self) -> None:
+        """Check that both crews see the same once they have exchanged everything."""
+        with self.stack:
+            for to_other in (False, True):
+                self.sync(to_other)
+            self.check_corrections_count()
+            own, other = (each.choose_season("North") for each in (self.store, self.other))
+            assert describe(own) == describe(other)
+            assert [own.track(each) for each in TAGS] == [other.track(each) for each in TAGS]
+
+
+TestCorrector = pytest.mark.integration(Corrector.TestCase)
+TestCorrector.settings = settings(max_examples=settings().max_examples // 2, stateful_step_count=30)

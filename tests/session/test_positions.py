@@ -5,14 +5,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from support.emulated_gps import TRACK, make_source
+from support.requests import REFRESH, SHOOT
 from support.walks.live import WalkHarness, open_walk_harness
 
 from fieldcam.camera.gps import Fix, Source
-from fieldcam.store.queries.history import find_capture_record
+from fieldcam.session.messages import Changed, Done, PositionLost, Saved
+from fieldcam.session.state import WalkState
 from fieldcam.types import Position
-from fieldcam.types.commands import Refresh, Shoot
-from fieldcam.types.events import Changed, Done, PositionLost, Saved
-from fieldcam.types.state import WalkState
 
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumerate(TRACK)]
 
@@ -23,17 +22,15 @@ def lacks_position(state: WalkState) -> bool:
 
 def capture_position(walk: WalkHarness) -> Position | None:
     """Take a capture and return its stored position."""
-    saved = walk.after(Shoot(), Saved)[0].capture
-    record = find_capture_record(walk.store.database, saved.key)
-    assert record is not None
-    return record.position
+    saved = walk.after(SHOOT, Saved)[0].capture
+    return walk.store.load_capture(saved.key).taken.position
 
 
 def test_capture_has_position_at_shutter_time(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         state = walk.start(find_gps=lambda: make_source(WALK))
         while state.gps is None or state.gps.position is None:
-            walk.live.submit(Refresh())
+            walk.send(REFRESH)
             state = walk.listener.next(Changed).state
         position = capture_position(walk)
     assert position is not None
@@ -80,7 +77,7 @@ def test_a_receiver_may_be_plugged_in_during_the_walk(tmp_path: Path) -> None:
     with open_walk_harness(tmp_path) as walk:
         assert walk.start(find_gps=lambda: plugged[0] if plugged else None).gps is None
         plugged.append(make_source(WALK))
-        walk.live.submit(Refresh())
+        walk.send(REFRESH)
         assert walk.listener.until(lambda state: state.gps is not None and bool(state.gps.position))
 
 

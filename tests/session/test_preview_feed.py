@@ -8,26 +8,25 @@ from typing import Any
 import numpy as np
 import pytest
 from support.factories.cues import make_preview, seen, tag
+from support.requests import SHOOT, STOP_PREVIEW, ask
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.errors import AnalysisError, CameraUnpluggedError, CaptureTimeoutError, FieldcamError
 from fieldcam.session import previews, shutter
-from fieldcam.session.previews import PreviewFeed, PreviewFile, get_preview_folder
-from fieldcam.store.queries.history import list_visit_captures
-from fieldcam.types import Preview
-from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
-from fieldcam.types.commands import Shoot, StartPreview, StopPreview
-from fieldcam.types.events import (
+from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
     Previewed,
     Saved,
     TaskFailed,
 )
+from fieldcam.session.previews import PreviewFeed, PreviewFile, get_preview_folder
+from fieldcam.types import Preview
+from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
 from fieldcam.types.state import CameraState
 
 PREVIEW = make_preview()
-MANUAL = StartPreview(is_automatic=False)
+MANUAL = ask("set_preview", True, False)
 
 
 @pytest.fixture
@@ -50,10 +49,10 @@ def wait_for_cue(walk: WalkHarness) -> Previewed:
 def test_previews_run_only_while_aiming(walk: WalkHarness) -> None:
     walk.start()
     assert walk.camera.preview_count == 0
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     frame = wait_for_cue(walk)
     assert (frame.cue.seen, frame.image.shape) == (seen(tag(11)), (6, 8))
-    walk.live.submit(StopPreview())
+    walk.send(STOP_PREVIEW)
     walk.shoot()
     preview_count = walk.camera.preview_count
     walk.shoot()
@@ -62,14 +61,14 @@ def test_previews_run_only_while_aiming(walk: WalkHarness) -> None:
 
 def test_previews_continue_after_capture(walk: WalkHarness) -> None:
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     walk.shoot(make_walk_result(11))
     assert wait_for_cue(walk).cue.seen.aimed == tag(11)
 
 
 def test_only_the_capture_is_stored(walk: WalkHarness) -> None:
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     wait_for_cue(walk)
     walk.shoot(make_walk_result(11))
     images = [path for path in walk.store.objects.iter_paths() if path.suffix != ".json"]
@@ -79,7 +78,7 @@ def test_only_the_capture_is_stored(walk: WalkHarness) -> None:
 def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
     walk.camera.next_preview = None
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     while walk.camera.preview_count < 3:
         pass
     walk.camera.next_preview = PREVIEW
@@ -88,7 +87,7 @@ def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
 
 def test_replugged_camera_is_found(walk: WalkHarness) -> None:
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     walk.listener.next(Previewed)
     walk.camera.plugged = False
     error = walk.listener.next(CameraFailed)
@@ -122,7 +121,7 @@ def test_repeated_camera_error_is_reported_once(
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.camera, "preview", fail)
-        walk.live.submit(MANUAL)
+        walk.send(MANUAL)
         while walk.camera.preview_count < 4:
             pass
     wait_for_cue(walk)
@@ -149,13 +148,13 @@ def test_camera_error_during_capture_loses_nothing(
 
     with monkeypatch.context() as patch:
         patch.setattr(walk.camera, "capture", fail)
-        walk.live.submit(Shoot())
+        walk.send(SHOOT)
         assert walk.listener.next(CameraFailed).error is ERRORS[name]
     assert walk.listener.next(CameraReady).missed
     state = walk.listener.until(lambda state: state.camera is CameraState.READY)
-    assert state.shown is not None and state.shown.living == 5
+    assert state.shown is not None and len(state.shown.numbers) == 5
     walk.shoot(make_walk_result(11))
-    assert len(list_visit_captures(walk.store.database, walk.visit)) == 2
+    assert len(walk.captures) == 2
 
 
 def test_hardware_shutter_triggers_capture(walk: WalkHarness) -> None:
@@ -168,7 +167,7 @@ def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: P
     folder = get_preview_folder(walk.store.folder.path)
     assert folder.is_relative_to(tmp_path / "run")
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     while (shared := PreviewFile(folder).load()) is None or shared.cue.guide is not Guide.PRESS:
         walk.listener.next(Previewed)
     np.testing.assert_array_equal(shared.image, PREVIEW.left)
@@ -182,7 +181,7 @@ def test_pulled_cable_is_noticed_without_previews(
 ) -> None:
     monkeypatch.setattr(walk.camera, "preview", lambda deadline_s: None)
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     walk.shoot()
     walk.camera.plugged = False
     assert walk.listener.next(CameraFailed).lost
@@ -201,7 +200,7 @@ def test_without_a_runtime_folder_the_data_folder_is_used(
 def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness) -> None:
     walk.previews.tags = AnalysisError("It crashed.")
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     assert [walk.listener.next(Previewed).cue.seen.tags for _ in range(3)] == [()] * 3
     assert sum(isinstance(event, TaskFailed) for event in walk.listener.events) == 1
 
@@ -222,5 +221,5 @@ def test_video_slows_down_while_the_camera_is_put_down(
 def test_unwritable_folder_keeps_the_video(walk: WalkHarness, tmp_path: Path) -> None:
     (tmp_path / "run").touch()
     walk.start()
-    walk.live.submit(MANUAL)
+    walk.send(MANUAL)
     assert wait_for_cue(walk).cue.seen == seen(tag(11))

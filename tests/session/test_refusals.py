@@ -6,13 +6,10 @@ from pathlib import Path
 import pytest
 
 import fieldcam.session
+from fieldcam.session.messages import Alternative, Refused
 from fieldcam.tui.text.notices import to_notice
-from fieldcam.types.events import Alternative, Refused
 
 SENTENCES = {
-    ("No fruitlet is missing.", Alternative.ADD_FRUITLET): (
-        "No fruitlet is missing. If the list lacks one, press +."
-    ),
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
         "This photo's tag is not known yet. Press T to set the tag or R to retake the photo."
     ),

@@ -5,17 +5,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import NEAR_TAG, raw_pair
 
 from fieldcam.dataset.history import load_block_days
-from fieldcam.session.view import summarize_walk
-from fieldcam.store.queries.walks import count_failed, load_route
-from fieldcam.store.rows.annotations import Decision, TagCorrection
-from fieldcam.store.rows.walk import AnalysisFailure
+from fieldcam.journal.events import AnalysisFailure, Decided, TagCorrected
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.messages import Done
+from fieldcam.session.visit import VisitReader
 from fieldcam.types import Action, EntryId, ReasonCode, Status
-from fieldcam.types.commands import FinishScan, Retake
-from fieldcam.types.events import Done
 
 
 @pytest.fixture
@@ -25,9 +25,7 @@ def walk(tmp_path: Path) -> Iterator[WalkHarness]:
 
 
 def count_retaken(walk: WalkHarness) -> int:
-    database = walk.store.database
-    (day,) = load_block_days(database, walk.made.block)
-    assert summarize_walk(database, load_route(database, walk.visit)).retaken == day.retaken
+    (day,) = load_block_days(walk.made.season)
     return day.retaken
 
 
@@ -53,10 +51,10 @@ def test_rejected_or_unusable_view_counts_as_a_retake(
         make_walk_result(11, 5, status, ReasonCode.BLURRED if status is Status.RETAKE else None)
     )
     if presses_r:
-        walk.after(Retake(), Done)
+        walk.after(do(retake), Done)
     # A photo with exactly the same tag would be a repetition of the first.
     walk.shoot(replace(make_walk_result(11, 4), tag=replace(NEAR_TAG, id=11, decision_margin=50.0)))
-    walk.after(FinishScan(), Done)
+    walk.after(do(finish_scan), Done)
     assert count_retaken(walk) == expected
 
 
@@ -64,20 +62,19 @@ def test_accepted_capture_counts_only_if_retaken(walk: WalkHarness) -> None:
     walk.made.accept(walk.visit, 11)
     other_crew = walk.made.accept(walk.visit, 11)
     assert count_retaken(walk) == 0
-    save(walk, 11, retake_of=other_crew)
+    walk.store.append(Decided(other_crew, Action.RETAKE))
     assert count_retaken(walk) == 1
-
-
-def test_a_replacement_of_another_tag_or_a_discarded_one_does_not_count(walk: WalkHarness) -> None:
-    first = save(walk, 11)
-    walk.store.append(TagCorrection(save(walk, 11, retake_of=first), 12))
-    walk.store.append(Decision(save(walk, 11, retake_of=first), Action.DISCARD))
-    assert count_retaken(walk) == 0
 
 
 def test_new_capture_resolves_a_failed_analysis(walk: WalkHarness) -> None:
     failed = save(walk, None)
     walk.store.append(AnalysisFailure(failed, "crashed", "The analysis crashed."))
-    assert count_failed(walk.store.database, walk.visit) == 1
+    assert VisitReader(walk.store, walk.visit).build_state().failed == 1
     save(walk, None, retake_of=failed)
-    assert (count_failed(walk.store.database, walk.visit), count_retaken(walk)) == (0, 1)
+    assert (VisitReader(walk.store, walk.visit).build_state().failed, count_retaken(walk)) == (0, 1)
+
+
+def test_a_replacement_of_another_tag_does_not_count(walk: WalkHarness) -> None:
+    first = save(walk, 11)
+    walk.store.append(TagCorrected(save(walk, 11, retake_of=first), 12))
+    assert count_retaken(walk) == 0

@@ -15,14 +15,13 @@ from support.walks.live import EventRecorder
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.demo.truth import load_truth
+from fieldcam.journal.events import BlockCreated
 from fieldcam.session.calibration import store_fixed_calibration
-from fieldcam.session.view import VisitView
+from fieldcam.session.messages import VerdictReady
+from fieldcam.session.visit import VisitReader
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.rows.orchard import Block
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, Preview
-from fieldcam.types.commands import StartPreview
-from fieldcam.types.events import VerdictReady
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig
 
@@ -49,19 +48,19 @@ def test_rig_alternates_between_dim_previews_and_flash_photos(
     monkeypatch.setattr(UsbStereoRig, "preview", advance)
     filmed, heard = load_truth(VISITS[0].video).passes[0], EventRecorder()
     with open_store(tmp_path, DataKind.FIELD) as store:
-        store.sign_in("operator")
+        store.operator = "operator"
         bench = Bench(tmp_path, source=look, side=Sensor(width_px=1440, height_px=1080))
         config = WalkConfig(
             bench.finder.open_rig,
             WorkerConfig(CALIBRATION),
             calibration=store_fixed_calibration(store, CALIBRATION),
         )
-        visit = store.ensure_visit(store.ensure_block(Block("North")), VISITS[0].day)
+        visit = store.ensure_visit(store.ensure_block(BlockCreated("North")), VISITS[0].day)
         with closing(config.start_walk(store, visit, heard)) as walk:
-            walk.submit(StartPreview())
+            walk.set_preview(True)
             for _ in range(PASS_VIEWS):
                 heard.next(VerdictReady)
-        listed = VisitView(store, visit).get_list(filmed.tag_id)
+        listed = VisitReader(store, visit).now.load_list(filmed.tag_id)
     assert len(listed.used) == PASS_VIEWS
     assert sorted(each.diameter_mm or 0 for each in listed.fruitlets) == pytest.approx(
         sorted(each.diameter_mm for each in filmed.fruitlets), abs=0.6

@@ -8,19 +8,19 @@ import numpy as np
 import pytest
 from support.cli import CAMERA_INFO
 from support.emulated_rig import DISPARITY, HEIGHT, QUICK, WIDTH, Bench
+from support.requests import RESTART, SHOOT, Request, do
 from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.session import shutter
+from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.session.messages import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.rows.walk import ObjectRole
+from fieldcam.store.journal import FileRole
 from fieldcam.store.store import Store
-from fieldcam.types.commands import FinishScan, RestartAnalysis, Shoot
-from fieldcam.types.events import CameraFailed, CameraReady, Changed, Saved, VerdictReady
 
 pytestmark = pytest.mark.integration
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)
@@ -48,8 +48,11 @@ class RigWalk:
         folder.mkdir(parents=True)
         (folder / "calibration.yml").write_text(content)
 
+    def send(self, request: Request) -> None:
+        request.send(self.live)
+
     def shoot(self) -> Saved:
-        self.live.submit(Shoot())
+        self.send(SHOOT)
         return self.listener.next(Saved)
 
 
@@ -76,9 +79,9 @@ def test_captures_are_saved_with_calibration_and_analyzed(walk: RigWalk) -> None
         assert raw.trigger_ordinal == ordinal
         assert saved.calibration is not None and saved.calibration.read_text() == CALIBRATION
         walk.listener.next(VerdictReady)
-        walk.live.submit(FinishScan())
-    roles = fetch_rows(walk.store.database, "SELECT file, role FROM object_file")
-    assert [row["role"] for row in roles] == [ObjectRole.CALIBRATION]
+        walk.send(do(finish_scan))
+    files = {each.name for each in walk.store.journal.list_files()}
+    assert list(map(FileRole.of, files)).count(FileRole.CALIBRATION) == 1
 
 
 def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None:
@@ -98,7 +101,7 @@ def test_uncalibrated_captures_wait_for_first_calibration(walk: RigWalk) -> None
     )
     walk.calibrate()
     walk.analysis.outcomes += [make_walk_result(11), make_walk_result(11)]
-    walk.live.submit(RestartAnalysis())
+    walk.send(RESTART)
     walk.listener.next(VerdictReady)
     walk.listener.next(VerdictReady)
     assert {asked.calibration for asked, _ in walk.analysis.asked} == {walk.calibration.file}
@@ -108,7 +111,7 @@ def test_unplugging_loses_one_capture_and_walk_continues(walk: RigWalk) -> None:
     walk.calibrate()
     walk.shoot()
     walk.bench.emulated.unplug()
-    walk.live.submit(Shoot())
+    walk.send(SHOOT)
     assert walk.listener.next(CameraFailed).error.message == "The camera was disconnected."
     walk.bench.emulated.plug()
     assert walk.listener.next(CameraReady).missed == "The camera was disconnected."

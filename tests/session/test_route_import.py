@@ -11,8 +11,7 @@ from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.actions.navigation import go_to_next_tree
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.view import WalkView
-from fieldcam.store.queries.blocks import get_tree_by_tag
+from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import PlannedRoute, PlannedStop, Setting
 
@@ -40,7 +39,7 @@ def make_route(labels: str, first_tag: int = 0) -> PlannedRoute:
 
 def enter_bloom_counts(setup: WalkSetup) -> None:
     for count, tree in enumerate(setup.get_state().trees, 60):
-        setup.set_setting(Setting.BLOOM_CLUSTERS_PER_TREE, count, tree.id)
+        setup.set_setting(Setting.BLOOM_CLUSTERS_PER_TREE, count, tree.label)
 
 
 def get_bloom_counts(setup: WalkSetup) -> dict[str, float | None]:
@@ -108,8 +107,8 @@ def test_a_shorter_route_removes_tags_and_a_longer_one_restores_counts(setup: Wa
     enter_bloom_counts(setup)
     setup.plan_route(make_route("ABC"))
     import_with_confirmation(setup, make_route("AB"))
-    block = setup.get_state().block
-    assert block is not None and (block.trees, block.clusters) == (2, 2)
+    state = setup.get_state()
+    assert (len(state.trees), state.clusters) == (2, 2)
     setup.plan_route(make_route("ABC"))
     assert get_bloom_counts(setup) == {"A": 60, "B": 61, "C": 62}
 
@@ -118,7 +117,7 @@ def test_photographed_tags_keep_their_trees(store: Store, setup: WalkSetup) -> N
     made = StoredWalk(store)
     made.accept(made.visit(), 21)
     setup.plan_route(make_route("A"))
-    assert get_tree_by_tag(store.database, made.block) == {0: "A", 21: "tree 2"}
+    assert store.load_season(made.block).tree_of == {0: "A", 21: "tree 2"}
     assert set(get_bloom_counts(setup)) == {"A", "tree 2"}
 
 
@@ -136,12 +135,12 @@ def test_the_walk_continues_after_its_tree_was_replaced(
     setup.set_trees(3)
     setup.open_visit(FIRST_DAY)
     assert setup.visit is not None
-    view = WalkView(store, setup.visit)
+    visit = OpenVisit(store, setup.visit)
     for _ in range(at_tree):
-        go_to_next_tree(view)
+        go_to_next_tree(visit)
     setup.plan_route(make_route("AB"))
-    go_to_next_tree(view)
-    assert view.get_current_tag() == next_tag
+    go_to_next_tree(visit)
+    assert visit.now.tag_id == next_tag
 
 
 def test_the_command_needs_a_flag_to_move_counts(

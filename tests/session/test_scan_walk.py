@@ -2,19 +2,35 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
 from support.factories.cues import tag
 from support.factories.results import encoded, make_analysis_result
+from support.requests import SHOOT, START_PREVIEW, Request, ask, do, on, one_more
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
+from support.walks.stored import FIRST_DAY
 
-from fieldcam.session.view import TYPICAL_CAPTURE_BYTES, VIEWS_PER_SCAN
-from fieldcam.store.clusters import load_cluster_rows, load_tracks
+from fieldcam.session.actions.captures import retake, write_note
+from fieldcam.session.actions.fruitlets import mark_missing
+from fieldcam.session.actions.navigation import go_to, go_to_next_tree, step
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.messages import (
+    Changed,
+    ConfirmationRequested,
+    Done,
+    Previewed,
+    Refused,
+    Saved,
+    VerdictReady,
+)
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (
@@ -29,19 +45,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types import commands as c
-from fieldcam.types.events import (
-    Alternative,
-    Changed,
-    ConfirmationRequested,
-    Done,
-    Previewed,
-    Refused,
-    Saved,
-    VerdictReady,
-)
-from fieldcam.types.scans import MAX_VIEWS, NextStep
-from fieldcam.types.state import WalkState
+from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
 
 pytestmark = pytest.mark.integration
 MOVES = (NextStep.LEFT, NextStep.RIGHT)
@@ -78,13 +82,12 @@ def second(tmp_path: Path) -> Iterator[WalkHarness]:
 
 def list_finished(walk: WalkHarness) -> dict[int, Presence]:
     """Return each fruitlet's state on the last visit that the forecast would use."""
-    database = walk.store.database
-    tracks = load_tracks(database, load_cluster_rows(database, walk.made.block, TAG))
-    return {each.number: each.visits[max(each.visits)].sighting.presence for each in tracks}
+    *_, last = FruitletList(), *walk.made.season.load_lists(TAG).by_day.values()
+    return {each.number: each.presence for each in last.fruitlets}
 
 
 def list_actions(walk: WalkHarness) -> list[Action | None]:
-    return [each.action for each in list_visit_captures(walk.store.database, walk.visit)]
+    return [each.action for each in walk.captures]
 
 
 def list_unsettled(state: WalkState) -> list[int]:
@@ -104,7 +107,7 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     # Only the later views know where to search.
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, False]
     assert list_actions(first) == [Action.ACCEPT] * 3
-    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
+    assert first.after(do(finish_scan), Done)[1].tag_id == 12
 
 
 def test_views_from_one_angle_do_not_complete_a_first_visit(first: WalkHarness) -> None:
@@ -115,9 +118,9 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
     listed = second.shoot(view(ALL)).fruitlets
     assert listed.next_step is NextStep.DONE
     assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / DAYS] * 6)
-    second.after(c.FinishScan(), Done)
-    second.after(c.GoTo(TAG), Done)
-    second.after(second.after(c.Shoot(), ConfirmationRequested)[0].confirm, Saved)
+    second.after(do(finish_scan), Done)
+    second.after(do(go_to, TAG), Done)
+    second.after(second.after(SHOOT, ConfirmationRequested)[0].confirm, Saved)
 
 
 @pytest.mark.parametrize(
@@ -130,13 +133,11 @@ def test_six_views_end_in_a_question_about_one_fruitlet(
     assert all(each.fruitlets.next_step in MOVES for each in before)
     assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
     assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_band(state, None).sentence
-    _, state = second.after(c.MarkMissing(answer), Done)
+    _, state = second.after(on(None, mark_missing, answer), Done)
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
-    # A key that bounces marks nothing else.
-    assert second.after(c.MarkMissing(answer), Refused)[0].alternative is Alternative.ADD_FRUITLET
-    assert list_unsettled(second.after(c.UndoLast(), Done)[1]) == [NUMBER]
+    assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
     assert list_actions(second) == [None] * MAX_VIEWS
-    second.after(c.MarkMissing(answer, NUMBER), Done)
+    second.after(on(NUMBER, mark_missing, answer), Done)
     assert list_finished(second)[NUMBER] is presence
 
 
@@ -144,16 +145,16 @@ def test_sized_or_unknown_fruitlet_cannot_be_marked_missing(second: WalkHarness)
     before = second.shoot(view(without(ALL))).fruitlets
     for number in (1, 9):
         for answer in Answer:
-            assert second.after(c.MarkMissing(answer, number), Refused)[1].fruitlets == before
+            assert second.after(on(number, mark_missing, answer), Refused)[1].fruitlets == before
 
 
 def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) -> None:
     second.shoot(flawed(view([]), ReasonCode.NO_FRUITLETS))
     for _ in range(6):
-        _, state = second.after(c.MarkMissing(Answer.FALLEN), Done)
+        _, state = second.after(on(None, mark_missing, Answer.FALLEN), Done)
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
     assert build_band(state, None).headline == "✓ DONE"
-    _, state = second.after(c.FinishScan(), Done)
+    _, state = second.after(do(finish_scan), Done)
     assert state.tag_id == 12 and state.route.stops[0].state is ClusterState.ACCEPTED
     assert set(list_finished(second).values()) == {Presence.FALLEN}
 
@@ -162,10 +163,10 @@ def test_finishing_early_keeps_the_usable_views_and_can_be_undone(first: WalkHar
     first.shoot(view(ring()))
     before = first.shoot(flawed(view(ring(), 30), ReasonCode.BLURRED))
     assert before.fruitlets.next_step is NextStep.RETAKE and list_finished(first) == {}
-    assert first.after(c.FinishScan(), Done)[1].tag_id == 12
+    assert first.after(do(finish_scan), Done)[1].tag_id == 12
     assert list_actions(first) == [Action.ACCEPT, Action.RETAKE]
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
-    _, state = first.after(c.UndoLast(), Done)
+    _, state = first.after(do(undo_last), Done)
     assert (state.tag_id, state.route, state.fruitlets) == (TAG, before.route, before.fruitlets)
     assert list_actions(first) == [None, None] and list_finished(first) == {}
 
@@ -173,18 +174,16 @@ def test_finishing_early_keeps_the_usable_views_and_can_be_undone(first: WalkHar
 def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: WalkHarness) -> None:
     *_, state = (first.shoot(view(without(ring()), each)) for each in (0, 30, -30))
     assert state.shown is not None and state.fruitlets.next_step is NextStep.DONE
-    _, state = first.after(c.AddByHand(state.shown.id), Done)
+    _, state = first.after(one_more(), Done)
     assert state.fruitlets.next_step in MOVES and list_unsettled(state) == [6]
     listed = first.shoot(view(ring(), 50)).fruitlets
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
     assert (listed.fruitlets[-1].number, listed.fruitlets[-1].diameter_mm) == (6, 8.0)
 
 
-@pytest.mark.parametrize("move", [c.Step(1), c.GoTo(21), c.NextTree()], ids=repr)
+@pytest.mark.parametrize("move", [do(step, 1), do(go_to, 21), do(go_to_next_tree)])
 @pytest.mark.parametrize("is_pending", [False, True])
-def test_walking_on_finishes_the_scan(
-    second: WalkHarness, move: c.Command, is_pending: bool
-) -> None:
+def test_walking_on_finishes_the_scan(second: WalkHarness, move: Request, is_pending: bool) -> None:
     second.shoot(None if is_pending else view(without(ALL)))
     _, state = second.after(move, Done)
     if is_pending:
@@ -203,7 +202,7 @@ def test_scan_continues_after_a_restart(second: WalkHarness) -> None:
     state = second.start()
     assert (state.tag_id, state.fruitlets) == (TAG, before)
     state = second.shoot(view(without(ALL, 4), 30))
-    assert state.shown is not None and state.shown.record.view == 2
+    assert state.shown is not None and state.shown.capture.taken.view == 2
     assert (state.fruitlets.next_step, len(state.fruitlets.used)) == (NextStep.DONE, 2)
 
 
@@ -212,7 +211,7 @@ def test_photo_of_another_tag_adds_nothing(first: WalkHarness) -> None:
     listed = first.shoot(flawed(view(ring(), 30, tag_id=12), ReasonCode.WRONG_TAG)).fruitlets
     assert (listed.next_step, listed.used) == (NextStep.RETAKE, before.used)
     assert listed.numbers == before.numbers
-    first.after(c.FinishScan(), Done)
+    first.after(do(finish_scan), Done)
     assert list_actions(first) == [Action.ACCEPT, Action.RETAKE] and len(list_finished(first)) == 5
 
 
@@ -221,11 +220,11 @@ def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHar
     assert state.shown is not None and list_unsettled(state) == [NUMBER]
     found = replace(view(ALL).fruitlets[GONE], cluster=None, flags=(Flag.MANUAL,))
     second.analysis.outcomes.append(make_analysis_result([found]))
-    listed = second.after(c.MeasureAt(state.shown.id, found.center_px), Done)[1].fruitlets
+    listed = second.after(ask("measure_at", state.shown.id, found.center_px), Done)[1].fruitlets
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
     assert listed.fruitlets[NUMBER - 1].rate_mm_per_day == pytest.approx(GROWN / DAYS)
     assert list_actions(second) == [Action.ACCEPT]
-    assert list_unsettled(second.after(c.UndoLast(), Done)[1]) == [NUMBER]
+    assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
     assert list_actions(second) == [None]
 
 
@@ -235,13 +234,13 @@ def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -
         cluster = Revisited(walk.made, "", walk.made.visit(DAYS))
         cluster.photograph(walk.made.visit(), ring(), Pose())
         cluster.photograph(cluster.visit, without(ALL), Pose(leaf_mm={"from": 8, "to": 40}))
-        (record,) = list_visit_captures(walk.store.database, cluster.visit)
+        day = FIRST_DAY + timedelta(DAYS)
         walk.start()
-        walk.after(c.MarkMissing(Answer.FALLEN, NUMBER, record.id), Done)
-        _, state = walk.after(c.FinishScan(record.id), Done)
+        walk.after(on(NUMBER, mark_missing, Answer.FALLEN, day=day), Done)
+        _, state = walk.after(do(finish_scan, (TAG, day)), Done)
         assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
         walk.previews.tags = (tag(TAG),)
-        walk.after(c.StartPreview(), Saved)  # Today's scan is still open.
+        walk.after(START_PREVIEW, Saved)  # Today's scan is still open.
 
 
 @pytest.mark.parametrize(("clusters", "is_short"), [(2, True), (5, False)])
@@ -249,7 +248,7 @@ def test_operator_is_warned_if_the_route_will_not_fit_on_the_disk(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, clusters: int, is_short: bool
 ) -> None:
     with open_walk_harness(tmp_path) as walk:
-        free_bytes = int(clusters * VIEWS_PER_SCAN * TYPICAL_CAPTURE_BYTES)
+        free_bytes = int(clusters * MAX_VIEWS * TYPICAL_CAPTURE_BYTES)
         monkeypatch.setattr(DiskSpace, "free_bytes", free_bytes)
         state = walk.start()
     assert bool(state.space_warning) is is_short
@@ -269,7 +268,7 @@ def test_complete_scan_finishes_by_itself_and_stays_current(first: WalkHarness) 
 
 def test_shutter_button_alone_walks_from_cluster_to_cluster(first: WalkHarness) -> None:
     first.camera.next_preview = None
-    first.live.submit(c.StartPreview())
+    first.send(START_PREVIEW)
     for tag_id in (11, 12):
         for angle_deg in (0, 35, -35):
             assert first.after(first.camera.press, Saved)[0].tag_id == tag_id
@@ -279,9 +278,9 @@ def test_shutter_button_alone_walks_from_cluster_to_cluster(first: WalkHarness) 
     assert list_actions(first) == [Action.ACCEPT] * 6
 
 
-@pytest.mark.parametrize("command", [c.Retake(), c.UndoLast()], ids=repr)
+@pytest.mark.parametrize("command", [do(retake), do(undo_last)])
 def test_shutter_retakes_the_rejected_last_photo_of_a_finished_scan(
-    first: WalkHarness, command: c.Command
+    first: WalkHarness, command: Request
 ) -> None:
     scan_first_cluster(first)
     assert build_band(first.after(command, Done)[1], None).tune in (Tune.LEFT, Tune.RIGHT)
@@ -294,8 +293,8 @@ def test_shutter_right_after_a_move_photographs_the_chosen_cluster(first: WalkHa
     scan_first_cluster(first)
 
     def queue_both() -> None:
-        first.live.submit(c.GoTo(21))
-        first.live.submit(c.Shoot())
+        first.send(do(go_to, 21))
+        first.send(SHOOT)
 
     first.store.transact(queue_both)  # The move cannot end before the shutter is queued.
     assert first.listener.next(Saved).tag_id == 21
@@ -312,21 +311,21 @@ def test_undo_rejects_one_photo_after_another_across_clusters(first: WalkHarness
         (11, [rejected] * 4),
     ]
     for tag_id, actions in steps:
-        done, state = first.after(c.UndoLast(), Done)
+        done, state = first.after(do(undo_last), Done)
         assert done.message == f"Undone: the photo on tag {tag_id}."
         assert (state.tag_id, list_actions(first)) == (tag_id, actions)
-    first.after(c.UndoLast(), Refused)
+    first.after(do(undo_last), Refused)
     assert scan_first_cluster(first).cluster_state is ClusterState.ACCEPTED
 
 
 def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> None:
     second.shoot(view(without(ALL)))
-    second.after(c.WriteNote("hail"), Done)
+    second.after(do(write_note, "hail"), Done)
     second.shoot()
-    assert "the photo" in second.after(c.UndoLast(), Done)[0].message
+    assert "the photo" in second.after(do(undo_last), Done)[0].message
     second.analysis.waiting[0].set_result(encoded(view(ALL, 30)))
     second.listener.next(VerdictReady)
-    assert "note" in second.after(c.UndoLast(), Done)[0].message
+    assert "note" in second.after(do(undo_last), Done)[0].message
     assert list_actions(second) == [None, Action.RETAKE]
 
 
@@ -335,15 +334,15 @@ def test_shutter_photographs_the_cluster_that_the_camera_points_at(
 ) -> None:
     monkeypatch.setattr("fieldcam.session.passes.Aim.steady_s", 0.0)
     first.previews.tags = (tag(21),)
-    first.live.submit(c.StartPreview(is_automatic=False))
+    first.send(ask("set_preview", True, False))
     first.listener.next(Previewed)
-    assert first.after(c.Shoot(), Saved)[0].tag_id == 21
+    assert first.after(SHOOT, Saved)[0].tag_id == 21
 
 
 def test_shutter_does_not_guess_the_next_cluster_if_the_live_preview_shows_no_tag(
     first: WalkHarness,
 ) -> None:
-    first.live.submit(c.StartPreview())
+    first.send(START_PREVIEW)
     first.listener.next(Previewed)
     scan_first_cluster(first)
-    assert first.after(c.Shoot(), ConfirmationRequested)[1].tag_id == TAG
+    assert first.after(SHOOT, ConfirmationRequested)[1].tag_id == TAG

@@ -1,24 +1,22 @@
-"""Every Setup change is stored as a row and restored at the next start."""
+"""Every Setup change is stored as an event and restored at the next start."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta, timezone
 from pathlib import Path
 
 import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.journal.entries import Moment
 from fieldcam.session.errors import SetupConfirmationError
-from fieldcam.session.setup import SetupState, WalkSetup, to_visit_date
+from fieldcam.session.messages import DateChange
+from fieldcam.session.setup import WalkSetup, to_visit_date
+from fieldcam.session.visit import VisitReader
 from fieldcam.spreadsheets.routes import read_route
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.base import Moment
-from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store
 from fieldcam.types import Setting
-from fieldcam.types.events import DateChange
 
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
@@ -32,7 +30,7 @@ class DatedSetup:
 
     def reload(self) -> WalkSetup:
         """Return the Setup as the app would load it at its next start."""
-        self.store.operator = None
+        self.store.operator = ""
         self.setup = WalkSetup(self.store, lambda: self.day)
         self.setup.resume()
         return self.setup
@@ -76,15 +74,14 @@ def test_setup_resumes_with_operator_block_and_visit(dated: DatedSetup) -> None:
     assert state.block is not None
     assert (state.operator, state.block.name, setup.visit) == ("Ana", "South", visit)
     assert (state.operators, state.blocks) == (("Ana", "Bo"), ("North", "South"))
-    assert dated.store.operator is not None
+    assert dated.store.operator == "Ana"
 
 
 @pytest.mark.parametrize("imported", [True, False])
 def test_unwalked_block_is_remembered(dated: DatedSetup, north: WalkSetup, imported: bool) -> None:
     assert north.block is not None
     if imported:
-        visit = dated.store.ensure_visit(north.block, FIRST_DAY)
-        dated.store.append(Event(EventKind.VISIT_ENDED, visit))
+        dated.store.ensure_visit(north.block, FIRST_DAY)
         dated.day += timedelta(days=3)
     setup = dated.reload()
     assert setup.block == north.block and setup.visit is not None
@@ -111,8 +108,7 @@ def test_next_day_starts_a_new_visit(dated: DatedSetup, north: WalkSetup) -> Non
     north.open_visit(FIRST_DAY)
     dated.day += timedelta(days=3)
     setup = dated.reload()
-    days = fetch_rows(dated.store.database, "SELECT day FROM visit ORDER BY day")
-    assert [row["day"] for row in days] == ["2026-05-21", "2026-05-24"]
+    assert [str(each.day) for each in setup.get_state().visits] == ["2026-05-21", "2026-05-24"]
     assert setup.visit != north.visit
 
 
@@ -183,18 +179,21 @@ def test_overridden_clock_warning_is_not_repeated(dated: DatedSetup, north: Walk
 def test_a_walk_past_midnight_stays_one_visit(hour: int, minute: int, expected: date) -> None:
     day = FIRST_DAY if hour == 23 else FIRST_DAY + timedelta(days=1)
     local = datetime(day.year, day.month, day.day, hour, minute, tzinfo=UTC)
-    assert to_visit_date(Moment(local - timedelta(hours=2), 120, "boot", 0)) == expected
+    assert (
+        to_visit_date(Moment(local.replace(tzinfo=timezone(timedelta(hours=2))), "boot", 0))
+        == expected
+    )
 
 
 def test_trees_numbers_and_sprays_are_stored(dated: DatedSetup, north: WalkSetup) -> None:
     north.set_trees(3)
     trees = north.get_state().trees
     north.set_setting(BLOOM, 120)
-    north.set_setting(BLOOM, 95, trees[1].id)
+    north.set_setting(BLOOM, 95, trees[1].label)
     north.set_setting(TARGET, 40)
     north.add_spray(FIRST_DAY, "Brevis", "2.2 kg/ha")
     north.add_spray(FIRST_DAY, "Mistake", "")
-    north.remove_spray(north.get_state().sprays[1].id)
+    north.remove_spray(north.get_state().sprays[1])
     state = north.get_state()
     assert [(t.label, t.bloom_clusters) for t in state.trees] == [("1", 120), ("2", 95), ("3", 120)]
     assert (state.get_setting(BLOOM), state.get_setting(TARGET)) == (120, 40)
@@ -237,13 +236,13 @@ def test_route_import_is_a_single_change(
     assert north.plan_route(read_route(route_file(tmp_path))) == "The route has 3 tags in 2 trees."
     north.open_visit(FIRST_DAY)
     assert north.visit is not None
-    route = load_route(dated.store.database, north.visit)
-    assert [(s.tree_label, s.tag_id) for s in route.stops] == [("A", 5), ("A", 3), ("B", 8)]
+    route = VisitReader(dated.store, north.visit).now.route
+    assert [(s.tree, s.tag_id) for s in route.stops] == [("A", 5), ("A", 3), ("B", 8)]
     assert route.planned
     assert "the route" in north.undo()
     state = north.get_state()
     assert (state.trees, state.planned) == ((), False)
-    assert load_route(dated.store.database, north.visit).stops == ()
+    assert VisitReader(dated.store, north.visit).now.route.stops == ()
     with pytest.raises(InputError, match="nothing to undo"):
         north.undo()
 
@@ -255,7 +254,7 @@ CHANGES: dict[str, Callable[[WalkSetup], object]] = {
     "the setting that was emptied": lambda setup: setup.set_setting(BLOOM, None),
     "the spray": lambda setup: setup.add_spray(FIRST_DAY, "Brevis", ""),
     "the visit date": lambda setup: setup.correct_day(
-        setup.get_state().visits[0].id, date(2026, 6, 1)
+        setup.get_state().visits[0].day, date(2026, 6, 1)
     ),
 }
 
@@ -271,8 +270,9 @@ def test_every_change_can_be_undone(north: WalkSetup, name: str) -> None:
     assert snapshot_setup(north) == before
 
 
-def snapshot_setup(setup: WalkSetup) -> SetupState:
-    return replace(setup.get_state(), free_bytes=0)
+def snapshot_setup(setup: WalkSetup) -> object:
+    state = setup.get_state()
+    return replace(state, free_bytes=0, visits=()), [each.day for each in state.visits]
 
 
 def test_undoing_stays_in_its_block(dated: DatedSetup, north: WalkSetup) -> None:

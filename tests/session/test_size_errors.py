@@ -4,29 +4,20 @@ import json
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 from support.cli import Capture, run
 from support.factories.clusters import Pose, made_view, ring
-from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
+from support.factories.results import encoded
 from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field
-from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
-from fieldcam.dataset.history import load_cluster_days
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.calipers import list_caliper_sizes
-from fieldcam.store.queries.history import find_capture_record
-from fieldcam.store.queries.measurements import (
-    list_named_fruitlets,
-    pair_measurements,
-)
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.types import Action, Detection, EntryId
-from fieldcam.types.serialization import FruitletSchema
+from fieldcam.dataset.history import load_history
+from fieldcam.journal.events import Calipered, Decided
+from fieldcam.session.visit import VisitReader
+from fieldcam.store.tables import update_tables
+from fieldcam.types import Action, EntryId
 
 Known = tuple[float | None, float | None]
 """A size and its standard deviation, in millimeters."""
@@ -38,58 +29,39 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
         yield StoredWalk(store)
 
 
-def make_sized_fruitlet(number: int, known: Known) -> Detection:
-    size_mm, sd_mm = known
-    return made_fruitlet(number, (100.0 + 30 * number, 100.0), size_mm, sd_mm=sd_mm)
-
-
-def read(walk: StoredWalk, visit: EntryId, sizes: Sequence[Known]) -> tuple[EntryId, EntryId]:
-    """Store a capture of tag 11 and its result, and return both IDs."""
+def read(walk: StoredWalk, visit: EntryId, sizes: Sequence[Known], orbit_deg: float = 0) -> None:
+    """Store an accepted capture of tag 11 with these sizes."""
+    spheres = [
+        replace(each, sd_mm=sd)
+        for each, (_, sd) in zip(ring(mm for mm, _ in sizes), sizes, strict=True)
+    ]
+    result = made_view("", spheres, Pose(orbit_deg=orbit_deg)).result
+    assert result.tag is not None
     capture = walk.take(visit, 11).key
-    fruitlets = [make_sized_fruitlet(n, known) for n, known in enumerate(sizes)]
-    result = make_analysis_result(fruitlets, tag=replace(TAG, id=11))
-    return capture, walk.store.append(build_result_row(capture, encoded(result), 400.0))[0]
+    walk.store.save_result(capture, encoded(replace(result, tag=replace(result.tag, id=11))), 400.0)
+    walk.store.append(Decided(capture, Action.ACCEPT))
 
 
 def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:
-    sizes = ((9.0, 0.11), (8.0, None), (None, None))
-    capture, result = read(walk, walk.visit(), sizes)
-    record = find_capture_record(walk.store.database, capture)
-    assert record is not None and record.result is not None
-    assert tuple((each.diameter_mm, each.sd_mm) for each in record.result.target) == sizes
-    sql = "SELECT diameter_mm, sd_mm FROM current_fruitlet WHERE result = ? ORDER BY fruitlet"
-    assert (
-        tuple(tuple(row.values()) for row in fetch_rows(walk.store.database, sql, result)) == sizes
-    )
+    sizes = [(9.0, 0.11), (8.0, None), (None, None)]
+    read(walk, walk.visit(), sizes)
+    assert [
+        (e.diameter_mm, e.sd_mm) for e in walk.season.load_list(11, FIRST_DAY).fruitlets
+    ] == sizes
+    update_tables(walk.store)
+    for table in ("fruitlets", "detections"):
+        assert (
+            select(walk.store, f"SELECT diameter_mm, sd_mm FROM {table} ORDER BY number") == sizes
+        )
 
 
 def test_mean_size_is_compared_with_calipers(walk: StoredWalk) -> None:
     visit = walk.visit()
-    for sizes in ([(9.0, 0.11), (8.0, None)], [(8.0, 0.09), (7.0, 0.3)]):
-        _, result = read(walk, visit, sizes)
-        walk.store.append(*(CaliperIdentity(result, n, f"fl{n}") for n in range(2)))
-    measured = [CaliperSize(walk.block, 11, FIRST_DAY, f"fl{n}", 7.9) for n in range(2)]
-    walk.store.append(*measured)
-    database = walk.store.database
-    named = list_named_fruitlets(database, walk.block)
-    assert [each.sd_mm for each in named] == [0.11, None, 0.09, 0.3]
-    both = pair_measurements(list_caliper_sizes(database, walk.block), named)
-    assert [each.camera_mm for each in both] == pytest.approx([8.4, 7.5], abs=0.01)
-
-
-def test_old_database_has_unknown_sds(walk: StoredWalk, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its fruitlets are still counted as before."""
-
-    def without(fruitlet: FruitletSchema) -> dict[str, Any]:
-        return {"id": fruitlet.id, "in_target": fruitlet.in_target, "diameter_mm": 9.0}
-
-    with monkeypatch.context() as patch:
-        patch.setattr("fieldcam.store.captures._summarize_fruitlet", without)
-        capture, _ = read(walk, walk.visit(), [(9.0, 0.1), (9.0, 0.2)])
-    found = fetch_rows(walk.store.database, "SELECT diameter_mm, sd_mm FROM current_fruitlet")
-    assert found == [{"diameter_mm": 9.0, "sd_mm": None}] * 2
-    (count,) = fetch_rows(walk.store.database, "SELECT * FROM current_count")
-    assert count == {"capture": capture, "living": 2}
+    read(walk, visit, [(9.0, 0.11), (8.0, None)])
+    read(walk, visit, [(8.8, 0.09), (7.8, 0.3)], 30)
+    walk.store.append(*(Calipered(visit, 11, number=n, diameter_mm=7.9) for n in (1, 2)))
+    paired_mm = load_history(VisitReader(walk.store, visit).build_state(), 11, None).paired_mm
+    assert [camera_mm for camera_mm, _ in paired_mm] == pytest.approx([8.88, 7.9], abs=0.01)
 
 
 SECOND_VIEW = ((11.8, 0.1), (9.2, 0.1), (9.5, 0.1), (None, None))
@@ -101,19 +73,9 @@ def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Pa
     field = grown_field(tmp_path / "field", sd_mm=0.1)
     with small_store(field) as store:
         walk = StoredWalk(store)
-        spheres = [
-            replace(sphere, sd_mm=sd)
-            for sphere, (_, sd) in zip(ring(mm for mm, _ in SECOND_VIEW), SECOND_VIEW, strict=True)
-        ]
-        result = made_view("", spheres, Pose(orbit_deg=30)).result
-        assert result.tag is not None
-        result = replace(result, tag=replace(result.tag, id=11))
-        capture = walk.take(walk.visit(LATER_DAYS), 11).key
-        store.append(
-            build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
-        )
-        day = load_cluster_days(store.database, walk.block, 11)[1]
-        assert day.sizes_mm == pytest.approx(MEANS_MM)
+        read(walk, walk.visit(LATER_DAYS), SECOND_VIEW, 30)
+        listed = walk.season.load_list(11, DAYS[1])
+        assert sorted(each.diameter_mm or 0 for each in listed.fruitlets) == pytest.approx(MEANS_MM)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     of_cluster = [each for each in json.loads(out)["fruitlets"] if each["tag"] == 11]
     end = str(DAYS[1])

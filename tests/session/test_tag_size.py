@@ -3,28 +3,24 @@
 import json
 from argparse import Namespace
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 from typing import cast
+from unittest.mock import Mock, patch
 
 import pytest
 from support.cli import Capture, run
 from support.factories.evidence import evidence, in_right, judged, make_tag
 from support.factories.results import CAMERA, make_analysis_result
 from support.recorded_pairs import Encoding, ImmediateAnalyzer
-from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, list_events, small_store
 
 from fieldcam.cli.common import resolve_tag_size
 from fieldcam.dataset.importer import ImportOptions, import_pairs
 from fieldcam.errors import ExitCode
+from fieldcam.journal.events import BlockCreated, SettingChanged
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import with_block_tag_size
-from fieldcam.store.clusters import load_cluster_rows, load_records
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.queries.blocks import find_block, get_settings, get_tag_size_mm
-from fieldcam.store.read_only import open_read_only
-from fieldcam.store.rows.orchard import Block, BlockSetting
-from fieldcam.store.store import Store
+from fieldcam.session.walk import WalkConfig
+from fieldcam.store.store import Store, open_read_only
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -47,10 +43,8 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 def read_tag_size(data: Path, block: str) -> float | None:
     """Return the block's configured tag size, or None if it is not set."""
-    with closing(open_read_only(data)) as found:
-        known = find_block(found.database, block)
-        assert known is not None
-        return get_settings(found.database, known.id).get(Setting.TAG_SIZE_MM)
+    with open_read_only(data) as found:
+        return found.choose_season(block).get_settings().get(Setting.TAG_SIZE_MM)
 
 
 class RecordingPipeline:
@@ -73,13 +67,14 @@ class RecordingPipeline:
 def test_analysis_uses_tag_size_of_block(store: Store) -> None:
     """The size is looked up at analysis time, whichever code requests the analysis."""
     walk, noting = StoredWalk(store), RecordingPipeline()
-    other = store.ensure_visit(store.ensure_block(Block("South")), FIRST_DAY)
+    other = store.ensure_visit(store.ensure_block(BlockCreated("South")), FIRST_DAY)
     images = [walk.take(walk.visit(), 11), walk.take(other, 11)]
     analyst = CaptureAnalyzer(cast(Pipeline, noting), CAMERA, Settings())
     for size_mm in (30.0, 32.5):
-        store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, size_mm))
+        store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, size_mm))
         for image in images:
-            analyst.analyze(image, Expectation())
+            season = store.load_season(store.find_block_of(image.key) or "")
+            analyst.analyze(season.locate_files(season.captures[image.key]), Expectation())
     assert noting.sizes_mm == [30.0, TAG_SIZE_MM, 32.5, TAG_SIZE_MM]
 
 
@@ -87,13 +82,10 @@ def test_tracking_uses_corrected_tag_size(store: Store) -> None:
     """Tracking rescales the tag's range by the corrected size; stored results are unchanged."""
     walk = StoredWalk(store)
     walk.accept(walk.visit(), 11)
-    before = load_cluster_rows(store.database, walk.block, 11)
-    store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
-    after = load_cluster_rows(store.database, walk.block, 11)
-    assert after != before, "the cluster is tracked again"
-    near, far = (
-        load_records(store.database, each).visits[0].views[0].result.tag for each in (before, after)
-    )
+    before = walk.season
+    store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, 2 * TAG_SIZE_MM))
+    assert walk.season.compute_key(11) != before.compute_key(11), "the cluster is tracked again"
+    near, far = (each.load_scans(11)[0].views[0].result.tag for each in (before, walk.season))
     assert near is not None and far is not None
     assert near.range_mm is not None and far.range_mm == 2 * near.range_mm
 
@@ -106,10 +98,14 @@ def test_previews_use_tag_size_of_block(store: Store) -> None:
     before = setup.walk_key
     setup.set_setting(Setting.TAG_SIZE_MM, 30.0)
     assert setup.walk_key != before, "another walk begins"
-    found = with_block_tag_size(WorkerConfig(None), store.database, setup.visit)
-    assert found.settings.tag_size_mm == 30.0
+    with (
+        patch("fieldcam.session.walk.PreviewProcess") as previews,
+        patch("fieldcam.session.walk.LiveWalk"),
+    ):
+        WalkConfig(Mock(), WorkerConfig(None)).start_walk(store, setup.visit, print)
+    assert previews.call_args.args[0].settings.tag_size_mm == 30.0
     setup.undo()
-    assert setup.walk_key == before and get_tag_size_mm(store.database, walk.block) == TAG_SIZE_MM
+    assert setup.walk_key == before and walk.season.tag_size_mm == TAG_SIZE_MM
 
 
 def test_printing_tags_sets_size_of_block(tmp_path: Path, capsys: Capture) -> None:
@@ -135,7 +131,7 @@ def test_import_sets_tag_size_once(store: Store) -> None:
             list(
                 import_pairs(
                     store,
-                    Block("North"),
+                    BlockCreated("North"),
                     ImmediateAnalyzer(analyst),
                     [],
                     ImportOptions(tag_size_mm=30.0),
@@ -143,7 +139,7 @@ def test_import_sets_tag_size_once(store: Store) -> None:
             )
             == []
         )
-    assert len(fetch_rows(store.database, "SELECT id FROM block_setting")) == 1
+    assert len(list_events(store.choose_season("North"), SettingChanged)) == 1
     assert read_tag_size(store.folder.path, "North") == 30.0
 
 
@@ -155,7 +151,7 @@ def test_size_command_uses_tag_size_of_block(
     store: Store, entered_mm: float | None, block: str | None, counts_mm: float
 ) -> None:
     walk = StoredWalk(store)
-    store.append(BlockSetting(walk.block, Setting.TAG_SIZE_MM, 30.0))
+    store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, 30.0))
     arguments = Namespace(tag_size_mm=entered_mm, block=block, data=store.folder.path)
     assert resolve_tag_size(arguments) == counts_mm
 
@@ -164,8 +160,8 @@ def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:
     data, out = tmp_path / "data", tmp_path / "tags.pdf"
     argv = ("--data", data, "tags-print", out, "--block", "North", "--tag-size-mm", "900")
     assert run(capsys, *argv)[0] == ExitCode.BAD_INPUT
-    with closing(open_read_only(data)) as found:
-        assert find_block(found.database, "North") is None
+    with open_read_only(data) as found:
+        assert found.load_catalog().find_block("North") is None
 
 
 @pytest.mark.parametrize(("size_mm", "expected"), [("30", True), (str(TAG_SIZE_MM), False)])

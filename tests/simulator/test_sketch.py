@@ -36,7 +36,7 @@ def test_sizes_are_the_truth_plus_camera_error() -> None:
     off, stated = [], []
     for cluster in range(5):
         (sketch,) = drawn(cluster, 4)
-        for seen, fruit in zip(load_result(sketch.text).fruitlets, sketch.fruit, strict=True):
+        for seen, fruit in zip(load_result(sketch.content).fruitlets, sketch.fruit, strict=True):
             if seen.diameter_mm is not None and seen.sd_mm is not None:
                 off.append(seen.diameter_mm - fruit.diameter_mm(4))
                 stated.append(seen.sd_mm)
@@ -52,7 +52,7 @@ def test_fallen_fruitlets_are_not_sketched() -> None:
 @pytest.mark.parametrize("side", ["left", "right"])
 def test_tag_is_detected_at_its_reported_position(side: str) -> None:
     (sketch,) = drawn(1, 0)
-    result = load_result(sketch.text)
+    result = load_result(sketch.content)
     assert result.tag is not None
     (tag,) = detect_tags(getattr(sketch.raw, side), result.calibration)
     assert tag.id == BLOCK.clusters[1].tag_id

@@ -1,31 +1,37 @@
-"""The PostgreSQL mirror has the same rows and the same view results as SQLite."""
+"""The PostgreSQL mirror has the same rows as the SQLite tables."""
 
 import json
-import shutil
+from collections import Counter
 from collections.abc import Iterator
+from datetime import UTC, date, datetime
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import psycopg
 import pytest
 from postgres_server import postgres
-from sample_annotations import add_every_annotation
 from support.cli import Capture, assert_one_line_error, run
-from support.walks.stored import StoredWalk, small_store
+from support.walks.eventful import add_every_kind
+from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
-from fieldcam.errors import ExitCode, FieldcamError, InputError, RemoteError, RemoteUnreachableError
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.journal import insert
+from fieldcam.errors import (
+    DatabaseVersionError,
+    ExitCode,
+    FieldcamError,
+    InputError,
+    RemoteError,
+    RemoteUnreachableError,
+)
+from fieldcam.journal.events import BlockCreated, Undone, VisitNoted
 from fieldcam.store.postgres import SCHEMA, MirrorResult, update_mirror
-from fieldcam.store.rows.annotations import Note
-from fieldcam.store.schema import build_views
+from fieldcam.store.store import open_store
+from fieldcam.store.tables import TABLES
 from fieldcam.types import DataKind
 
 pytestmark = pytest.mark.integration
 
 SECRET = "hunter2"
-KEYS = ("id", "result", "capture", "fruitlet", "detection", "tag_id", "capture_id", "visit_id")
-"""The columns that identify a row of a view."""
 
 
 @pytest.fixture(scope="module")
@@ -49,63 +55,8 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
         yield StoredWalk(store)
 
 
-def run_mirror(walk: StoredWalk, address: str, kind: DataKind = DataKind.FIELD) -> MirrorResult:
-    return update_mirror(walk.store.database, kind, address)
-
-
-def to_postgres_value(value: object, mirrored: object) -> object:
-    """Convert a SQLite value to the form in which PostgreSQL returns it."""
-    if not isinstance(value, str):
-        return value
-    json_too = isinstance(mirrored, list | dict)
-    return json.loads(value) if json_too else value.replace("\0", "\N{REPLACEMENT CHARACTER}")
-
-
-def test_each_view_matches_sqlite(walk: StoredWalk, address: str) -> None:
-    add_every_annotation(walk)
-    run_mirror(walk, address)
-    assert update_mirror(walk.store.database, DataKind.FIELD, address, documents=True).new == 0
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        for name in build_views():
-            found = connection.execute(f"SELECT * FROM {name}".encode())
-            assert found.description is not None
-            columns = [column.name for column in found.description]
-            order = ", ".join(
-                str(place) for place, column in enumerate(columns, 1) if column in KEYS
-            )
-            mirrored = connection.execute(f"SELECT * FROM {name} ORDER BY {order}".encode())
-            own = walk.store.database.execute(
-                f"SELECT {', '.join(columns)} FROM {name} ORDER BY {order}"
-            ).fetchall()
-            assert own, f"{name} is empty"
-            for kept, there in zip(own, mirrored.fetchall(), strict=True):
-                assert tuple(map(to_postgres_value, kept, there)) == there, name
-
-
-def test_second_run_copies_only_new_rows(walk: StoredWalk, address: str) -> None:
-    first = run_mirror(walk, address)
-    assert first.new == first.rows > 0
-    assert run_mirror(walk, address) == MirrorResult(first.rows, 0)
-    walk.store.append(Note("Later."), Note("And later."))
-    assert run_mirror(walk, address) == MirrorResult(first.rows + 2, 2)
-
-
-def test_late_rows_fill_the_gap(walk: StoredWalk, address: str) -> None:
-    """At the office, one USB drive may arrive days after a later one."""
-    store = walk.store
-    entry = fetch_rows(store.database, "SELECT * FROM entry ORDER BY seq DESC LIMIT 1")[0]
-
-    def arrive(seq: int) -> None:
-        key = str(uuid4())
-        with store.database.conn:
-            store.database.execute("BEGIN")
-            insert(store.database, "entry", {**entry, "id": key, "kind": "note", "seq": seq})
-            insert(store.database, "note", {"id": key, "subject": None, "text": str(seq)})
-
-    arrive(entry["seq"] + 5)
-    run_mirror(walk, address)
-    arrive(entry["seq"] + 2)
-    assert run_mirror(walk, address).new == 1
+def run_mirror(walk: StoredWalk, address: str) -> MirrorResult:
+    return update_mirror(walk.store, address)
 
 
 @pytest.mark.parametrize(
@@ -137,29 +88,15 @@ def test_missing_database_is_reported(walk: StoredWalk, server: str) -> None:
         run_mirror(walk, f"{server}/none")
 
 
-def test_real_and_simulated_captures_do_not_mix(walk: StoredWalk, address: str) -> None:
+def test_real_and_simulated_captures_do_not_mix(
+    walk: StoredWalk, address: str, tmp_path: Path
+) -> None:
     run_mirror(walk, address)
-    with pytest.raises(InputError, match="holds field captures and cannot store simulated ones"):
-        run_mirror(walk, address, DataKind.SIMULATED)
-
-
-def test_a_mirror_of_a_newer_version_is_left_alone(walk: StoredWalk, address: str) -> None:
-    run_mirror(walk, address)
-    with psycopg.connect(address) as connection:
-        connection.execute(f"UPDATE {SCHEMA}.mirror_state SET version = 999".encode())
-    with pytest.raises(RemoteError, match="newer version of fieldcam"):
-        run_mirror(walk, address)
-
-
-def test_views_of_earlier_version_are_recreated(walk: StoredWalk, address: str) -> None:
-    run_mirror(walk, address)
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        connection.execute("DROP VIEW current_count CASCADE")
-        connection.execute("CREATE VIEW current_count AS SELECT 1 AS other")
-        connection.execute("UPDATE mirror_state SET digest = 'earlier'")
-    run_mirror(walk, address)
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        assert connection.execute("SELECT capture, living FROM current_count").fetchall() == []
+    with (
+        open_store(tmp_path / "demo", DataKind.SIMULATED) as demo,
+        pytest.raises(InputError, match="simulated"),
+    ):
+        update_mirror(demo, address)
 
 
 def test_missing_write_permission_is_reported(walk: StoredWalk, address: str) -> None:
@@ -176,7 +113,7 @@ def test_command_reports_row_count(capsys: Capture, walk: StoredWalk, address: s
     assert code == ExitCode.OK
     assert out.startswith("PostgreSQL at 127.0.0.1 has ") and "SET search_path TO fieldcam" in err
     code, out, _ = run(capsys, "office", "mirror", address, "--data", folder, "--json")
-    assert json.loads(out)["new"] == 0
+    assert json.loads(out)["blocks"] == 0
 
 
 def test_command_never_prints_a_password(capsys: Capture, tmp_path: Path) -> None:
@@ -186,25 +123,6 @@ def test_command_never_prints_a_password(capsys: Capture, tmp_path: Path) -> Non
     assert SECRET not in found[2]
 
 
-def test_a_mirror_made_by_version_0_1_0_is_refused(walk: StoredWalk, address: str) -> None:
-    with psycopg.connect(address, autocommit=True) as connection:
-        connection.execute("CREATE SCHEMA fieldcam; CREATE TABLE fieldcam.reading (id text)")
-    with pytest.raises(RemoteError, match=r"0\.3\.0"):
-        update_mirror(walk.store.database, DataKind.FIELD, address)
-
-
-def test_restored_folder_is_mirrored_completely(tmp_path: Path, address: str) -> None:
-    folder, copy = tmp_path / "laptop", tmp_path / "yesterday"
-    small_store(folder).close()
-    shutil.copytree(folder, copy)
-    for path, text in ((folder, "lost"), (copy, "new")):
-        with small_store(path) as store:
-            store.append(Note(text))
-            update_mirror(store.database, DataKind.FIELD, address)
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        assert set(connection.execute("SELECT text FROM note")) == {("lost",), ("new",)}
-
-
 def test_schema_that_was_prepared_by_an_administrator_is_used(
     walk: StoredWalk, address: str
 ) -> None:
@@ -212,8 +130,8 @@ def test_schema_that_was_prepared_by_an_administrator_is_used(
         connection.execute("CREATE ROLE crew LOGIN")
         connection.execute(f"CREATE SCHEMA {SCHEMA} AUTHORIZATION crew".encode())
         connection.execute(f"COMMENT ON SCHEMA {SCHEMA} IS 'Sizes from the laptops'".encode())
-    assert run_mirror(walk, address.replace("office@", "crew@")).new > 0
-    assert run_mirror(walk, address.replace("office@", "crew@")).new == 0
+    assert run_mirror(walk, address.replace("office@", "crew@")).blocks > 0
+    assert run_mirror(walk, address.replace("office@", "crew@")).blocks == 0
 
 
 @pytest.mark.parametrize("encoding", ["SQL_ASCII", "WIN1252"])
@@ -221,23 +139,66 @@ def test_other_encoding_works_or_is_reported(walk: StoredWalk, server: str, enco
     with psycopg.connect(f"{server}/postgres", autocommit=True) as connection:
         options = f"ENCODING '{encoding}' LOCALE 'C' TEMPLATE template0"
         connection.execute(f"CREATE DATABASE {encoding} {options}".encode())
-    walk.store.append(Note("\N{GREEN APPLE}"))
+    walk.store.append(VisitNoted(walk.visit(), "\N{GREEN APPLE}"))
     address = f"{server}/{encoding.lower()}"
     if encoding == "WIN1252":
         with pytest.raises(FieldcamError, match="UTF8"):
             run_mirror(walk, address)
     else:
-        assert [run_mirror(walk, address).new > 0 for _ in range(2)] == [True, False]
+        assert [run_mirror(walk, address).blocks > 0 for _ in range(2)] == [True, False]
 
 
-def test_readers_keep_their_grants_when_views_change(walk: StoredWalk, address: str) -> None:
-    run_mirror(walk, address)
+def query(address: str, sql: str) -> list[tuple[Any, ...]]:
     with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        connection.execute("CREATE ROLE reader")
-        connection.execute("GRANT SELECT ON current_capture TO reader")
-        connection.execute("UPDATE mirror_state SET digest = 'earlier'")
+        found = connection.execute(sql.encode())
+        return found.fetchall() if found.description else []
+
+
+def to_sqlite_value(value: object) -> object:
+    if isinstance(value, date):
+        return (value.astimezone(UTC) if isinstance(value, datetime) else value).isoformat()
+    return value.replace("\N{REPLACEMENT CHARACTER}", "\0") if isinstance(value, str) else value
+
+
+def test_each_table_matches_sqlite(walk: StoredWalk, address: str) -> None:
+    add_every_kind(walk)
     run_mirror(walk, address)
-    with psycopg.connect(address, options=f"-c search_path={SCHEMA}") as connection:
-        sql = "SELECT has_table_privilege('reader', %s, 'SELECT')"
-        assert connection.execute(sql, ["current_capture"]).fetchone() == (True,)
-        assert connection.execute(sql, ["measurements"]).fetchone() == (False,)
+    for name, columns in TABLES.items():
+        sql = f"SELECT {', '.join(columns)} FROM {name}"
+        mirrored = Counter(tuple(map(to_sqlite_value, row)) for row in query(address, sql))
+        assert mirrored and mirrored == Counter(select(walk.store, sql)), name
+
+
+def test_second_run_copies_only_the_changed_blocks(walk: StoredWalk, address: str) -> None:
+    visit = walk.visit()
+    walk.store.ensure_visit(walk.store.ensure_block(BlockCreated("South")), FIRST_DAY)
+    assert [run_mirror(walk, address) for _ in range(2)] == [MirrorResult(2, 2), MirrorResult(2, 0)]
+    note = walk.store.append(VisitNoted(visit, "Later."))
+    assert run_mirror(walk, address) == MirrorResult(3, 1)
+    walk.store.append(Undone(note))
+    assert run_mirror(walk, address) == MirrorResult(2, 1)
+
+
+def test_mirror_of_an_earlier_version_is_refused(walk: StoredWalk, address: str) -> None:
+    query(address, "CREATE SCHEMA fieldcam; CREATE TABLE fieldcam.entry (id text)")
+    with pytest.raises(DatabaseVersionError, match=r"0\.4\.0"):
+        run_mirror(walk, address)
+
+
+def test_two_data_folders_share_a_mirror(tmp_path: Path, address: str) -> None:
+    for name in ("North", "South"):
+        with small_store(tmp_path / name) as store:
+            store.ensure_visit(store.ensure_block(BlockCreated(name)), FIRST_DAY)
+            update_mirror(store, address)
+    assert query(address, "SELECT block FROM visits ORDER BY 1") == [("North",), ("South",)]
+
+
+def test_readers_keep_their_grants_when_a_column_is_added(walk: StoredWalk, address: str) -> None:
+    run_mirror(walk, address)
+    query(address, "CREATE ROLE reader; GRANT SELECT ON fruitlets TO reader")
+    query(address, "ALTER TABLE fruitlets DROP marks")
+    run_mirror(walk, address)
+    assert query(address, "SELECT marks FROM fruitlets") == []
+    assert query(address, "SELECT has_table_privilege('reader', 'fruitlets', 'SELECT')") == [
+        (True,)
+    ]

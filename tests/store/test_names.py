@@ -9,10 +9,9 @@ from support.sync import Laptop, Office
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.journal.events import BlockCreated
 from fieldcam.session.setup import WalkSetup
 from fieldcam.spreadsheets.routes import read_route
-from fieldcam.store.queries.blocks import find_block, get_trees, list_blocks
-from fieldcam.store.rows.orchard import Block, Operator, Tree
 from fieldcam.store.store import Store
 from fieldcam.tui.dialogs import answers
 
@@ -27,18 +26,13 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 def test_names_stored_unnormalized_are_found_by_every_spelling(store: Store) -> None:
-    block, operator = store.append(Block(NFD), Operator(NFD))
-    (tree,) = store.append(Tree(block, NFD))
-    for name in (NFC, *SPELLINGS):
-        assert store.ensure_block(Block(name)) == block
-        assert store.ensure_tree(block, name) == tree
-        assert store.sign_in(name) == operator
+    block = store.append(BlockCreated(NFD))
+    assert {store.choose_season(name).block.id for name in (NFC, *SPELLINGS)} == {block}
 
 
 def test_two_stored_spellings_are_one_block(store: Store) -> None:
-    stored = store.append(Block(NFC), Block(NFD))[:1]
-    found = [find_block(store.database, each.name) for each in list_blocks(store.database)]
-    assert {each.id for each in found if each is not None} == set(stored)
+    stored = store.append(BlockCreated(NFC)), store.append(BlockCreated(NFD))
+    assert [set(each.members) for each in store.load_catalog().blocks] == [set(stored)]
 
 
 def test_setup_treats_every_spelling_as_one_name(store: Store) -> None:
@@ -55,16 +49,15 @@ def test_setup_treats_every_spelling_as_one_name(store: Store) -> None:
 def test_route_import_finds_the_block_and_tree(capsys: Capture, tmp_path: Path) -> None:
     route, data = tmp_path / "route.csv", tmp_path / "data"
     with small_store(data) as store:
-        (block,) = store.append(Block(NFD))
-        (tree,) = store.append(Tree(block, NFD))
+        block = store.append(BlockCreated(NFD))
     lines = (f"{name},{tag}\n" for tag, name in enumerate((NFC, *SPELLINGS)))
     route.write_text("tree,tag\n" + "".join(lines), encoding="utf-8")
     for name in (NFC, *SPELLINGS):
         code, _, _ = run(capsys, "route", "import", route, "--block", name, "--data", data)
         assert code == ExitCode.OK
     with small_store(data) as store:
-        assert [each.id for each in list_blocks(store.database)] == [block]
-        assert list(get_trees(store.database, block)) == [tree]
+        assert [each.id for each in store.load_catalog().blocks] == [block]
+        assert store.load_season(block).trees == (NFC,)
 
 
 def test_an_invisible_tree_name_is_rejected(tmp_path: Path) -> None:
@@ -79,9 +72,9 @@ def test_the_office_merges_spellings_from_different_laptops(tmp_path: Path) -> N
     for number, name in enumerate((NFD, NFC, "S\u00fcdhang  2")):
         laptop = Laptop(tmp_path / f"laptop{number}")
         with laptop.opened() as store:
-            store.append(Block(name, orchard=name, variety=name))
+            store.append(BlockCreated(name, orchard=name, variety=name))
         office.admit(laptop)
         laptop.send(inbox)
     office.ingest(inbox)
     with office.opened() as store:
-        assert [each.name for each in list_blocks(store.database)] == [NFC]
+        assert [each.name for each in store.load_catalog().blocks] == [NFC]

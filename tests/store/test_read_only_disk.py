@@ -1,24 +1,22 @@
 """A data folder on a read-only disk can be opened for reading."""
 
 import shutil
-from contextlib import closing
 from pathlib import Path
 
 import pytest
 from support.read_only_folders import read_only
 from support.walks.grown import grown_field
-from support.walks.stored import StoredWalk, small_store, unpack_old_version
+from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import StorageError
-from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.read_only import open_read_only
-from fieldcam.store.store import open_store
+from fieldcam.store.connection import connect_read_only
+from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import DataKind
 
 
 def count_captures(folder: Path) -> int:
-    with closing(open_read_only(folder)) as store:
-        return len(fetch_rows(store.database, "SELECT id FROM capture"))
+    with open_read_only(folder) as store:
+        return len(store.choose_season(None).captures)
 
 
 def test_intact_folder_is_readable(tmp_path: Path) -> None:
@@ -39,8 +37,3 @@ def test_wal_left_by_crash_is_read(tmp_path: Path) -> None:
         with pytest.raises(StorageError):
             connect_read_only(place / "fieldcam.db")
         assert count_captures(place) == 1
-
-
-def test_older_schema_is_readable(tmp_path: Path) -> None:
-    with read_only(unpack_old_version(tmp_path) / "laptop") as place:
-        assert count_captures(place) == 12

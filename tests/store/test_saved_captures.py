@@ -8,13 +8,12 @@ import numpy as np
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from support.walks.stored import START, raw_pair
+from support.walks.stored import START, raw_pair, save
 
 from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.io.images_raw import decode_raw, encode_raw
 from fieldcam.store.captures import load_raw
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.folder import open_data_folder, resolve_data_path
+from fieldcam.store.folder import LOG_NAME, open_data_folder, resolve_data_path
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, PixelFormat, RawPair
 
@@ -29,14 +28,14 @@ def test_saved_pair_round_trips(
     taken_at = START + timedelta(milliseconds=250)
     raw = replace(raw_pair(shape=shape), taken_at=taken_at, pixel_format=pixel_format)
     with open_store(tmp_path, DataKind.FIELD) as store:
-        back = load_raw(store.save(raw))
+        back = load_raw(save(store, raw))
     for field in fields(RawPair):
         np.testing.assert_array_equal(getattr(back, field.name), getattr(raw, field.name))
 
 
 def test_identical_images_are_deduplicated(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
-        first, second = store.save(raw_pair()), store.save(raw_pair())
+        first, second = save(store, raw_pair()), save(store, raw_pair())
     assert first.left == second.left
     assert first.key != second.key
     assert len(list((tmp_path / "objects").rglob("*.pgm"))) == 2
@@ -45,29 +44,27 @@ def test_identical_images_are_deduplicated(tmp_path: Path) -> None:
 def test_simulated_and_real_captures_do_not_mix(tmp_path: Path) -> None:
     field, demo = tmp_path / "field", tmp_path / "demo"
     with open_store(field, DataKind.FIELD) as store, pytest.raises(StorageError):
-        store.save(raw_pair(simulated=True))
+        save(store, raw_pair(simulated=True))
     with pytest.raises(StorageError):
         open_store(field, DataKind.SIMULATED)
     with open_store(demo, DataKind.SIMULATED) as store, pytest.raises(StorageError):
-        store.save(raw_pair())
+        save(store, raw_pair())
 
 
-def test_row_is_written_after_images_and_sidecar(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_event_is_written_after_the_images(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     written: list[tuple[str, int]] = []
     rename = Path.replace
 
     with open_store(tmp_path, DataKind.FIELD) as store:
 
         def remember(self: Path, target: Path) -> Path:
-            known = len(fetch_rows(store.database, "SELECT id FROM capture"))
+            known = (tmp_path / LOG_NAME).read_text().count("Captured")
             written.append((target.suffix, known))
             return rename(self, target)
 
         monkeypatch.setattr(Path, "replace", remember)
-        store.save(raw_pair())
-    assert written == [(".pgm", 0), (".pgm", 0), (".json", 0)]
+        save(store, raw_pair())
+    assert written == [(".pgm", 0), (".pgm", 0)]
 
 
 @pytest.mark.parametrize("text", ["", "{}", "[]", '{"kind": "other"}'])
@@ -90,7 +87,7 @@ def test_data_folder_location(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 def test_missing_capture_files_raise_a_storage_error(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
-        saved = store.save(raw_pair())
+        saved = save(store, raw_pair())
     saved.right.unlink()
     with pytest.raises(StorageError):
         load_raw(saved)
@@ -121,11 +118,11 @@ def test_fuzz_raw_images_decode_or_give_clean_error(noise: bytes, cut: int) -> N
 
 def test_a_corrupt_copy_is_not_read(tmp_path: Path) -> None:
     with open_store(tmp_path, DataKind.FIELD) as store:
-        saved = store.save(raw_pair())
+        saved = save(store, raw_pair())
         content = bytearray(saved.right.read_bytes())
         content[-1] ^= 1
         saved.right.write_bytes(content)
         with pytest.raises(ImageReadError, match="right image of this photo is corrupted"):
             load_raw(saved)
-        store.save(raw_pair())
+        save(store, raw_pair())
         load_raw(saved)

@@ -28,11 +28,11 @@ def small_disk(tmp_path: Path) -> Path:
 def check_killed(folder: Path, rounds: int, note: Callable[[str], None]) -> None:
     result = run_for_json([*ROUNDS.split(), "kill", str(folder), str(rounds), "1"])
     note(
-        f"store: {rounds} kills, {result['acknowledged']} captures saved,"
-        f" {result['lost']} lost, {result['taken_up']} more taken up from their files."
+        f"store: {rounds} kills, {result['acknowledged']} captures and corrections saved,"
+        f" {result['lost']} lost."
     )
     assert result["acknowledged"] > 0
-    assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
+    assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, 0)
 
 
 @pytest.fixture
@@ -61,13 +61,13 @@ def test_a_full_disk_loses_nothing(small_disk: Path) -> None:
     result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} full {small_disk}")
     assert (result["captures"], result["rows"]) == ("StorageFullError", "StorageFullError")
     assert result["acknowledged"] > 0
-    assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, False)
+    assert (result["lost"], result["broken"], result["gaps"]) == (0, 0, 0)
 
 
 def test_disk_that_is_full_at_startup_is_readable(small_disk: Path) -> None:
     result = run_on_small_disk(small_disk, "2m", f"{ROUNDS} begin-full {small_disk}")
-    assert result["opened"] and result["left"] > 0
-    assert result["loose"] == result["left"]
+    assert result["opened"] and result["messages"]
+    assert result["later"] == []
 
 
 def test_read_only_disk_is_reported_and_readable(small_disk: Path) -> None:

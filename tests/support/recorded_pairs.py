@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 
 from fieldcam.errors import FieldcamError
+from fieldcam.journal.events import BlockCreated
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,
@@ -70,7 +71,8 @@ def save(folder: Path, pair: StereoPair) -> SavedCapture:
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
     raw = RawPair(pair.left, pair.right, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1)
     with open_store(folder, DataKind.FIELD) as store:
-        return store.save(raw)
+        block = store.ensure_block(BlockCreated("North"))
+        return store.save(raw, store.ensure_visit(block, taken_at.date()))
 
 
 class Encoding:

@@ -71,7 +71,7 @@ def write_video(path: Path, frames: Iterable[ImageU8], frames_per_s: float = FRA
 def choose_views(video: Path, calibration: Path) -> list[tuple[int, float]]:
     """Return the tag and time of each view that an import would take, on an open route."""
     checked = check_video(video, calibration, VISITS[0].day, video.parent)
-    views = ViewChooser(checked, WalkRoute("", "", ())).iter_views()
+    views = ViewChooser(checked, WalkRoute(())).iter_views()
     return [(tag_id, frame.timestamp_ns / 1e9) for tag_id, frame in views]
 
 

@@ -21,7 +21,9 @@ from textual.widget import Widget
 from textual.widgets import Input
 from textual.worker import WorkerCancelled
 
+from fieldcam.session.messages import Changed, Listener, Message
 from fieldcam.session.setup import WalkSetup
+from fieldcam.session.state import WalkState
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE
@@ -29,8 +31,6 @@ from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
 from fieldcam.tui.widgets.pictures import Drawn, Picture
-from fieldcam.types.events import Changed, Listener, LiveEvent
-from fieldcam.types.state import WalkState
 from support.factories.states import StubWalk
 from support.pinned import GOLDEN, WRITE
 
@@ -128,7 +128,7 @@ class AppDriver:
         )
         self.pilot: Pilot[None]
 
-    async def send(self, *events: LiveEvent | WalkState) -> None:
+    async def send(self, *events: Message | WalkState) -> None:
         """Post events as the walk's threads do, and wait until they are shown."""
         for event in events:
             self._listener(Changed(event) if isinstance(event, WalkState) else event)

@@ -12,7 +12,7 @@ import numpy as np
 from fieldcam.errors import ImageReadError, ModelError
 from fieldcam.types import AnalysisResult, Detection, Expectation, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
-from fieldcam.types.serialization import dump_result
+from fieldcam.types.serialization import dump_json
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.main import serve
 from support.factories.results import made_fruitlet, make_analysis_result
@@ -116,9 +116,9 @@ class Scripted:
         return made_fruitlet(0, get_center_px(at_px))
 
 
-def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> str:
+def read_scripted(setup: WorkerConfig, saved: SavedCapture, expectation: Expectation) -> bytes:
     """Run the scripted analysis in a pool worker."""
-    return dump_result(Scripted(setup).analyze(saved, expectation))
+    return dump_json(Scripted(setup).analyze(saved, expectation))
 
 
 class Untouched(Scripted):

@@ -16,18 +16,26 @@ from export.simulator.sketch import (
     sketch_visits,
 )
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.dataset.numbers import update_fruitlet_numbers
 from fieldcam.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.growth.rates import NOISE
+from fieldcam.journal.entries import Moment
+from fieldcam.journal.events import (
+    BlockCreated,
+    Calipered,
+    Decided,
+    Missing,
+    Numbered,
+    PhotoNoted,
+    Pixel,
+    SettingChanged,
+    Sprayed,
+    TagCorrected,
+    WalkOpened,
+)
+from fieldcam.session.actions.scans import to_pixel
 from fieldcam.session.blocks import import_route
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.rows.annotations import Decision, Note, TagCorrection
-from fieldcam.store.rows.base import Moment, Row
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize, MissingFruitlet
-from fieldcam.store.rows.orchard import Block, BlockSetting, Spray
-from fieldcam.store.rows.walk import Event, EventKind
 from fieldcam.store.store import Store, open_store
+from fieldcam.store.tables import update_tables
 from fieldcam.types import (
     Action,
     Answer,
@@ -56,7 +64,7 @@ PER_ROW, STEP_M, BETWEEN_ROWS_M = 5, 14.0, 20.0
 """The tagged trees per row, their spacing, and the distance between sampled rows."""
 GPS_ERROR_M = 1.5
 _KILLED_FRACTION = 0.6
-BLOCK = Block("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
+BLOCK = BlockCreated("Hollow", "The made-up orchard", "Gala", FIRST_DAY.year)
 GIRTHS_MM = (128, 141, 133, 126, 145, 138, 122, 130, 137, 119)
 """The trunk girth of each tree."""
 SPRAYS = (("ATS", "1.5 %"), ("6-BA", "150 ppm"))
@@ -137,7 +145,7 @@ class SeasonClock:
     def __call__(self) -> Moment:
         """Return the next timestamp."""
         since = self.at - FIRST_DAY + timedelta(days=-SPRAY_DAYS[0])
-        return Moment(self.at, 0, "season", since // timedelta(microseconds=1) * 1000)
+        return Moment(self.at, "season", since // timedelta(microseconds=1) * 1000)
 
 
 def write_season(path: Path) -> None:
@@ -147,9 +155,9 @@ def write_season(path: Path) -> None:
     """
     clock = SeasonClock()
     with open_store(path, DataKind.SIMULATED, clock) as store:
-        store.sign_in(OPERATOR)
+        store.operator = OPERATOR
         _SeasonWriter(store, clock, plan_block()).write()
-        update_fruitlet_numbers(store)
+        update_tables(store)
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,13 +171,13 @@ class _SeasonCapture:
 
 
 class _SeasonWriter:
-    """A writer of the season's rows in chronological order."""
+    """A writer of the season's events in chronological order."""
 
     def __init__(self, store: Store, clock: SeasonClock, plan: BlockPlan) -> None:
         self._store, self._clock, self._plan = store, clock, plan
         self._block = store.ensure_block(BLOCK)
-        self._first_seen: dict[tuple[int, int], tuple[EntryId, int]] = {}
-        """The result and detection that first showed each fruitlet, by cluster and true ID."""
+        self._first_seen: dict[tuple[int, int], tuple[EntryId, Pixel]] = {}
+        """The capture and pixel that first showed each fruitlet, by cluster and true ID."""
         self._camera = store.save_calibration(
             format_rectified_calibration(downsample_calibration(get_calibration(plan)))
         )
@@ -184,21 +192,21 @@ class _SeasonWriter:
         ]
         for number, day in enumerate(DAYS):
             of_day = [each for each in taken if each.visit == number]
-            self._store.transact(self._write_visit, FIRST_DAY + timedelta(days=day), of_day)
+            self._write_visit(FIRST_DAY + timedelta(days=day), of_day)
 
     def _set_up(self) -> None:
         """Store the demo block's route, settings and trunk girths."""
         tags = [cluster.tag_id for cluster in self._plan.clusters]
         stops = (PlannedStop(_get_tree_label(at), tag_id) for at, tag_id in enumerate(tags))
         import_route(self._store, self._block, PlannedRoute(tuple(stops), ()))
-        self._store.append(*(BlockSetting(self._block, *each) for each in CROP_PLAN.items()))
+        self._store.append(*(SettingChanged(self._block, *each) for each in CROP_PLAN.items()))
         for tree, girth_mm in zip(
-            get_trees(self._store.database, self._block), GIRTHS_MM, strict=True
+            self._store.load_season(self._block).trees, GIRTHS_MM, strict=True
         ):
-            self._store.append(BlockSetting(self._block, Setting.TRUNK_GIRTH_MM, girth_mm, tree))
+            self._store.append(SettingChanged(self._block, Setting.TRUNK_GIRTH_MM, girth_mm, tree))
         for day, spray in zip(SPRAY_DAYS, SPRAYS, strict=True):
             sprayed_on = (FIRST_DAY + timedelta(days=day)).date()
-            self._store.append(Spray(self._block, sprayed_on, *spray))
+            self._store.append(Sprayed(self._block, sprayed_on, *spray))
 
     def _render_cluster(self, cluster: int) -> Iterator[_SeasonCapture]:
         """Yield a simulated capture for each visit of the cluster with this index.
@@ -216,7 +224,7 @@ class _SeasonWriter:
     def _write_visit(self, starts: datetime, taken: list[_SeasonCapture]) -> None:
         self._clock.at = starts
         visit = self._store.ensure_visit(self._block, starts.date())
-        self._store.append(Event(EventKind.VISIT_OPENED, visit))
+        self._store.append(WalkOpened(self._block, visit))
         for each in taken:
             self._clock.at = each.sketch.raw.taken_at
             self._write_capture(visit, each)
@@ -233,43 +241,44 @@ class _SeasonWriter:
             calibration=self._camera,
             position=simulate_position(taken.cluster, taken.visit),
         ).key
-        encoded = parse_result(sketch.text)
-        (result_id,) = store.append(build_result_row(capture, encoded, 0.0))
-        if encoded.parsed.tag is not None and encoded.parsed.tag.id != tag_id:
-            store.append(TagCorrection(capture, tag_id), why=LOST_NOTE)
+        encoded = parse_result(sketch.content)
+        store.save_result(capture, encoded, 0.0)
+        if encoded.decoded.tag is not None and encoded.decoded.tag.id != tag_id:
+            store.append(TagCorrected(capture, tag_id), why=LOST_NOTE)
+        pixels = [to_pixel(each.center_px) for each in encoded.decoded.fruitlets]
         last = taken.visit == len(DAYS) - 1
-        rows: list[Row] = []
         if not (last and taken.cluster == UNDECIDED):
-            rows += [Decision(capture, Action.ACCEPT), *self._iter_falls(visit, taken)]
-        for index, each in enumerate(sketch.fruit):
-            self._first_seen.setdefault((taken.cluster, each.id), (result_id, index))
+            store.append(Decided(capture, Action.ACCEPT), *self._iter_falls(visit, taken))
+        for each, at_px in zip(sketch.fruit, pixels, strict=False):
+            self._first_seen.setdefault((taken.cluster, each.id), (capture, at_px))
         if last and taken.cluster in FROST_CHECKED_CLUSTERS:
-            rows.append(Note(FROST_NOTE, capture))
+            store.append(PhotoNoted(capture, FROST_NOTE))
         if taken.cluster in CHECKED and taken.visit in (0, len(DAYS) - 1):
-            rows += self._iter_caliper_rows(result_id, taken)
-        store.append(*rows)
+            for each, at_px, size_mm in zip(
+                sketch.fruit, pixels, self._measure(taken), strict=False
+            ):
+                store.append(
+                    Calipered(visit, tag_id, number=each.id + 1, diameter_mm=size_mm),
+                    Numbered(capture, at_px, tag_id, each.id + 1, is_confirmed=True),
+                )
 
-    def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
+    def _iter_falls(self, visit: EntryId, taken: _SeasonCapture) -> Iterator[Missing]:
         """Yield the operator's answer for each fruitlet that fell since the previous visit."""
         since, day = DAYS[max(taken.visit - 1, 0)], DAYS[taken.visit]
         cluster = self._plan.clusters[taken.cluster]
         for each in cluster.fruitlets:
             seen = self._first_seen.get((taken.cluster, each.id))
             if seen is not None and since < each.falls_on_day <= day:
-                yield MissingFruitlet(visit, cluster.tag_id, *seen, Answer.FALLEN)
+                yield Missing(
+                    visit, cluster.tag_id, number=each.id + 1, seen_at=seen, answer=Answer.FALLEN
+                )
 
-    def _iter_caliper_rows(self, result_id: EntryId, taken: _SeasonCapture) -> Iterator[Row]:
-        """Yield database rows for a capture's simulated caliper sizes (true size plus noise)."""
-        day, fruit = DAYS[taken.visit], taken.sketch.fruit
-        tag_id = self._plan.clusters[taken.cluster].tag_id
-        true = np.array([each.diameter_mm(day) for each in fruit])
+    def _measure(self, taken: _SeasonCapture) -> list[float]:
+        """Return a capture's simulated caliper sizes in mm: the true ones plus noise."""
+        day = DAYS[taken.visit]
+        true = np.array([each.diameter_mm(day) for each in taken.sketch.fruit])
         rng = np.random.default_rng([self._plan.seed, taken.cluster, day])
-        measured = true + NOISE[SizeSource.CALIPERS].sample(rng, true)
-        on = taken.sketch.raw.taken_at.date()
-        for number, (each, size) in enumerate(zip(fruit, measured, strict=True)):
-            name = str(each.id + 1)
-            yield CaliperIdentity(result_id, number, name)
-            yield CaliperSize(self._block, tag_id, on, name, round(float(size), 2))
+        return [round(float(mm), 2) for mm in true + NOISE[SizeSource.CALIPERS].sample(rng, true)]
 
 
 def _get_tree_label(cluster: int) -> str:

@@ -1,12 +1,13 @@
 """A scripted worker process, and a recorder for its supervisor's status updates."""
 
 import threading
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol
 
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.errors import FieldcamError
-from fieldcam.types import Expectation, SavedCapture
+from fieldcam.types import Expectation, Exposure, PixelFormat, SavedCapture
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
 
@@ -23,7 +24,9 @@ def scripted(work: str) -> tuple[str, ...]:
 
 
 def pair(key: str, left: Path = Path("left.pgm")) -> SavedCapture:
-    return SavedCapture(key, left, Path("right.pgm"), Path("record.json"))
+    return SavedCapture(
+        key, left, Path("right.pgm"), Exposure(PixelFormat.BAYER_RG8, datetime.now(UTC))
+    )
 
 
 class Watched:
@@ -66,7 +69,7 @@ class Watched:
 
     def reads(self, key: str = "nothing") -> bool:
         result = self.submit(pair(key), Expectation(7, 4)).result(LONG_S)
-        return result.parsed.expectation == Expectation(7, 4) and len(result.parsed.target) == 1
+        return result.decoded.expectation == Expectation(7, 4) and len(result.decoded.target) == 1
 
 
 class Watch(Protocol):

@@ -1,28 +1,26 @@
 """Laptops and an office in temporary folders, for sync tests."""
 
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from itertools import count
 from pathlib import Path
-from typing import Any
 from zlib import crc32
 
 from pytest import MonkeyPatch
 
-from fieldcam.store.connection import connect_read_only, fetch_rows
-from fieldcam.store.folder import find_database
-from fieldcam.store.ingest import Trust
-from fieldcam.store.rows.orchard import DeviceName
-from fieldcam.store.rows.walk import CapturePosition
+from fieldcam.journal.events import DeviceNamed
 from fieldcam.store.signing import format_fingerprint
-from fieldcam.store.store import Store
+from fieldcam.store.store import Store, open_read_only
 from fieldcam.sync.office import ingest_inbox
 from fieldcam.sync.pull import PullResult, pull_remote
 from fieldcam.sync.push import PushProgress, push_folder
 from fieldcam.sync.remotes import open_inbox, open_remote
 from fieldcam.sync.state import trust_office
 from fieldcam.sync.status import SyncStatus, compute_sync_status
-from support.walks.stored import SteppingClock, StoredWalk, small_store
+from fieldcam.types import Position
+from support.walks.stored import SteppingClock, StoredWalk, select, small_store
+
+POSITION = Position(42.2531, -72.3601, 2.5, 0.4)
 
 
 def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
@@ -54,22 +52,20 @@ class Laptop:
         with self.opened() as store:
             made = StoredWalk(store, self._seeds)
             visit = made.visit(days_later)
-            taken = [made.accept(visit, tag) for tag in tags]
-            store.append(*(CapturePosition(key, 42.2531, -72.3601, 2.5, 0.4) for key in taken))
-            return taken
+            return [made.accept(visit, tag, position=POSITION) for tag in tags]
 
     def send(self, target: Path | str) -> list[PushProgress]:
         with self.opened() as store:
-            steps = push_folder(store.folder, store.database, open_remote(str(target)), str(target))
+            steps = push_folder(store, open_remote(str(target)), str(target))
             return list(steps)
 
     def pull(self, target: Path | str) -> PullResult:
         with self.opened() as store:
-            return pull_remote(store, open_remote(str(target)), Trust(lambda device: True))
+            return pull_remote(store, open_remote(str(target)), lambda device: True)
 
     def get_sync_status(self) -> SyncStatus:
         with self.opened() as store:
-            return compute_sync_status(store.database, self.path)
+            return compute_sync_status(store)
 
     @property
     def device(self) -> str:
@@ -86,7 +82,7 @@ class Office(Laptop):
 
     def admit(self, *laptops: Laptop) -> None:
         with self.opened() as store:
-            store.append(*(DeviceName(each.device, each.path.name) for each in laptops))
+            store.append(*(DeviceNamed(each.device, each.path.name) for each in laptops))
         for each in laptops:
             trust_office(each.path, self.fingerprint)
 
@@ -95,16 +91,11 @@ class Office(Laptop):
             return ingest_inbox(store, open_inbox(str(inbox)))
 
 
-def content(folder: Path) -> dict[str, dict[str, Any]]:
-    """Return all rows that a laptop wrote by ID, regardless of their assigned device."""
-    with closing(connect_read_only(find_database(folder))) as database:
-        kinds = {
-            row["id"]: row["kind"] for row in fetch_rows(database, "SELECT id, kind FROM entry")
-        }
+def content(folder: Path) -> set[str]:
+    """Return the IDs of the entries that hold somebody's work. An ID is the hash of its entry."""
+    with open_read_only(folder) as store:
         return {
-            row["id"]: row
-            for kind in set(kinds.values())
-            for row in fetch_rows(database, f"SELECT * FROM {kind}")
+            key for (key,) in select(store, "SELECT id FROM journal WHERE kind <> 'DeviceAdded'")
         }
 
 

@@ -49,7 +49,7 @@ def serve_inbox(folder: Path, inbox: Path) -> Iterator[Path]:
     (programs / "ssh").chmod(0o755)
     if os.geteuid() == 0:
         Path("/run/sshd").mkdir(exist_ok=True)
-    with (folder / "log").open("w") as log:
+    with (folder / "journal").open("w") as log:
         server = subprocess.Popen([SSHD, "-D", "-e", "-f", str(folder / "sshd")], stderr=log)
         try:
             _wait(port)

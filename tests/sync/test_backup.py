@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pytest
 from support.sync import Laptop, content, images
+from support.walks.stored import tamper
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.connection import write_transaction
-from fieldcam.store.rows.annotations import Note
 
 Capture = pytest.CaptureFixture[str]
 
@@ -29,14 +28,14 @@ def test_new_machine_restores_everything(tmp_path: Path, laptop: Laptop, capsys:
     copy = tmp_path / "copy"
     for _ in range(2):
         assert back_up(laptop, copy) == ExitCode.OK
-        assert "holds all photos and records: 4 files, all verified" in capsys.readouterr().out
+        assert "holds all photos and records: 6 files, all verified" in capsys.readouterr().out
     new = Laptop(tmp_path / "new")
     new.pull(copy)
-    assert content(new.path).items() >= content(laptop.path).items()
+    assert content(new.path) >= content(laptop.path)
     assert images(new.path) == images(laptop.path)
 
 
-@pytest.mark.parametrize("kind", ["objects", "log"])
+@pytest.mark.parametrize("kind", ["objects", "journal"])
 @pytest.mark.parametrize("harm", [lambda f: f.write_bytes(b"x"), Path.unlink], ids=["torn", "gone"])
 def test_corrupt_file_in_backup_is_rewritten(
     tmp_path: Path, laptop: Laptop, kind: str, harm: Callable[[Path], object]
@@ -90,14 +89,14 @@ def test_unreachable_remotes_do_not_block_others(
 
 def test_truncated_log_is_sent_again(tmp_path: Path, laptop: Laptop) -> None:
     laptop.send(stick := tmp_path / "stick")
-    (log,) = stick.glob("log/*/*")
+    (log,) = stick.glob("journal/*/*")
     whole = log.read_bytes()
     log.write_bytes(whole[:-100])
     laptop.send(stick)
     assert log.read_bytes() == whole
 
 
-@pytest.mark.parametrize("which", ["objects/*/*", "log/*/*"])
+@pytest.mark.parametrize("which", ["objects/*/*", "journal/*/*"])
 def test_backup_can_be_verified_and_is_never_recovered(
     tmp_path: Path, laptop: Laptop, which: str, capsys: Capture
 ) -> None:
@@ -116,8 +115,8 @@ def test_backup_can_be_verified_and_is_never_recovered(
 def test_backup_does_not_follow_a_link_out_of_its_folder(tmp_path: Path, laptop: Laptop) -> None:
     copy, elsewhere = tmp_path / "copy", tmp_path / "elsewhere"
     back_up(laptop, copy)
-    (copy / "log").rename(elsewhere)
-    (copy / "log").symlink_to(elsewhere)
+    (copy / "journal").rename(elsewhere)
+    (copy / "journal").symlink_to(elsewhere)
     next(elsewhere.glob("*/*")).write_text("mine")
     before = set(elsewhere.rglob("*"))
     back_up(laptop, copy)
@@ -125,14 +124,6 @@ def test_backup_does_not_follow_a_link_out_of_its_folder(tmp_path: Path, laptop:
     assert next(elsewhere.glob("*/*")).read_text() == "mine"
 
 
-def test_backup_fails_if_a_restore_would_reject_a_row(tmp_path: Path, laptop: Laptop) -> None:
-    with laptop.opened() as store:
-        store.append(Note("x" * 1_000_000))
+def test_backup_fails_if_a_restore_would_lack_an_entry(tmp_path: Path, laptop: Laptop) -> None:
+    tamper(laptop.path, "UPDATE journal SET entry = replace(entry, 'accept', 'retake')")
     assert back_up(laptop, tmp_path / "copy") == ExitCode.STORAGE
-
-
-def test_changed_decision_fails_verification(laptop: Laptop) -> None:
-    with laptop.opened() as store, write_transaction(store.database):
-        store.database.execute("DROP TRIGGER no_update_of_decision")
-        store.database.execute("UPDATE decision SET action = 'discard' WHERE rowid = 1")
-    assert main(["--data", str(laptop.path), "verify"]) == ExitCode.STORAGE

@@ -9,15 +9,12 @@ from uuid import UUID
 import pytest
 from support.read_only_folders import read_only
 from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
-from support.walks.stored import FIRST_DAY
+from support.walks.stored import StoredWalk, delete_database
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.folder import find_database
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.recovery.repair import format_recovery, recover
-from fieldcam.store.recovery.verify import verify_folder
-from fieldcam.store.rows.fruit import CaliperSize
+from fieldcam.journal.events import Calipered
+from fieldcam.store.recovery import verify_folder
 from fieldcam.store.signing import KEY_NAME
 from fieldcam.sync.layout import ReceiptName
 from fieldcam.sync.office import list_device_statuses
@@ -81,7 +78,7 @@ def test_laptop_that_is_also_office_recognizes_itself(tmp_path: Path, laptop: La
     other.send(tmp_path / "inbox")
     assert {log.device for log in both.ingest(tmp_path / "inbox").refused} == {other.device}
     with both.opened() as store:
-        standings = list_device_statuses(store.database, both.path)
+        standings = list_device_statuses(store)
     assert {each.device: each.name for each in standings} == {
         laptop.device: "this machine",
         other.device: "",
@@ -123,7 +120,7 @@ def test_refusal_on_one_drive_is_reported_after_next(
     office.ingest(tmp_path / "stick")
     office.ingest(tmp_path / "inbox")
     with office.opened() as store:
-        (unknown, _) = list_device_statuses(store.database, office.path)
+        (unknown, _) = list_device_statuses(store)
     assert (unknown.device, unknown.refused) == (
         other.device,
         (NOT_ADMITTED,),
@@ -189,7 +186,7 @@ def test_relayed_rows_need_their_own_device_admitted(tmp_path: Path, laptop: Lap
     assert {log.device for log in office.ingest(tmp_path / "stick").refused} == {laptop.device}
     office.admit(laptop)
     office.ingest(tmp_path / "stick")
-    assert content(office.path).items() >= content(laptop.path).items()
+    assert content(office.path) >= content(laptop.path)
 
 
 @pytest.mark.parametrize("forgery", ["edited", "unsigned", "signed by a laptop"])
@@ -197,7 +194,7 @@ def test_forged_receipt_confirms_nothing(
     tmp_path: Path, laptop: Laptop, office: Office, forgery: str
 ) -> None:
     inbox = tmp_path / "inbox"
-    (log,) = inbox.glob("log/*/*")
+    (log,) = inbox.glob("journal/*/*")
     hidden = log.rename(tmp_path / "hidden")
     log.with_name(f"900-901-{'0' * 64}.jsonl").write_text("")
     office.ingest(inbox)
@@ -256,7 +253,7 @@ def test_restored_office_takes_over_and_retires_the_dead_one(
     laptop.send(inbox)
     assert laptop.get_sync_status().confirmed == 2
     with restored.opened() as store:
-        assert "one" in [each.name for each in list_device_statuses(store.database, restored.path)]
+        assert "one" in [each.name for each in list_device_statuses(store)]
 
 
 def test_office_that_was_copied_back_withdraws_its_earlier_receipts(
@@ -316,7 +313,7 @@ def test_status_counts_records_without_photos(
     give_each_folder_its_disk(monkeypatch)
     laptop.send(tmp_path / "inbox")
     with laptop.opened() as store:
-        store.append(CaliperSize(list_blocks(store.database)[0].id, 11, FIRST_DAY, "1", 9.0))
+        store.append(Calipered(StoredWalk(store).visit(), 11, number=1, diameter_mm=9.0))
     status = laptop.get_sync_status()
     assert (status.waiting, status.records_waiting, status.targets[0].records_waiting) == (0, 1, 1)
     laptop.send(tmp_path / "inbox")
@@ -356,22 +353,6 @@ def test_only_valid_receipt_names_are_read() -> None:
     assert ReceiptName.parse(name.path) == name
     for path in ("receipts/x.json", f"receipts/../{name.device}.json", f"{name.path}x"):
         assert ReceiptName.parse(path) is None
-
-
-def test_recovery_invents_no_pairs_from_ingested_images(
-    tmp_path: Path, laptop: Laptop, office: Office
-) -> None:
-    """Images arrive in any order, so their timestamps cannot be used to pair them."""
-    office.walk(21)
-    office.ingest(tmp_path / "inbox")
-    find_database(office.path).unlink()
-    text = " ".join(format_recovery(recover(office.path)))
-    assert office.get_sync_status().captures == 1
-    assert "`fieldcam office ingest`" in text
-    office.admit(laptop)
-    office.ingest(tmp_path / "inbox")
-    assert office.get_sync_status().captures == 3
-    assert verify_folder(office.path).is_ok
 
 
 def test_truncated_file_at_office_is_sent_again(
@@ -421,3 +402,14 @@ def test_file_failing_verify_at_office_is_sent_again(
         laptop.send(inbox)
         assert laptop.get_sync_status().confirmed == confirmed
     assert verify_folder(office.path).is_ok
+
+
+def test_office_that_lost_its_database_keeps_everything(
+    tmp_path: Path, laptop: Laptop, office: Office
+) -> None:
+    office.ingest(tmp_path / "inbox")
+    fingerprint = office.fingerprint
+    delete_database(office.path)
+    assert (office.get_sync_status().captures, office.fingerprint) == (2, fingerprint)
+    found = office.ingest(tmp_path / "inbox")
+    assert not found.new and not found.refused and verify_folder(office.path).is_ok

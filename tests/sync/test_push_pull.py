@@ -1,30 +1,32 @@
 """Data from two laptops reaches the office via a USB drive, once, and is confirmed."""
 
+import os
+import shutil
 from pathlib import Path
 from shutil import copytree
+from typing import Any
+from unittest.mock import patch
 
 import pytest
-from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
 from support.sync import Laptop, Office, content, give_each_folder_its_disk, images
-from support.walks.stored import raw_pair
+from support.walks.grown import grown_field
+from support.walks.stored import FIRST_DAY, StoredWalk, delete_database, raw_pair, save
 
 from fieldcam._util.system import identify_disk
 from fieldcam.cli.main import main
+from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode
-from fieldcam.session.results import ResultRecorder
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.folder import find_database
-from fieldcam.store.queries.blocks import list_blocks
-from fieldcam.store.queries.measurements import list_cluster_visits
-from fieldcam.store.queries.walks import list_pending_captures
-from fieldcam.store.recovery.repair import recover
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.orchard import DeviceName
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.journal.entries import encode_entry
+from fieldcam.journal.events import DeviceNamed, Skipped
+from fieldcam.store.folder import LOG_NAME
+from fieldcam.store.recovery import run_startup_check
+from fieldcam.store.signing import KEY_NAME
 from fieldcam.store.store import open_store
 from fieldcam.sync.office import list_device_statuses
 from fieldcam.sync.pull import NOT_ADMITTED
 from fieldcam.sync.state import trust_office
-from fieldcam.types import DataKind, Expectation
+from fieldcam.types import DataKind
 
 
 @pytest.fixture(autouse=True)
@@ -46,7 +48,7 @@ def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox:
     office.admit(one, two)
     found = office.ingest(inbox)
     assert not found.refused and not found.corrupt
-    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
+    assert content(office.path) >= (content(one.path) | content(two.path))
     assert images(office.path) == images(one.path) | images(two.path)
     assert one.get_sync_status().confirmed == 0
     assert one.send(inbox) == [(0, 0), (0, 0)]
@@ -100,27 +102,27 @@ def test_rows_are_not_ingested_twice(tmp_path: Path, inbox: Path) -> None:
     laptop.walk(11)
     laptop.send(inbox)
     office.admit(laptop)
-    assert office.ingest(inbox).new == len(content(laptop.path))
+    assert office.ingest(inbox).new == len(content(laptop.path)) + 1
     assert not office.ingest(inbox).new
     laptop.walk(12)
     laptop.send(inbox)
     before = content(office.path)
     office.ingest(inbox)
-    new = content(office.path).keys() - before.keys()
-    assert new == content(laptop.path).keys() - before.keys()
+    new = content(office.path) - before
+    assert new == content(laptop.path) - before
 
 
 def test_rows_in_many_files_all_arrive(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.sync.logs.MAX_ROWS", 4)
+    monkeypatch.setattr("fieldcam.sync.logs.MAX_ENTRIES", 4)
     monkeypatch.setattr("fieldcam.sync.push.PREFETCH_LOGS", 2)
     laptop, spare = Laptop(tmp_path / "one"), Laptop(tmp_path / "spare")
     laptop.walk(11, 12, 21, 22)
     assert laptop.send(inbox)[-1] == (4, 4)
-    assert len(list(inbox.glob("log/*/*"))) == -(-len(content(laptop.path)) // 4)
+    assert len(list(inbox.glob("journal/*/*"))) == len(content(laptop.path)) // 4 + 1
     spare.pull(inbox)
-    assert content(spare.path).items() >= content(laptop.path).items()
+    assert content(spare.path) >= content(laptop.path)
 
 
 def test_device_is_not_ingested_until_admitted(tmp_path: Path, inbox: Path) -> None:
@@ -142,7 +144,7 @@ def test_spare_laptop_pulls_everything(tmp_path: Path, inbox: Path) -> None:
     laptop.walk(11, 12)
     laptop.send(inbox)
     spare.pull(inbox)
-    assert content(spare.path).items() >= content(laptop.path).items()
+    assert content(spare.path) >= content(laptop.path)
     assert images(spare.path) == images(laptop.path)
     spare.walk(11, days_later=3)
     assert spare.send(inbox)[-1] == (1, 1)
@@ -165,20 +167,18 @@ def test_copied_folder_is_a_new_device_and_loses_no_row(tmp_path: Path, inbox: P
     assert {log.device for log in office.ingest(inbox).refused} == {two.device}
     office.admit(two)
     office.ingest(inbox)
-    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
+    assert content(office.path) >= (content(one.path) | content(two.path))
     with office.opened() as store:
-        statuses = list_device_statuses(store.database, office.path)
+        statuses = list_device_statuses(store)
     assert [(each.name, each.gaps) for each in statuses] == [("one", ()), ("two", ())]
 
 
-def test_machines_that_share_a_key_lose_no_row(
-    tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_machines_that_share_a_key_lose_no_row(tmp_path: Path, inbox: Path) -> None:
     """A disk that was cloned with its operating system looks exactly like the original."""
-    monkeypatch.setattr("fieldcam.store.journal._identify_files", lambda *_: ["1", "2"])
     one = Laptop(tmp_path / "one")
     one.walk(11)
-    copytree(one.path, tmp_path / "two")
+    copytree(one.path, tmp_path / "two", ignore=shutil.ignore_patterns(KEY_NAME))
+    os.link(one.path / KEY_NAME, tmp_path / "two" / KEY_NAME)
     two, office = Laptop(tmp_path / "two"), Office(tmp_path / "home")
     assert one.device == two.device
     office.admit(one)
@@ -186,60 +186,33 @@ def test_machines_that_share_a_key_lose_no_row(
         laptop.walk(tag)
         laptop.send(inbox)
     office.ingest(inbox)
-    assert content(office.path).items() >= (content(one.path) | content(two.path)).items()
+    assert content(office.path) >= (content(one.path) | content(two.path))
 
 
 def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
-    """An older database was restored, or the current one lost its write-ahead log."""
+    """An older log and database were restored."""
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
     laptop.walk(11)
-    older = find_database(laptop.path).read_bytes()
+    older = (laptop.path / LOG_NAME).read_bytes()
     laptop.walk(12)
     laptop.send(inbox)
     whole, device = content(laptop.path), laptop.device
-    find_database(laptop.path).write_bytes(older)
+    delete_database(laptop.path)
+    (laptop.path / LOG_NAME).write_bytes(older)
     with laptop.opened() as store:
         assert store.identity.device != device
-        assert any("sync --pull" in message for message in run_startup_check(store).messages)
+        assert any("sync --pull" in message for message in run_startup_check(store))
     laptop.walk(21)
-    assert laptop.send(inbox)[-1].done == 2, "with the one that was made again of its files"
+    assert laptop.send(inbox)[-1].done == 1
     office.admit(laptop)
     with office.opened() as store:
-        store.append(DeviceName(device, "before"))
+        store.append(DeviceNamed(device, "before"))
     office.ingest(inbox)
     laptop.pull(inbox)
     for folder in (laptop.path, office.path):
-        assert content(folder).keys() >= whole.keys()
-    assert content(office.path).keys() >= content(laptop.path).keys()
+        assert content(folder) >= whole
+    assert content(office.path) >= content(laptop.path)
     assert laptop.device != device
-
-
-def test_original_result_wins_over_recovered_one(tmp_path: Path, inbox: Path) -> None:
-    """In either order of arrival, the fruitlet annotations belong to the walk's own result."""
-
-    def counting(folder: Laptop) -> list[dict[str, str]]:
-        with folder.opened() as store:
-            return fetch_rows(store.database, "SELECT id, result FROM current_capture ORDER BY id")
-
-    laptop, spare, office = (Laptop(tmp_path / name) for name in ("one", "spare", "home"))
-    laptop.walk(11, 12)
-    laptop.send(inbox)
-    before = counting(laptop)
-    find_database(laptop.path).unlink()
-    recover(laptop.path)
-    with laptop.opened() as store:
-        for image in list_pending_captures(store.database):
-            expected = Expectation(tag_id=image.tag_expected)
-            ResultRecorder(store, None).analyze(
-                ImmediateAnalyzer(FakeAnalyst()), image.saved, expected
-            )
-    assert all(row["result"] for row in counting(laptop)) and counting(laptop) != before
-    laptop.send(tmp_path / "late")
-    spare.pull(tmp_path / "late")
-    for each, places in ((laptop, [inbox]), (spare, [inbox]), (office, [inbox, tmp_path / "late"])):
-        for place in places:
-            each.pull(place)
-        assert counting(each) == before
 
 
 @pytest.mark.parametrize("file_system", ["tmpfs", "fuse.bindfs", "fuse", "overlay"])
@@ -264,7 +237,7 @@ def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> N
     for tag in (11, 12, 21):
         laptop.walk(tag)
         laptop.send(inbox)
-    _, lost, _ = sorted(inbox.glob("log/*/*"), key=lambda log: int(log.name.split("-")[0]))
+    _, lost, _ = sorted(inbox.glob("journal/*/*"), key=lambda log: int(log.name.split("-")[0]))
     lost.unlink()
     between.pull(inbox)
     stick = tmp_path / "stick"
@@ -273,7 +246,7 @@ def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> N
     laptop.send(stick)
     spare = Laptop(tmp_path / "spare")
     spare.pull(stick)
-    assert content(spare.path).items() >= content(laptop.path).items()
+    assert content(spare.path) >= content(laptop.path)
 
 
 def test_block_walked_by_two_crews_is_merged(tmp_path: Path, inbox: Path) -> None:
@@ -287,9 +260,8 @@ def test_block_walked_by_two_crews_is_merged(tmp_path: Path, inbox: Path) -> Non
     two.pull(inbox)
     for place in (office, two):
         with place.opened() as store:
-            (block,) = list_blocks(store.database)
-            (visit,) = list_cluster_visits(store.database, block.id)
-            assert (visit.tag_id, len(visit.captures)) == (11, 2)
+            (season,) = store.iter_seasons()
+            assert len(season.get_scan(11, FIRST_DAY).captures) == 2
 
 
 def test_spare_laptop_resumes_block_of_several_crews(tmp_path: Path, inbox: Path) -> None:
@@ -302,9 +274,8 @@ def test_spare_laptop_resumes_block_of_several_crews(tmp_path: Path, inbox: Path
     spare.pull(inbox)
     spare.walk(11, days_later=3)
     with spare.opened() as store:
-        (block,) = list_blocks(store.database)
-        days = {visit.day for visit in list_cluster_visits(store.database, block.id)}
-        assert len(days) == 2
+        (season,) = store.iter_seasons()
+        assert len(season.visits) == 2
 
 
 def test_demo_data_syncs_but_never_mixes_with_real_data(
@@ -313,7 +284,7 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     real, demo = tmp_path / "data", tmp_path / "data-demo"
     monkeypatch.setenv("FIELDCAM_DATA", str(real))
     with open_store(demo, DataKind.SIMULATED) as store:
-        store.save(raw_pair(simulated=True))
+        save(store, raw_pair(simulated=True))
         trust = "--trust", store.identity.device
     assert main(["sync", str(inbox)]) == ExitCode.STORAGE
     assert f"The demo data is in {demo}. Select it with --data" in capsys.readouterr().err
@@ -324,3 +295,27 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     other = tmp_path / "other"
     assert main(["--data", str(other), "sync", str(inbox), "--pull", *trust]) == ExitCode.OK
     assert images(other) == images(demo)
+
+
+def test_event_of_a_later_version_is_kept_synced_and_warned_about(
+    tmp_path: Path, inbox: Path
+) -> None:
+    new, relay, office = (
+        Laptop(grown_field(tmp_path / "new")),
+        Laptop(tmp_path / "relay"),
+        Office(tmp_path / "home"),
+    )
+
+    def as_later_kind(*arguments: Any) -> bytes:  # noqa: ANN401
+        return encode_entry(*arguments).replace(b'"Skipped"', b'"Pruned"')
+
+    with new.opened() as store, patch("fieldcam.store.store.encode_entry", as_later_kind):
+        key = store.append(Skipped(StoredWalk(store).visit(), 11))
+    new.send(inbox)
+    relay.pull(inbox)
+    relay.send(tmp_path / "stick")
+    office.admit(new, relay)
+    assert not office.ingest(tmp_path / "stick").partial and key in content(office.path)
+    with office.opened() as store:
+        warnings = forecast_block(store.choose_season("North")).report.warnings
+    assert (WarningCode.UNKNOWN_RECORDS, 1) in [(each.code, each.value) for each in warnings]

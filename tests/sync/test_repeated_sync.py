@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from support.sync import Laptop, Office, images
+from support.walks.stored import StoredWalk
 
 from fieldcam._util.atomic import copy_durably
 from fieldcam.cli.main import main
@@ -39,7 +40,9 @@ def test_missing_or_changed_files_are_resent_and_counted(
     stick = tmp_path / "stick"
     sync(laptop, stick)
     with laptop.opened() as store:
-        first, second = (row["left_file"] for row in store.database["capture"].rows)
+        first, second = (
+            each.taken.left.name for each in StoredWalk(store).season.captures.values()
+        )
     (stick / "objects" / first[:2] / first).unlink()
     cut = stick / "objects" / second[:2] / second
     cut.write_bytes(cut.read_bytes()[:-1])
@@ -83,7 +86,7 @@ def test_empty_mount_point_is_not_a_remote(tmp_path: Path, laptop: Laptop, capsy
 def test_unplugged_drive_leaves_nothing_on_local_disk(tmp_path: Path, laptop: Laptop) -> None:
     stick = tmp_path / "stick"
     with laptop.opened() as store:
-        steps = push_folder(store.folder, store.database, open_remote(str(stick)), str(stick))
+        steps = push_folder(store, open_remote(str(stick)), str(stick))
         next(steps)
         stick.rename(tmp_path / "away")
         stick.mkdir()
@@ -204,7 +207,7 @@ def file_for_its_folder(path: Path) -> None:
     ],
     ids=["a folder", "a full folder", "a pipe", "a link", "a file for its folder"],
 )
-@pytest.mark.parametrize("which", ["objects/*/*.pgm", "log/*/*"])
+@pytest.mark.parametrize("which", ["objects/*/*.pgm", "journal/*/*"])
 def test_obstacle_at_file_path_is_moved_aside(
     tmp_path: Path, laptop: Laptop, put: Callable[[Path], object], kept: int, which: str
 ) -> None:
@@ -243,7 +246,7 @@ def test_captures_pulled_without_images_are_not_pending(
 def test_office_keeps_reporting_skipped_files(tmp_path: Path, laptop: Laptop) -> None:
     office, inbox = Office(tmp_path / "office"), tmp_path / "inbox"
     laptop.send(inbox)
-    (log,) = inbox.glob("log/*/*")
+    (log,) = inbox.glob("journal/*/*")
     last = int(log.name.split("-")[1])
     os.mkfifo(log.with_name(f"{last + 5}-{last + 6}-{'0' * 64}.jsonl"))
     log.with_name("notes").symlink_to(tmp_path)
@@ -251,6 +254,6 @@ def test_office_keeps_reporting_skipped_files(tmp_path: Path, laptop: Laptop) ->
     for _ in range(2):
         office.ingest(inbox)
         with office.opened() as store:
-            (standing,) = list_device_statuses(store.database, office.path)
+            (standing,) = list_device_statuses(store)
         assert standing.refused == (NO_FILE,)
         assert standing.gaps == ((last + 1, last + 4),)

@@ -93,7 +93,7 @@ def test_captures_are_pushed_confirmed_and_pulled(target: str, tmp_path: Path) -
     assert laptop.send(target) == [(0, 0), (0, 0)]
     assert laptop.get_sync_status().confirmed == 2
     spare.pull(target)
-    assert content(spare.path).items() >= content(laptop.path).items()
+    assert content(spare.path) >= content(laptop.path)
     assert images(spare.path) == images(laptop.path)
 
 
@@ -122,7 +122,7 @@ def test_a_corrupt_file_is_sent_again(target: str, tmp_path: Path) -> None:
     office.admit(laptop)
     name = str(tmp_path / "inbox") if target == "office:" else target
     inbox = open_inbox(name)
-    for path in (min(inbox.list("objects")), min(inbox.list("log"))):
+    for path in (min(inbox.list("objects")), min(inbox.list("journal"))):
         inbox.write(path, b"spoiled")
         if target == "office:":  # The key may not overwrite it, so the office must remove it.
             os.utime(Path(name) / path, (0, 0))

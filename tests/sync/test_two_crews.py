@@ -3,46 +3,55 @@
 import json
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
 
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.cli import Capture, run
+from support.requests import apply, do, on, one_more
 from support.sync import Laptop, Office
 from support.walks.grown import DAYS
 from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
+from support.walks.stored import StoredWalk
 
-import fieldcam
-from fieldcam.cli.sync import reconcile
-from fieldcam.dataset.reprocess import activate_results, reprocess_captures
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.dataset.reprocess import activate_results, list_candidates, reprocess_captures
 from fieldcam.errors import ExitCode
+from fieldcam.journal.events import (
+    BlockCreated,
+    BlockDescribed,
+    Missing,
+    SettingChanged,
+    Sprayed,
+    TreeListed,
+)
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.fruitlets import strike
 from fieldcam.session.blocks import import_route
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.merging import find_conflicts
-from fieldcam.store.queries.blocks import get_tree_settings, get_trees, list_blocks
-from fieldcam.store.queries.captures import list_captures_by_config
-from fieldcam.store.rows.annotations import Decision, FruitletMark
-from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.orchard import Block, BlockDetails, BlockSetting, Cluster, Spray, Tree
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.visit import OpenVisit
 from fieldcam.sync import remotes
-from fieldcam.types import Action, MarkKind, PlannedRoute, PlannedStop, Setting
+from fieldcam.types import Answer, PlannedRoute, PlannedStop, Setting
 
 pytestmark = pytest.mark.integration
 
-Correction = Callable[[dict[str, Any]], Row]
-CORRECTIONS: dict[str, Correction] = {
-    "hidden": lambda at: FruitletMark(MarkKind.HIDDEN, visit=at["visit"], tag_id=at["tag_id"]),
-    "fallen": lambda at: FruitletMark(MarkKind.FALLEN, visit=at["visit"], tag_id=at["tag_id"]),
-    "added": lambda at: FruitletMark(MarkKind.ADDED_BY_HAND, at["result"]),
-    "excluded": lambda at: FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, at["result"], 1),
-    "spray": lambda at: Spray(at["block"], DAYS[0], "NAA"),
-    "target 80": lambda at: BlockSetting(at["block"], Setting.TARGET_FRUIT_PER_TREE, 80.0),
-    "target 90": lambda at: BlockSetting(at["block"], Setting.TARGET_FRUIT_PER_TREE, 90.0),
-    "accept": lambda at: Decision(at["id"], Action.ACCEPT),
+TARGET = Setting.TARGET_FRUIT_PER_TREE
+CORRECTIONS: dict[str, Callable[[OpenVisit, str], object]] = {
+    "hidden": lambda visit, _: visit.store.append(
+        Missing(visit.id, 11, number=9, answer=Answer.HIDDEN)
+    ),
+    "fallen": lambda visit, _: visit.store.append(
+        Missing(visit.id, 11, number=9, answer=Answer.FALLEN)
+    ),
+    "added": lambda visit, _: apply(visit, one_more()),
+    "excluded": lambda visit, _: apply(visit, on(2, strike)),
+    "spray": lambda visit, block: visit.store.append(Sprayed(block, DAYS[0], "NAA")),
+    "target 80": lambda visit, block: visit.store.append(SettingChanged(block, TARGET, 80.0)),
+    "target 90": lambda visit, block: visit.store.append(SettingChanged(block, TARGET, 90.0)),
+    "retake": lambda visit, _: apply(visit, do(retake)),
 }
 
 
@@ -59,21 +68,18 @@ class Farm:
     def sync(self, machine: Laptop) -> None:
         machine.send(self.inbox)
         self.office.ingest(self.inbox) if machine is self.office else machine.pull(self.inbox)
-        with machine.opened() as store:
-            list(reconcile(store))
 
     def sync_all(self, rounds: int = 2) -> None:
         for machine in self.machines * rounds:
             self.sync(machine)
 
 
-def correct(machine: Laptop, name: str, capture: int = 0) -> None:
-    sql = (
-        "SELECT capture.*, visit.block FROM current_capture AS capture"
-        " JOIN current_visit AS visit ON visit.id = capture.visit ORDER BY visit.day, tag_id"
-    )
-    with machine.opened() as store:
-        store.append(CORRECTIONS[name](fetch_rows(store.database, sql)[capture]))
+def correct(machine: Laptop, name: str) -> None:
+    """Make a correction about the first visit to tag 11, if it is still possible."""
+    with machine.opened() as store, suppress(CommandRefusedError):
+        walk = StoredWalk(store)
+        (visit := OpenVisit(store, walk.visit())).move_to(11)
+        CORRECTIONS[name](visit, walk.block)
 
 
 def reprocess(machine: Laptop) -> None:
@@ -81,27 +87,23 @@ def reprocess(machine: Laptop) -> None:
     if not (machine.path / calibrated.name).exists():
         (machine.path / calibrated.name).symlink_to(calibrated)
     with machine.opened() as store, ThreadPoolExecutor(1) as executor:
-        missing = [c for c in list_captures_by_config(store.database, NEW) if c.made is None]
+        missing = [c for c in list_candidates(store.iter_seasons(), NEW) if c.made is None]
         list(reprocess_captures(store, threads(executor, smaller), missing))
-        activate_results(store, list_captures_by_config(store.database, NEW))
+        activate_results(store, list_candidates(store.iter_seasons(), NEW))
 
 
 def forecast(machine: Laptop) -> tuple[object, ...]:
-    """Return the figures of the forecast, and the number of sprays."""
+    """Return the figures of the forecast, and all else that the corrections can change."""
     with machine.opened() as store:
-        sprays = len(fetch_rows(store.database, "SELECT id FROM current_spray"))
-        counts = fetch_rows(store.database, "SELECT living FROM current_count ORDER BY capture")
-        marks = fetch_rows(
-            store.database, "SELECT sum(count) FROM current_fruitlet_mark WHERE visit IS NOT NULL"
-        )
-    with fieldcam.open(machine.path) as dataset:
-        found = dataset.block().forecast().to_dict()
-    return *(found[key] for key in ("initial", "persist", "abscise")), sprays, counts, marks
+        season = store.choose_season("North")
+        found = forecast_block(season).report.forecast.counts
+        answers = {each.answer for each in season.get_scan(11, DAYS[0]).facts.all(Missing)}
+        return found, season.load_list(11, DAYS[0]).on_tree, season.sprays, season.settings, answers
 
 
 def count_conflicts(machine: Laptop) -> int:
     with machine.opened() as store:
-        return len(find_conflicts(store.database))
+        return len(store.choose_season("North").conflicts)
 
 
 @pytest.mark.parametrize("name", ["hidden", "added", "spray", "target 80"])
@@ -134,7 +136,7 @@ def test_contradiction_is_shown_until_it_is_resolved(
 ) -> None:
     farm = Farm(tmp_path)
     for laptop, name in zip((farm.one, farm.two), sides, strict=True):
-        correct(laptop, name, capture=-1)
+        correct(laptop, name)
     expected, data = forecast(farm.machines[kept]), ("--data", farm.office.path)
     farm.sync_all()
     warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
@@ -156,21 +158,21 @@ def test_correction_that_arrives_after_reprocessing_counts(tmp_path: Path, name:
     for farm in (early, late):
         reprocess(farm.office)
         farm.sync_all(rounds=3)
-    expected = forecast(early.office)[:3]
-    assert [forecast(each)[:3] for each in late.machines] == [expected] * 3
+    expected = forecast(early.office)
+    assert [forecast(each) for each in late.machines] == [expected] * 3
 
 
 def test_record_removed_from_the_remote_gives_a_warning(tmp_path: Path, capsys: Capture) -> None:
     farm = Farm(tmp_path)
-    before = set(farm.inbox.glob("log/*/*"))
-    correct(farm.one, "excluded")
+    before = set(farm.inbox.glob("journal/*/*"))
+    correct(farm.one, "target 80")
     farm.one.send(farm.inbox)
-    (removed,) = set(farm.inbox.glob("log/*/*")) - before
+    (removed,) = set(farm.inbox.glob("journal/*/*")) - before
     correct(farm.one, "spray")
     farm.one.send(farm.inbox)
     removed.unlink()
     data = "--data", farm.two.path
-    assert "1 record missing" in run(capsys, *data, "sync", farm.inbox, "--pull")[2]
+    assert "2 records missing" in run(capsys, *data, "sync", farm.inbox, "--pull")[2]
     warnings = json.loads(run(capsys, *data, "growth", "--json")[1])["warnings"]
     assert "missing_records" in [each["code"] for each in warnings]
 
@@ -204,8 +206,8 @@ def collect_blocks(folder: Path, *details: tuple[str, str]) -> Office:
     for number, (name, orchard) in enumerate(details):
         laptop = Laptop(folder / f"crew {number}")
         with laptop.opened() as store:
-            block = store.ensure_block(Block(name))
-            store.append(BlockDetails(block, orchard, "Gala", 2026))
+            block = store.ensure_block(BlockCreated(name))
+            store.append(BlockDescribed(block, orchard, "Gala", 2026))
             store.ensure_visit(block, DAYS[number])
         office.admit(laptop)
         laptop.send(folder / "inbox")
@@ -215,7 +217,7 @@ def collect_blocks(folder: Path, *details: tuple[str, str]) -> Office:
 
 def list_visits(office: Office) -> list[int]:
     with office.opened() as store:
-        return [block.visits for block in list_blocks(store.database)]
+        return [len(season.visits) for season in store.iter_seasons()]
 
 
 def test_blocks_of_different_orchards_stay_apart(tmp_path: Path) -> None:
@@ -253,33 +255,21 @@ def test_bloom_count_corrected_during_a_rename_counts(
     bloom, (one, two) = Setting.BLOOM_CLUSTERS_PER_TREE, (Laptop(tmp_path / n) for n in "12")
     Office(tmp_path / "office").admit(one, two)
     with one.opened() as store:
-        (block,) = store.append(Block("Gala"))
-        (tree,) = store.append(Tree(block, "1"))
-        store.append(BlockSetting(block, bloom, 700.0, tree))
+        block, tree = store.append(BlockCreated("Gala")), "1"
+        store.append(TreeListed(block, tree))
+        store.append(SettingChanged(block, bloom, 700.0, tree))
     one.send(tmp_path / "inbox")
     two.pull(tmp_path / "inbox")
     with one.opened() as store:
         import_route(store, block, PlannedRoute((PlannedStop("A", 1),), ()), confirmed=True)
     with two.opened() as store:
         for _ in range(20 if is_correction_later else 1):
-            store.append(BlockSetting(block, bloom, 70.0, tree))
+            store.append(SettingChanged(block, bloom, 70.0, tree))
     two.send(tmp_path / "inbox")
     one.pull(tmp_path / "inbox")
     with one.opened() as store:
-        ((renamed, label),) = get_trees(store.database, block).items()
-        assert (label, get_tree_settings(store.database, renamed)) == ("A", {bloom: 70.0})
-
-
-def test_listing_blocks_is_linear_in_the_revisions_of_a_tag(tmp_path: Path) -> None:
-    steps: list[int] = []
-    with Laptop(tmp_path).opened() as store:
-        (block,) = store.append(Block("Gala"))
-        for turn in range(2):
-            store.append(*[Cluster(block, 1)] * 100)
-            store.database.conn.set_progress_handler(partial(steps.append, turn), 100)
-            assert [each.clusters for each in list_blocks(store.database)] == [1]
-            store.database.conn.set_progress_handler(None, 0)
-    assert steps.count(1) < 2.5 * steps.count(0)
+        season = store.load_season(block)
+        assert (season.trees, season.get_settings("A")) == (("A",), {bloom: 70.0})
 
 
 def test_a_drive_letter_without_a_drive_is_not_mounted(

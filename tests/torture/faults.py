@@ -9,10 +9,10 @@ from tempfile import TemporaryDirectory
 from typing import TypeVar
 
 from support.factories.results import CAMERA
+from support.requests import SHOOT
 
+from fieldcam.session.messages import AnalysisFailed, Message, Saved, VerdictReady
 from fieldcam.session.walk import LiveWalk
-from fieldcam.types.commands import Shoot
-from fieldcam.types.events import AnalysisFailed, LiveEvent, Saved, VerdictReady
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
 from torture.faulty_worker import HOPELESS, fault_of
@@ -22,7 +22,7 @@ from torture.paths import IMPORTS
 
 LIMITS = WorkerLimits(pair_s=6.0, first_pair_s=6.0, restarts=100_000, tries=1)
 PATIENCE_S = 60.0
-_Event = TypeVar("_Event", bound=LiveEvent)
+_Event = TypeVar("_Event", bound=Message)
 
 
 @dataclass(slots=True)
@@ -39,7 +39,7 @@ class FaultReport:
 def run_faults(folder: Path, captures: int) -> FaultReport:
     """Take captures whose analysis fails, each as soon as the previous one is answered."""
     os.environ |= IMPORTS
-    found, listener = FaultReport(), Queue[LiveEvent]()
+    found, listener = FaultReport(), Queue[Message]()
     with TemporaryDirectory(dir=folder) as data:
         store, visit = open_row(Path(data))
         with store:
@@ -54,9 +54,9 @@ def run_faults(folder: Path, captures: int) -> FaultReport:
             walk = LiveWalk(store, visit, QuickCamera().open, start, listener.put)
             announced = Announced()
             for _ in range(captures):
-                walk.submit(Shoot())
+                SHOOT.send(walk)
                 saved = _next(listener, Saved)
-                announced.hear(announcement(store.database, saved))
+                announced.hear(announcement(store, saved))
                 found.faults[fault_of(saved.capture, one_in=1)] += 1
                 found.unanswered += _next(listener, AnalysisFailed).capture != saved.capture
             found.gave_up = supervisors[0].status.state is AnalysisState.STOPPED
@@ -65,7 +65,7 @@ def run_faults(folder: Path, captures: int) -> FaultReport:
     return found
 
 
-def _next(listener: Queue[LiveEvent], kind: type[_Event]) -> _Event:
+def _next(listener: Queue[Message], kind: type[_Event]) -> _Event:
     while not isinstance(event := listener.get(timeout=PATIENCE_S), kind):
         assert not isinstance(event, VerdictReady)
     return event

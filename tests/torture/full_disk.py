@@ -13,18 +13,20 @@ from pathlib import Path
 from queue import Queue
 from random import Random
 
+from support.requests import SHOOT, Request, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
-from fieldcam.session.walk import LiveWalk
-from fieldcam.types.commands import Command, FinishScan, GoTo, Shoot, SkipCluster
-from fieldcam.types.events import (
+from fieldcam.session.actions.navigation import go_to, skip_cluster
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.messages import (
     ConfirmationRequested,
     Done,
-    LiveEvent,
+    Message,
     Refused,
     Saved,
     StorageFailed,
 )
+from fieldcam.session.walk import LiveWalk
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_row
 
@@ -73,7 +75,7 @@ def fill(folder: Path, rounds: int, seed: int) -> FullDiskReport:
 
 
 def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) -> None:
-    announced, listener = Announced(), Queue[LiveEvent]()
+    announced, listener = Announced(), Queue[Message]()
     store, visit = open_row(data)
     with store:
         store.space.ensure_reserve()
@@ -82,23 +84,23 @@ def _round(data: Path, ballast: Ballast, chance: Random, found: FullDiskReport) 
         walk = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
         for step in range(STEPS):
             analysis.outcomes = [make_walk_result(10 + step)]
-            commands: list[Command] = [Shoot(), Shoot(), FinishScan(), SkipCluster()]
-            walk.submit(chance.choice(commands))
+            commands: list[Request] = [SHOOT, SHOOT, do(finish_scan), do(skip_cluster)]
+            chance.choice(commands).send(walk)
             message = _outcome(listener)
             name = type(message).__name__
             found.reported[name] = found.reported.get(name, 0) + 1
             if not isinstance(message, StorageFailed):
-                announced.hear(announcement(store.database, message))
+                announced.hear(announcement(store, message))
         ballast.drop()
-        walk.submit(GoTo(79))
+        do(go_to, 79).send(walk)
         _outcome(listener)
-        walk.submit(Shoot())
+        SHOOT.send(walk)
         found.did_not_go_on += not _saved_at_last(listener)
         walk.close()
         found.losses += inspect(store, announced)
 
 
-def _outcome(listener: Queue[LiveEvent]) -> LiveEvent:
+def _outcome(listener: Queue[Message]) -> Message:
     """Return the final event of a command, skipping the one that announces a capture."""
     while True:
         event = listener.get(timeout=PATIENCE_S)
@@ -107,7 +109,7 @@ def _outcome(listener: Queue[LiveEvent]) -> LiveEvent:
             return event
 
 
-def _saved_at_last(listener: Queue[LiveEvent]) -> bool:
+def _saved_at_last(listener: Queue[Message]) -> bool:
     while not isinstance(event := _outcome(listener), Saved):
         if isinstance(event, StorageFailed):
             return False

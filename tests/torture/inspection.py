@@ -5,14 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, fields
 from typing import Self
 
-from sqlite_utils import Database
-
-from fieldcam.errors import CorruptDatabaseError
-from fieldcam.store.connection import fetch_rows
-from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.store import Store
-from fieldcam.types.events import LiveEvent, Saved
+from fieldcam.session.messages import Message, Saved
+from fieldcam.store.recovery import run_startup_check, verify_folder
+from fieldcam.store.store import Store, StoreReader
 
 
 @dataclass(slots=True)
@@ -21,6 +16,7 @@ class Announced:
 
     captures: set[str] = field(default_factory=set)
     rows: int = 0
+    """The number of entries, which include all corrections."""
 
     def hear(self, line: str) -> None:
         """Record one line produced by `announcement`."""
@@ -41,9 +37,9 @@ class Losses:
     without_image: int = 0
     """Rows whose image file is missing or changed."""
     gaps: int = 0
-    """Folders whose row numbers have a gap."""
+    """Entries that are missing although later ones are there."""
     damaged: int = 0
-    """Databases that fail SQLite's integrity check."""
+    """Folders whose log or database fails verification."""
 
     def __add__(self, other: Self) -> Losses:
         pairs = ((getattr(self, f.name), getattr(other, f.name)) for f in fields(self))
@@ -54,35 +50,26 @@ class Losses:
         return (self.lost, self.without_image, self.gaps, self.damaged) == (0, 0, 0, 0)
 
 
-def announcement(database: Database, event: LiveEvent) -> str:
-    """Format the row count and the capture that an event acknowledges."""
-    count = _count(database)
+def announcement(store: StoreReader, event: Message) -> str:
+    """Format the number of entries, and the capture that a message acknowledges."""
+    count = store.journal.version
     return f"{count} {event.capture.key}" if isinstance(event, Saved) else f"{count}"
 
 
-def missing(database: Database, announced: Announced) -> int:
-    """Count the acknowledged rows that are missing."""
-    known = {row["id"] for row in fetch_rows(database, "SELECT id FROM capture")}
-    return len(announced.captures - known) + max(0, announced.rows - _count(database))
+def missing(store: StoreReader, announced: Announced) -> int:
+    """Count the acknowledged entries that are missing."""
+    known = store.journal.list_ids()
+    return len(announced.captures - known) + max(0, announced.rows - len(known))
 
 
 def inspect(store: Store, announced: Announced) -> Losses:
-    """Run the app's startup check, then check every file and row."""
-    try:
-        run_startup_check(store)
-        full_check(store.database)
-    except CorruptDatabaseError:
-        return Losses(len(announced.captures), damaged=1)
+    """Run the app's startup check, then check every file and entry."""
+    run_startup_check(store)
+    found = verify_folder(store.folder.path)
     return Losses(
         captures=len(announced.captures),
-        lost=missing(store.database, announced),
-        without_image=len(rehash(store.database, store.objects)),
-        gaps=len(fetch_rows(store.database, _DEVICES_WITH_GAPS)),
+        lost=missing(store, announced),
+        without_image=len(found.problems),
+        gaps=store.journal.count_missing(),
+        damaged=bool(found.messages),
     )
-
-
-def _count(database: Database) -> int:
-    return int(fetch_rows(database, "SELECT count(*) AS n FROM entry")[0]["n"])
-
-
-_DEVICES_WITH_GAPS = "SELECT device FROM entry GROUP BY device HAVING count(*) <> max(seq)"

@@ -22,14 +22,12 @@ from support.terminals import Terminal
 
 from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
+from fieldcam.session.messages import Listener, Message
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.connection import connect_read_only
-from fieldcam.store.folder import DATABASE_NAME
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.store import Store
+from fieldcam.store.recovery import run_startup_check
+from fieldcam.store.store import Store, open_read_only
 from fieldcam.tui.runner import run_app
 from fieldcam.types import EntryId
-from fieldcam.types.events import Listener, LiveEvent
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor
 from torture.faulty_worker import TREACHEROUS
@@ -39,7 +37,7 @@ from torture.paths import IMPORTS
 
 LIMITS = WorkerLimits(pair_s=0.4, first_pair_s=30.0, restarts=100_000)
 LIVES_IN_A_FOLDER = 20
-KEYS = " " * 12 + "\r" * 6 + "rfhsukyd\t"
+KEYS = " " * 12 + "\r" * 6 + "rfh+xsukyd\t"
 MAX_S = 0.8
 
 
@@ -76,9 +74,8 @@ def _one_folder(data: Path, kills: int, chance: Random, tally: Tally) -> None:
 def _check_losses(data: Path, announced: Announced) -> None:
     """Check for losses immediately, before the next app could hide them."""
     if announced.captures or announced.rows:
-        database = connect_read_only(data / DATABASE_NAME)
-        assert missing(database, announced) == 0, f"lost in {data}"
-        database.close()
+        with open_read_only(data) as store:
+            assert missing(store, announced) == 0, f"lost in {data}"
 
 
 def _run_until_killed(data: Path, announced: Announced, chance: Random, tally: Tally) -> None:
@@ -161,12 +158,12 @@ def _run_app(data: Path, announce: int) -> None:
 def _screens(data: Path, announce: int) -> None:
     store, visit = open_row(data)
     with store:
-        run_app(partial(_start, store, visit, announce), run_startup_check(store).messages)
+        run_app(partial(_start, store, visit, announce), run_startup_check(store))
 
 
 def _start(store: Store, visit: EntryId, announce: int, listener: Listener) -> LiveWalk:
-    def send(event: LiveEvent) -> None:
-        os.write(announce, f"{announcement(store.database, event)}\n".encode())
+    def send(event: Message) -> None:
+        os.write(announce, f"{announcement(store, event)}\n".encode())
         listener(event)
 
     return LiveWalk(

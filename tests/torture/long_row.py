@@ -6,9 +6,8 @@ from pathlib import Path
 from support.walks.live import ScriptedCamera
 from support.walks.stored import FIRST_DAY, raw_pair
 
+from fieldcam.journal.events import BlockCreated, TagAssigned, TreeListed
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.queries.walks import load_route
-from fieldcam.store.rows.orchard import Block, Cluster
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import DataKind, EntryId, RawPair
 
@@ -32,9 +31,8 @@ def open_folder(folder: Path) -> Store:
 def open_row(folder: Path) -> tuple[Store, EntryId]:
     """Return the store and its current visit, creating both if needed."""
     store = open_folder(folder)
-    block = store.ensure_block(Block("North", "Home", "Gala", 2026))
+    block = store.ensure_block(BlockCreated("North", "Home", "Gala", 2026))
     visit = store.ensure_visit(block, FIRST_DAY)
-    if not load_route(store.database, visit).stops:
-        tree = store.ensure_tree(block, "1")
-        store.append(*(Cluster(block, tag_id, tree) for tag_id in TAGS))
+    if not store.load_season(block).route:
+        store.append(TreeListed(block, "1"), *(TagAssigned(block, tag_id, "1") for tag_id in TAGS))
     return store, visit

@@ -9,25 +9,26 @@ test detects it.
 import os
 import subprocess
 import sys
-from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from queue import Queue
 from random import Random
 from tempfile import TemporaryDirectory
+from types import SimpleNamespace
 from unittest.mock import patch
 
 from sqlite_utils import Database
+from support.requests import SHOOT, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
 from fieldcam.errors import StorageError
+from fieldcam.session.actions.navigation import skip_cluster
+from fieldcam.session.messages import Done, Message, Saved, VerdictReady
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.connection import connect
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId
-from fieldcam.types.commands import Shoot, SkipCluster
-from fieldcam.types.events import Done, LiveEvent, Saved, VerdictReady
 from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_folder, open_row
@@ -116,26 +117,26 @@ def walk(folder: Path, captures: int) -> None:
 
 
 def _run_session(store: Store, visit: EntryId, captures: int) -> None:
-    listener, analysis = Queue[LiveEvent](), ScriptedAnalysis()
+    listener, analysis = Queue[Message](), ScriptedAnalysis()
     live = LiveWalk(store, visit, QuickCamera().open, lambda changed: analysis, listener.put)
     for _ in range(captures):
         analysis.outcomes = [make_walk_result(0)]
-        live.submit(Shoot())
-        _announce(store.database, _next(listener, Saved))
-        _announce(store.database, _next(listener, VerdictReady))
-        live.submit(SkipCluster())
-        _announce(store.database, _next(listener, Done))
+        SHOOT.send(live)
+        _announce(store, _next(listener, Saved))
+        _announce(store, _next(listener, VerdictReady))
+        do(skip_cluster).send(live)
+        _announce(store, _next(listener, Done))
     live.close()
 
 
-def _next(listener: Queue[LiveEvent], kind: type[LiveEvent]) -> LiveEvent:
+def _next(listener: Queue[Message], kind: type[Message]) -> Message:
     while not isinstance(event := listener.get(timeout=PATIENCE_S), kind):
         pass
     return event
 
 
-def _announce(database: Database, event: LiveEvent) -> None:
-    os.write(1, f"{announcement(database, event)}\n".encode())
+def _announce(store: Store, event: Message) -> None:
+    os.write(1, f"{announcement(store, event)}\n".encode())
 
 
 def _with_short_log(path: Path) -> Database:
@@ -154,9 +155,14 @@ def _nothing(what: object) -> None:
     """Do nothing."""
 
 
-FLAWS: dict[str, dict[str, Callable[..., object]]] = {
+FLAWS: dict[str, dict[str, object]] = {
     "": {},
-    "rows": {"fieldcam.store.store.connect": _with_lazy_log},
+    "rows": {
+        "fieldcam.store.store.connect": _with_lazy_log,
+        "fieldcam.store.journal.system": SimpleNamespace(
+            flush_file=_nothing, flush_folder=_nothing
+        ),
+    },
     "images": {"fieldcam._util.atomic.os.fsync": _nothing},
     "names": {
         "fieldcam._util.system.flush_folder": _nothing,

@@ -17,18 +17,16 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
 from fieldcam.errors import StorageError, StorageFullError
+from fieldcam.journal.events import Added, BlockCreated, PhotoNoted
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.recovery.integrity import full_check, rehash
-from fieldcam.store.recovery.startup import run_startup_check
-from fieldcam.store.rows.annotations import Note
-from fieldcam.store.rows.orchard import Block
-from fieldcam.store.store import Store, open_store
+from fieldcam.store.recovery import run_startup_check
+from fieldcam.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind
+from torture.inspection import Announced, inspect
 
 
 def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
@@ -50,17 +48,18 @@ def kill_rounds(folder: Path, rounds: int, seed: int) -> dict[str, Any]:
         with os.fdopen(reader) as stream:
             acknowledged += [line for line in stream.read().splitlines() if line]
     with small_store(folder) as store:
-        report = run_startup_check(store)
-        return {**state(store, acknowledged), "taken_up": len(report.cleanup.captures)}
+        return state(store, acknowledged)
 
 
 def write_for_ever(folder: Path, first: int, acknowledge: int) -> None:
     store = small_store(folder)
-    visit = store.ensure_visit(store.ensure_block(Block("North")), FIRST_DAY)
+    visit = store.ensure_visit(store.ensure_block(BlockCreated("North")), FIRST_DAY)
     os.write(acknowledge, b"\n")
     for number in range(first, first + 10_000):
         saved = store.save(raw_pair(number), visit=visit, tag_expected=11)
         os.write(acknowledge, f"{saved.key}\n".encode())
+        correction = store.append(Added(visit, 11, number=1 + number % 999))
+        os.write(acknowledge, f"{correction}\n".encode())
 
 
 def fill(folder: Path) -> dict[str, Any]:
@@ -70,36 +69,32 @@ def fill(folder: Path) -> dict[str, Any]:
     with open_store(folder, DataKind.FIELD, space=space) as store:
         run_startup_check(store)
         captures_ended = repeat_until_error(
-            lambda: saved.append(store.save(raw_pair(len(saved), (90, 120))).key)
+            lambda: saved.append(save(store, raw_pair(len(saved), (90, 120))).key)
         )
-        rows_ended = repeat_until_error(lambda: store.append(Note("x" * 2000)))
+        rows_ended = repeat_until_error(
+            lambda: saved.append(store.append(PhotoNoted(saved[0], "x" * 2000)))
+        )
         result = state(store, saved)
     return {**result, "captures": captures_ended, "rows": rows_ended}
 
 
 def begin_full(folder: Path) -> dict[str, Any]:
-    """Open a store with orphaned images on a full disk, and again once there is space."""
+    """Open a store on a full disk, and again once there is space."""
     with small_store(folder) as store:
         visit = StoredWalk(store).visit()
         store.save(raw_pair(1), visit=visit, tag_expected=11)
-        for size in range(1, 40):
-            store.objects.save(bytes(size), ".pgm")
     ballast = folder / "ballast"
     with suppress(OSError), ballast.open("wb", buffering=0) as stream:
         while stream.write(bytes(512)):
             pass
     with small_store(folder) as store:
-        left = run_startup_check(store).cleanup.postponed
+        messages = run_startup_check(store)
         setup = WalkSetup(store, lambda: FIRST_DAY)
         setup.resume()
         opened = setup.visit == visit
     ballast.unlink()
     with small_store(folder) as store:
-        return {
-            "left": left,
-            "opened": opened,
-            "loose": len(run_startup_check(store).cleanup.loose),
-        }
+        return {"messages": messages, "opened": opened, "later": run_startup_check(store)}
 
 
 def repeat_until_error(step: Callable[[], object]) -> str:
@@ -119,19 +114,18 @@ def look(folder: Path) -> dict[str, Any]:
         hint = ""
     except StorageError as error:
         hint = error.hint
-    reader = connect_read_only(folder / "fieldcam.db")
-    return {"hint": hint, "devices": fetch_rows(reader, "SELECT count(*) AS n FROM device")[0]["n"]}
+    with open_read_only(folder) as store:
+        return {"hint": hint, "devices": len(store.journal.list_devices())}
 
 
 def state(store: Store, acknowledged: list[str]) -> dict[str, Any]:
-    full_check(store.database)
-    known = {row["id"] for row in fetch_rows(store.database, "SELECT id FROM capture")}
-    seqs = [row["seq"] for row in fetch_rows(store.database, "SELECT seq FROM entry ORDER BY seq")]
+    losses = inspect(store, Announced(set(acknowledged)))
+    broken = losses.without_image + losses.damaged
     return {
-        "acknowledged": len(acknowledged),
-        "lost": len(set(acknowledged) - known),
-        "broken": len(rehash(store.database, store.objects)),
-        "gaps": seqs != list(range(1, len(seqs) + 1)),
+        "acknowledged": losses.captures,
+        "lost": losses.lost,
+        "broken": broken,
+        "gaps": losses.gaps,
     }
 
 

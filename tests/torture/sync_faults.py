@@ -89,14 +89,14 @@ class SyncMachine(RuleBasedStateMachine):
             self._laptops[which].opened() as store,
             suppress(StorageFullError, RemoteUnreachableError),
         ):
-            list(push_folder(store.folder, store.database, cut, str(self._inbox)))
+            list(push_folder(store, cut, str(self._inbox)))
 
     @rule(which=WHICH, steps=st.integers(1, 4))
     def sync_is_stopped(self, which: int, steps: int) -> None:
         HAPPENED["stopped sync"] += 1
         with self._laptops[which].opened() as store:
             place = FolderTransport(self._inbox)
-            list(islice(push_folder(store.folder, store.database, place, str(self._inbox)), steps))
+            list(islice(push_folder(store, place, str(self._inbox)), steps))
 
     @rule(
         which=WHICH, action=st.sampled_from(["send", "pull", "ingest"]), after_ms=st.integers(0, 80)
@@ -129,7 +129,7 @@ class SyncMachine(RuleBasedStateMachine):
     @rule(place=st.integers(0, 10**6))
     def a_log_is_forged(self, place: int) -> None:
         """Add a copy of a log in which photos are discarded, under a name that matches it."""
-        if logs := sorted(self._inbox.glob("log/*/*.jsonl")):
+        if logs := sorted(self._inbox.glob("journal/*/*.jsonl")):
             HAPPENED["forged log"] += 1
             log = logs[place % len(logs)]
             forged = log.read_bytes().replace(b'"action":"accept"', b'"action":"discard"')
@@ -139,7 +139,7 @@ class SyncMachine(RuleBasedStateMachine):
     @rule()
     def receipts_are_forged(self) -> None:
         HAPPENED["forged receipts"] += 1
-        logs = [str(log.relative_to(self._inbox)) for log in self._inbox.glob("log/*/*")]
+        logs = [str(log.relative_to(self._inbox)) for log in self._inbox.glob("journal/*/*")]
         for receipt in self._inbox.glob("receipts/*/*.json"):
             signed = json.loads(receipt.read_text())
             signed["receipt"] |= {"taken": logs, "missing": []}
@@ -184,7 +184,7 @@ class SyncMachine(RuleBasedStateMachine):
             laptop.send(self._inbox)
             standing = laptop.get_sync_status()
             assert standing.confirmed == standing.captures
-            assert content(self._office.path).items() >= content(laptop.path).items()
+            assert content(self._office.path) >= content(laptop.path)
         assert images(self._office.path) >= self._images
 
 

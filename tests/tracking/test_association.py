@@ -14,22 +14,17 @@ from support.factories.clusters import (
     made_visit,
     ring,
     track,
+    with_numbers,
 )
 from support.paper_association import associate
 
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.alignment import Motion, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
+from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import (
-    Association,
-    ClusterRecords,
-    Label,
-    View,
-    build_block_record,
-    make_tracked_cluster,
-)
-from fieldcam.types import FruitletRef, MatchAnnotation, Presence
+from fieldcam.tracking.tracks import Association, View, build_block_record
+from fieldcam.types import Presence
 
 SMALL = (0.15, -0.1, 0.1)
 LARGE = (0.4, -0.35, 0.3)
@@ -60,13 +55,10 @@ def test_match_probabilities_sum_to_at_most_one() -> None:
 def test_lost_and_new_fruitlet_count_once_in_the_block_record() -> None:
     new = Sphere(9, np.array([-14.0, 22.0, 14.0]), 4.5)
     leaf = Pose(leaf_mm={"from": 0.0, "to": 60.0})
-    visits = (
-        made_scan(0, ring()),
-        made_visit(2, made_view("b", [*later(ring(without=1)), new], leaf)),
-    )
-    tracks = track(*visits)
-    assert {(1, 1, 1), (9,)} < set(list_track_ids(tracks))
-    record = build_block_record("North", [make_tracked_cluster(17, visits, tracks)])
+    second = made_visit(2, made_view("b", [*later(ring(without=1)), new], leaf))
+    tracking = track_fruitlets([made_scan(0, ring()), replace(second, is_finished=True)])
+    assert {(1, 1, 1), (9,)} < set(list_track_ids(tracking.tracks))
+    record = build_block_record("North", {17: list_visits(tracking)})
     sightings = {each.fruitlet: each.sightings for each in record.fruitlets}
     assert sorted(sightings) == list("124567")
     before, now = sightings["7"].values()
@@ -84,12 +76,11 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
     corrected = track(made_scan(0, aside, 0), made_visit(2, replace(view, cluster=1)))
     assert sorted(list_track_ids(corrected)) == [(k,) for k in (*range(6), 10, 11, 12)]
 
-    def count(view: View, *labels: Label) -> int:
-        return len(track_fruitlets(ClusterRecords((made_visit(0, view),), labels=labels)).tracks)
+    def count(view: View, numbers: dict[int, int]) -> int:
+        return len(track(with_numbers(made_visit(0, view), numbers)))
 
-    numbered = Label(FruitletRef("b", 0), "series", 1)
-    assert count(view) == count(replace(view, cluster=1), numbered) == 3
-    assert count(view, numbered) == count(replace(view, is_kept=True)) == 6
+    assert count(view, {}) == count(replace(view, cluster=1), {0: 1}) == 3
+    assert count(view, {0: 1}) == 6
 
 
 @pytest.mark.parametrize(
@@ -134,48 +125,12 @@ def test_track_bridges_a_visit_that_misses_the_fruitlet() -> None:
 @pytest.mark.parametrize("counts", [(0, 3), (3, 0), (0, 0), (1, 1)])
 def test_empty_captures_are_handled(method: Association, counts: tuple[int, int]) -> None:
     views = [made_view(name, ring()[:n]) for name, n in zip("ab", counts, strict=True)]
-    tracks = track_fruitlets(
-        ClusterRecords((made_visit(0, views[0]), made_visit(2, views[1]))), method
-    ).tracks
+    tracks = track_fruitlets([made_visit(0, views[0]), made_visit(2, views[1])], method).tracks
     assert sum(len(f) for f in list_track_ids(tracks)) == sum(counts)
 
 
 def test_no_visits_give_no_tracks() -> None:
     assert track() == track(made_visit(0)) == ()
-
-
-class TestOperatorAnnotations:
-    def test_can_join_unmatched_fruitlets(self) -> None:
-        visits = [
-            made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
-            made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
-        ]
-        match = MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 0))
-        tracks = track(*visits, matches=[match])
-        assert list_track_ids(tracks) == [(0, 0)]
-        assert tracks[0].visits[visits[1].day].by_hand
-
-    def test_can_swap_two_matches(self) -> None:
-        swap = [
-            MatchAnnotation(FruitletRef("b", 0), FruitletRef("a", 1)),
-            MatchAnnotation(FruitletRef("b", 1), FruitletRef("a", 0)),
-        ]
-        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(*TWO_VISITS, matches=swap)))
-
-    def test_can_split_a_match(self) -> None:
-        found = list_track_ids(
-            track(*TWO_VISITS, matches=[MatchAnnotation(FruitletRef("b", 3), None, "a")])
-        )
-        assert found.count((3,)) == 2
-
-    def test_annotation_of_a_missing_capture_is_ignored(self) -> None:
-        gone = [
-            MatchAnnotation(FruitletRef("x", 3), None, "a"),
-            MatchAnnotation(FruitletRef("b", 3), FruitletRef("y", 1)),
-        ]
-        assert list_track_ids(track(*TWO_VISITS, matches=gone)) == list_track_ids(
-            track(*TWO_VISITS)
-        )
 
 
 def test_struck_out_detection_is_excluded() -> None:
@@ -202,3 +157,24 @@ def test_size_order_pairs_the_largest_with_the_largest() -> None:
     first = made_view("a", ring([9.0, None, 7.0, 8.0])).target
     second = made_view("b", ring([7.5, 8.0, 9.5])).target
     assert set(match_by_size_order(first, second)) == {(0, 2), (3, 1), (2, 0)}
+
+
+class TestConfirmedNumbers:
+    FIRST = with_numbers(TWO_VISITS[0], {k: k + 1 for k in range(6)}, is_confirmed=True)
+
+    def test_can_join_unmatched_fruitlets(self) -> None:
+        visits = [
+            made_visit(0, made_view("a", [Sphere(0, np.zeros(3), 6.0)])),
+            made_visit(2, made_view("b", [Sphere(0, np.zeros(3), 16.0)])),
+        ]
+        tracks = track(*(with_numbers(each, {0: 1}, is_confirmed=True) for each in visits))
+        assert list_track_ids(tracks) == [(0, 0)]
+        assert tracks[0].visits[visits[1].day].by_hand
+
+    def test_can_swap_two_matches(self) -> None:
+        swapped = with_numbers(TWO_VISITS[1], {0: 2, 1: 1}, is_confirmed=True)
+        assert {(0, 1), (1, 0), (2, 2)} <= set(list_track_ids(track(self.FIRST, swapped)))
+
+    def test_can_split_a_match(self) -> None:
+        split = with_numbers(TWO_VISITS[1], {3: 7}, is_confirmed=True)
+        assert list_track_ids(track(self.FIRST, split)).count((3,)) == 2

@@ -18,8 +18,8 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.missing import update_fall_probability
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, Track
-from fieldcam.types import Answer, FruitletRef, Presence
+from fieldcam.tracking.tracks import Answered, ScanInput, Track
+from fieldcam.types import Answer, DetectionRef, Presence
 
 GONE = 1
 """This fruitlet is on the right of the cluster, where no other fruitlet occludes it."""
@@ -34,11 +34,11 @@ def of_gone(tracks: tuple[Track, ...]) -> Track:
     return next(t for t in tracks if set(list_track_ids([t])[0]) == {GONE})
 
 
-def presences(visits: list[ClusterVisit]) -> list[Presence]:
+def presences(visits: list[ScanInput]) -> list[Presence]:
     return [v.sighting.presence for v in of_gone(track(*visits)).visits.values()]
 
 
-def missing_at(day: int, pose: Pose | None = None, times: int = 1) -> ClusterVisit:
+def missing_at(day: int, pose: Pose | None = None, times: int = 1) -> ScanInput:
     spheres = ring()
     for _ in range(times):
         spheres = later(spheres)
@@ -79,7 +79,7 @@ def test_weak_detection_at_its_position_may_be_the_fruitlet(
     assert presences([START, made_visit(2, *faint)])[1] is expected
 
 
-def with_leftover(deeper_mm: float | None, struck_out: bool = False) -> ClusterVisit:
+def with_leftover(deeper_mm: float | None, struck_out: bool = False) -> ScanInput:
     """Return a visit with a non-target detection along the line of sight to the missing fruitlet.
 
     `deeper_mm` is its distance behind the fruitlet's position, or None if it has no depth.
@@ -122,7 +122,7 @@ def test_fallen_stays_fallen_behind_a_leaf() -> None:
 
 
 def test_visit_without_a_capture_decides_nothing() -> None:
-    empty = ClusterVisit(missing_at(2).day, ())
+    empty = ScanInput(missing_at(2).day, ())
     assert presences([START, empty]) == [Presence.SIZED, Presence.NOT_SEEN]
 
 
@@ -130,20 +130,12 @@ def test_visit_without_a_capture_decides_nothing() -> None:
     ("answer", "pose", "expected"),
     [(Answer.FALLEN, LEAF, Presence.FALLEN), (Answer.HIDDEN, None, Presence.NOT_SEEN)],
 )
-def test_answer_or_old_count_mark_overrides_the_views(
-    answer: Answer, pose: Pose | None, expected: Presence
-) -> None:
+def test_answer_overrides_the_views(answer: Answer, pose: Pose | None, expected: Presence) -> None:
     visit = missing_at(2, pose)
-    answered = replace(visit, answers={FruitletRef("a", GONE): answer})
+    answered = replace(visit, answers=(Answered(answer, 99, DetectionRef("a", GONE)),))
     assert presences([START, answered])[1] is expected
-    assert presences([START, replace(visit, counts={answer: 1})])[1] is expected
-
-
-def test_old_count_marks_go_to_the_fruitlets_that_they_fit_best() -> None:
-    view = made_view("b", [each for each in later(ring()) if each.id not in (GONE, 4)], LEAF)
-    marked = replace(made_visit(2, view), counts=dict.fromkeys(Answer, 1))
-    answers = {t.refs[0].fruitlet: t.visits[marked.day].answer for t in track(START, marked)}
-    assert (answers[GONE], answers[4]) == (Answer.HIDDEN, Answer.FALLEN)
+    by_number = replace(visit, answers=(Answered(answer, of_gone(track(START)).number),))
+    assert presences([START, by_number])[1] is expected
 
 
 @pytest.mark.parametrize("fell", [0, 1])
@@ -155,18 +147,15 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     view = replace(made_view("b", later(ring())), result=replace(whole, fruitlets=left))
     marked = replace(
         made_visit(2, view),
-        answers={FruitletRef("a", gone[fell]): Answer.FALLEN},
-        counts=dict.fromkeys(Answer, 1),
+        answers=(
+            Answered(Answer.FALLEN, 98, DetectionRef("a", gone[fell])),
+            Answered(Answer.HIDDEN, 99, DetectionRef("a", gone[1 - fell])),
+        ),
     )
     tracks = track(START, marked)
-    fates = {each.refs[0].fruitlet: each.visits[marked.day].sighting.presence for each in tracks}
+    fates = {each.refs[0].detection: each.visits[marked.day].sighting.presence for each in tracks}
     assert fates[gone[fell]] is Presence.FALLEN
     assert fates[gone[1 - fell]] is Presence.NOT_SEEN
-
-
-def test_fruitlet_marked_in_a_capture_fell_that_day() -> None:
-    view = replace(made_view("b", later(ring())), fallen=frozenset({GONE}))
-    assert presences([START, made_visit(2, view)]) == [Presence.SIZED, Presence.FALLEN]
 
 
 def test_fall_probability_rises_with_each_clear_visit() -> None:
@@ -180,6 +169,6 @@ def test_new_fruitlet_keeps_a_missing_one_from_counting_as_fallen() -> None:
     presences = []
     for spheres in (rest, [*rest, stranger]):
         second = made_scan(2, spheres)
-        tracks = track_fruitlets(ClusterRecords((first, second))).tracks
+        tracks = track_fruitlets([first, second]).tracks
         presences.append({track.visits[second.day].sighting.presence for track in tracks})
     assert [Presence.FALLEN in each for each in presences] == [True, False]

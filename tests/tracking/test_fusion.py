@@ -18,7 +18,7 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Association, ClusterRecords, SizeRule, View, combine_views
+from fieldcam.tracking.tracks import Association, SizeRule, View, combine_views
 from fieldcam.types import Presence, Reason, ReasonCode, Sighting, Status, Verdict
 
 FRONT = made_view("front", ring())
@@ -120,7 +120,7 @@ def test_size_rule_defaults_to_that_of_the_method(
     method: Association, rule: SizeRule | None, size_mm: float
 ) -> None:
     views = made_scan(0, ring([8.0]), 0).views + made_scan(0, ring([8.2]), 20).views
-    (found,) = track_fruitlets(ClusterRecords((made_visit(0, *views),)), method, rule).tracks
+    (found,) = track_fruitlets([made_visit(0, *views)], method, rule).tracks
     assert found.visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(size_mm)
 
 

@@ -1,78 +1,44 @@
-"""The numbers that name fruitlets."""
+"""Stored numbers decide which fruitlet a detection is."""
 
+from collections.abc import Collection
 from dataclasses import replace
 
-import pytest
-from support.factories.clusters import FIRST_DAY, later, list_track_ids, made_scan, ring
+from support.factories.clusters import later, list_track_ids, made_scan, ring, with_numbers
 
-from fieldcam.tracking.numbering import apply_operator_numbers
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import (
-    ClusterRecords,
-    ClusterVisit,
-    Label,
-    Track,
-    TrackedVisit,
-    get_numbers,
-)
-from fieldcam.types import FruitletRef, MatchAnnotation, Presence, Sighting
+from fieldcam.tracking.tracks import ScanInput
 
-REFS = [FruitletRef("result", n) for n in range(4)]
-TRACKS = [
-    Track(n, {FIRST_DAY: TrackedVisit(Sighting(Presence.SIZED, 12.0 - n), (ref,))})
-    for n, ref in enumerate(REFS, 1)
-]
+FIRST, SECOND = made_scan(0, ring()[:3], 0), made_scan(2, later(ring()[:3]), 0)
 
 
-@pytest.mark.parametrize(
-    "pinned, expected",
-    [
-        ([], [1, 2, 3, 4]),
-        ([(0, 7)], [7, 2, 3, 4]),
-        ([(0, 3)], [3, 2, 1, 4]),
-        ([(3, 1)], [4, 2, 3, 1]),
-        ([(0, 3), (0, 2)], [2, 1, 3, 4]),
-        ([(0, 2), (1, 2)], [1, 2, 3, 4]),
-    ],
-)
-def test_the_operators_latest_number_wins_and_few_others_change(
-    pinned: list[tuple[int, int]], expected: list[int]
-) -> None:
-    given = tuple((REFS[k], number) for k, number in pinned)
-    records = ClusterRecords((ClusterVisit(FIRST_DAY, ()),), pinned=given)
-    numbers = get_numbers(apply_operator_numbers(TRACKS, records))
-    assert [numbers[ref] for ref in REFS] == expected
-
-
-def label(result: str, numbers: dict[int, int]) -> tuple[Label, ...]:
-    return tuple(Label(FruitletRef(result, k), "series", number) for k, number in numbers.items())
-
-
-def list_ids(records: ClusterRecords) -> dict[int, tuple[int, ...]]:
-    tracks = track_fruitlets(records).tracks
+def list_ids(*scans: ScanInput, used: Collection[int] = ()) -> dict[int, tuple[int, ...]]:
+    tracks = track_fruitlets(scans, used=used).tracks
     return dict(zip((each.number for each in tracks), list_track_ids(tracks), strict=True))
 
 
-VISITS = made_scan(0, ring()[:3], 0), made_scan(2, later(ring()[:3]), 0)
-FIRST = label("0/0", {0: 1, 1: 2, 2: 3})
-
-
 def test_stored_numbers_outrank_size_and_geometry() -> None:
-    labels = label("0/0", {0: 7, 1: 2, 2: 1}) + label("2/0", {0: 2, 1: 7, 2: 1})
-    assert list_ids(ClusterRecords(VISITS, labels=labels)) == {1: (2, 2), 2: (1, 0), 7: (0, 1)}
+    scans = with_numbers(FIRST, {0: 7, 1: 2, 2: 1}), with_numbers(SECOND, {0: 2, 1: 7, 2: 1})
+    assert list_ids(*scans) == {1: (2, 2), 2: (1, 0), 7: (0, 1)}
 
 
-def test_only_detections_without_a_number_get_a_new_label() -> None:
-    new = track_fruitlets(ClusterRecords(VISITS, labels=FIRST)).new_labels
-    assert new == label("2/0", {0: 1, 1: 2, 2: 3})
+def test_detections_without_a_number_follow_the_geometry() -> None:
+    first = with_numbers(FIRST, {0: 7, 1: 2, 2: 1})
+    assert list_ids(first, SECOND) == {1: (2, 2), 2: (1, 1), 7: (0, 0)}
 
 
-def test_merging_two_tracks_retires_the_higher_number() -> None:
-    split = ClusterRecords(VISITS, labels=FIRST + label("2/0", {0: 1, 1: 2, 2: 4}))
-    assert list_ids(split) == {1: (0, 0), 2: (1, 1), 3: (2,), 4: (2,)}
-    merged = replace(
-        split,
-        visits=(*VISITS, made_scan(4, later(later(ring()[:4])), 0)),
-        matches=(MatchAnnotation(FruitletRef("2/0", 2), FruitletRef("0/0", 2)),),
+def test_another_number_starts_another_track() -> None:
+    scans = with_numbers(FIRST, {0: 1, 1: 2, 2: 3}), with_numbers(SECOND, {0: 1, 1: 2, 2: 4})
+    assert list_ids(*scans) == {1: (0, 0), 2: (1, 1), 3: (2,), 4: (2,)}
+
+
+def test_retired_number_is_not_given_out_again() -> None:
+    first, third = (
+        with_numbers(FIRST, {0: 1, 1: 2, 2: 3}),
+        made_scan(4, later(later(ring()[:4])), 0),
     )
-    assert list_ids(merged) == {1: (0, 0, 0), 2: (1, 1, 1), 3: (2, 2, 2), 5: (3,)}
+    assert list_ids(first, SECOND, third, used={4})[5] == (3,)
+
+
+def test_number_of_a_missing_capture_is_ignored() -> None:
+    gone = replace(SECOND, numbers=with_numbers(made_scan(9, ring(), 0), {0: 9}).numbers)
+    assert list_ids(FIRST, gone) == list_ids(FIRST, SECOND)

@@ -14,11 +14,12 @@ from support.factories.clusters import (
     made_view,
     made_visit,
     ring,
+    with_numbers,
 )
 
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import AddedFruitlet, ClusterRecords, ClusterVisit
+from fieldcam.tracking.tracks import Answered, ScanInput
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, FruitletList, NextStep
 
@@ -27,12 +28,11 @@ MOVES = (NextStep.LEFT, NextStep.RIGHT)
 HIDDEN, HIDDEN_NUMBER = 1, 3
 
 
-def list_last(*visits: ClusterVisit) -> FruitletList:
-    records = ClusterRecords(visits)
-    return list_fruitlets(records, track_fruitlets(records), visits[-1].day)
+def list_last(*visits: ScanInput) -> FruitletList:
+    return list_fruitlets(track_fruitlets(visits), visits[-1].day)
 
 
-def scan_past_leaf(*orbits_deg: float, leaf_to_mm: float = 60.0) -> ClusterVisit:
+def scan_past_leaf(*orbits_deg: float, leaf_to_mm: float = 60.0) -> ScanInput:
     """Build a later visit on which a leaf hides one fruitlet from every angle."""
     poses = (Pose(leaf_mm={"from": 0, "to": leaf_to_mm}, orbit_deg=each) for each in orbits_deg)
     spheres = later(ring(without=HIDDEN))
@@ -102,7 +102,7 @@ def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
 def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
     visit = scan_past_leaf(*range(MAX_VIEWS))
     assert list_last(FIRST, visit).next_step is NextStep.CONFIRM
-    listed = list_last(FIRST, replace(visit, answers={HIDDEN_NUMBER: answer}))
+    listed = list_last(FIRST, replace(visit, answers=(Answered(answer, HIDDEN_NUMBER),)))
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6 - (answer is Answer.FALLEN))
 
 
@@ -123,7 +123,8 @@ def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
 def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     before = made_scan(0, ring(without=HIDDEN)).views
     whole = made_view("whole", ring(), Pose(orbit_deg=10))
-    visit = replace(made_visit(0, *before), added=(AddedFruitlet(before[-1].id),))
+    numbered = with_numbers(made_visit(0, *before), {0: 1, 2: 2, 3: 3, 4: 4, 5: 5})
+    visit = replace(numbered, added={6: None})
     listed = list_last(visit)
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
     found = list_last(replace(visit, views=(*before, whole)))

@@ -115,7 +115,10 @@ def test_unreadable_switches_are_off(tmp_path: Path, monkeypatch: pytest.MonkeyP
 def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: ImageStyle) -> None:
     state = verdict(tmp_path, Status.ACCEPT)
     assert state.shown is not None
-    shown = replace(state.shown, record=replace(state.shown.record, pixel_format=PixelFormat.RGB8))
+    shown = state.shown
+    files = replace(
+        shown.files, exposure=replace(shown.files.exposure, pixel_format=PixelFormat.RGB8)
+    )
     for name in ("imported.png", "imported.jpg"):
         cv2.imwrite(str(tmp_path / name), np.full((480, 640, 3), (20, 20, 200), np.uint8))
     (tmp_path / "cut.png").write_bytes((tmp_path / "imported.png").read_bytes()[:100])
@@ -128,7 +131,9 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
 
     async def script(driven: AppDriver) -> None:
         for name, reason in reasons.items():
-            await driven.send(replace(state, shown=replace(shown, left=tmp_path / name)))
+            await driven.send(
+                replace(state, shown=replace(shown, files=replace(files, left=tmp_path / name)))
+            )
             assert (driven.get_drawn("#main").pixels is None) is bool(
                 reason
             ) and reason in driven.read("#main")

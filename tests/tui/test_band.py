@@ -7,15 +7,16 @@ import pytest
 from support.factories.states import AIM, ROUTE, live_frame, shown_with, verdict, with_step
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.session.view import WalkView
-from fieldcam.store.rows.annotations import Decision, Skip
+from fieldcam.journal.events import Decided, Skipped
+from fieldcam.session.state import WalkState, WalkSummary
+from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band, format_views
 from fieldcam.types import Action, ClusterState, ReasonCode, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import FruitletList, NextStep
-from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState, WalkSummary
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 
 Look = tuple[Tone, str, Tune | None]
 
@@ -127,30 +128,18 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
         made = StoredWalk(store)
         first, visit = made.visit(), made.visit(2)
         made.accept(first, 11)
-        view = WalkView(store, visit)
+        view = OpenVisit(store, visit)
         assert view.build_state().summary is None
         again = made.take(visit, 11).key
-        store.append(Decision(again, Action.RETAKE))
+        store.append(Decided(again, Action.RETAKE))
         made.accept(visit, 11)
         made.accept(visit, 12)
         unread = made.take(visit, 21).key
         store.append(
-            Decision(unread, Action.ACCEPT),
-            Skip(visit, 22),
+            Decided(unread, Action.ACCEPT),
+            Skipped(visit, 22),
         )
         assert view.build_state().summary == WalkSummary(3, 1, 1, (21,), True)
-
-
-def test_states_tell_whether_records_were_stored(tmp_path: Path) -> None:
-    with small_store(tmp_path) as store:
-        made = StoredWalk(store)
-        view = WalkView(store, made.visit())
-        first, second = view.build_state(), view.build_state()
-        made.visit(2)
-        assert second.has_same_records(first)
-        assert not view.build_state().has_same_records(second)
-        unknown = replace(first, records_version=None)
-        assert not unknown.has_same_records(unknown)
 
 
 def test_the_reason_for_a_retake_stays_while_the_camera_is_held(tmp_path: Path) -> None:
@@ -162,3 +151,12 @@ def test_a_scan_shows_how_many_views_remain(tmp_path: Path) -> None:
     listed = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT).fruitlets
     first = replace(listed, fruitlets=tuple(replace(f, before=None) for f in listed.fruitlets))
     assert [format_views(each).count("□") for each in (listed, first)] == [1, 2]
+
+
+def test_states_share_their_season_until_something_is_stored(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        view = OpenVisit(store, made.visit())
+        first, second = view.build_state(), view.build_state()
+        made.visit(2)
+        assert first.season is second.season is not view.build_state().season

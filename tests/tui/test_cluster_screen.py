@@ -5,27 +5,22 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
+from support.factories.states import SEASON
+from support.requests import apply, by_number, do, on
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
-from fieldcam.session.view import WalkView
-from fieldcam.store.rows.annotations import Decision, FruitletMark, Note, Skip
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
-from fieldcam.tui.screens.cluster_screen import NO_PHOTO, build_match
+from fieldcam.journal.events import Decided, PhotoNoted, Skipped
+from fieldcam.session.actions.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_fruitlets
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
+from fieldcam.tui.screens.cluster_screen import NO_PHOTO
 from fieldcam.tui.text.history import format_agreement
 from fieldcam.tui.widgets.scan import FruitletTable
-from fieldcam.types import Action, FruitletRef, MarkKind, MatchAnnotation, Presence
-from fieldcam.types.commands import (
-    AddByHand,
-    FinishScan,
-    MarkKing,
-    MatchFruit,
-    NameFruit,
-    UndoFruit,
-)
-from fieldcam.types.scans import FruitletList, ListedFruitlet
-from fieldcam.types.state import WalkState
+from fieldcam.types import Action, DetectionRef
 
 pytestmark = pytest.mark.integration
 
@@ -37,63 +32,30 @@ class Past:
     made: StoredWalk
     state: WalkState
     captures: list[str]
-    results: list[str]
 
 
 @pytest.fixture
 def past(tmp_path: Path) -> Iterator[Past]:
     with small_store(tmp_path) as store:
-        made, captures, results = StoredWalk(store), [], []
-        store.sign_in("Ann")
+        made, captures = StoredWalk(store), []
+        store.operator = "Ann"
         for day, count, action in (
             (0, 3, Action.RETAKE),
             (0, 5, Action.ACCEPT),
             (2, 4, Action.ACCEPT),
         ):
             captures.append(made.take(made.visit(day), 11).key)
-            results.append(made.read(captures[-1], 11, count))
-            store.append(Decision(captures[-1], action))
+            made.read(captures[-1], 11, count)
+            store.append(Decided(captures[-1], action))
         made.read(made.take(made.visit(), 12).key, 12)
-        store.append(Skip(made.visit(2), 21))
-        state = WalkView(store, made.visit(2)).build_state()
-        yield Past(made, replace(state, tag_id=11, free_bytes=72 * 10**9), captures, results)
+        store.append(Skipped(made.visit(2), 21))
+        state = OpenVisit(store, made.visit(2)).build_state()
+        yield Past(made, replace(state, tag_id=11, free_bytes=72 * 10**9), captures)
 
 
 async def open_cluster(driven: AppDriver, state: WalkState) -> None:
     await driven.send(state)
     await driven.press("v")
-
-
-@pytest.mark.parametrize(
-    ("picked", "number", "expected"),
-    [
-        (1, 1, ("a0", "b5")),
-        (1, 3, ("a0", "b6")),
-        (1, 2, ("a1", "b5")),
-        (2, 3, ("a1", "b6")),
-        (3, 2, ("a1", "b6")),
-        (3, 4, ("b6", "c7")),
-        (1, 0, ("a0", "b")),
-        *((a, b, None) for a, b in ((2, 2), (3, 3), (2, 0), (3, 0), (1, 9))),
-    ],
-)
-def test_two_rows_make_a_match(picked: int, number: int, expected: tuple[str, str] | None) -> None:
-    """A detection is written as its photo, of which `a` is the earlier visit's, and its ID."""
-
-    def parse(text: str) -> tuple[FruitletRef, ...]:
-        return (FruitletRef(text[0], int(text[1])),) if text[1:] else ()
-
-    rows = tuple(
-        ListedFruitlet(n, Presence.SIZED, earlier_refs=parse(before), refs=parse(now))
-        for n, (before, now) in enumerate([("a0", "b5"), ("a1", ""), ("", "b6"), ("", "c7")], 1)
-    )
-    match = build_match(FruitletList(rows), rows[picked - 1], number)
-    if expected is None:
-        assert match is None
-    elif number:
-        assert match == MatchAnnotation(parse(expected[0])[0], parse(expected[1])[0])
-    else:
-        assert match == MatchAnnotation(parse(expected[0])[0], None, expected[1])
 
 
 def test_fruitlet_is_selected_in_either_photo_and_matched_by_one_key(past: Past) -> None:
@@ -102,19 +64,17 @@ def test_fruitlet_is_selected_in_either_photo_and_matched_by_one_key(past: Past)
         check_golden("cluster-120x36", driven.text)
         table = driven.app.screen.query_one(FruitletTable)
         assert table.picked_number == 1, "the missing fruitlet comes first"
-        await driven.press("4", "9")
-        assert "A match needs" in driven.read("#message")
+        await driven.press("4")
         await driven.click_ring("#before", "5")
         await driven.press("0")
         await driven.click_ring("#now", "2")
         await driven.press("2", "u")
 
-    _, one, other = past.results
-    assert drive(LARGE, script).walk.asked == [
-        MatchFruit(MatchAnnotation(FruitletRef(one, 4), FruitletRef(other, 1))),
-        MatchFruit(MatchAnnotation(FruitletRef(one, 0), None, other)),
-        MatchFruit(MatchAnnotation(FruitletRef(one, 3), FruitletRef(other, 3))),
-        UndoFruit(11),
+    assert by_number(drive(LARGE, script).walk.asked) == [
+        do(match, 1, 4),
+        do(match, 5, 0),
+        do(match, 2, 2),
+        do(undo_fruitlets, 11),
     ]
 
 
@@ -131,35 +91,38 @@ def test_photos_wrap_around_and_marks_apply_to_the_one_shown(past: Past) -> None
         assert "Tag 12" in driven.text and "unfinished" in driven.text
 
     *marks, finish = drive(SMALL, script).walk.asked
-    assert marks == [MarkKing(past.captures[1], 2), AddByHand(past.captures[1], 9.5)]
-    assert isinstance(finish, FinishScan) and finish.capture not in (None, *past.captures)
+    assert marks == [
+        do(mark_king, Pick(11, FIRST_DAY, 3, DetectionRef(past.captures[1], 2))),
+        do(add_by_hand, Pick(11, FIRST_DAY, 6), 9.5),
+    ]
+    assert finish == do(finish_scan, (12, FIRST_DAY))
 
 
 def test_caliper_size_is_validated_and_entered(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await open_cluster(driven, past.state)
-        await driven.press("c")
-        assert "Go to a photo that shows this fruitlet." in driven.text
         await driven.press("down", "c")
         await driven.type("9.x")
         assert "9.x is not a number." in driven.text
         assert driven.app.screen.query(Input).first().has_focus
         await driven.type("9,25")
-        await driven.type("fl3")
+        await driven.type("7")
 
-    assert drive(SMALL, script).walk.asked == [NameFruit(past.captures[2], 3, "fl3", 9.25)]
+    assert by_number(drive(SMALL, script).walk.asked) == [do(enter_size, 2, 7, 9.25)]
 
 
 def test_names_marks_visits_and_changes_are_shown(past: Past) -> None:
-    past.made.store.append(
-        CaliperIdentity(past.results[1], 1, "fl3"),
-        CaliperSize(past.made.block, 11, FIRST_DAY, "fl3", 10.25),
-        FruitletMark.on_fruitlet(MarkKind.KING, past.results[1], 1),
-        *(Note(f"Note{n}.", past.captures[2]) for n in range(10)),
-    )
+    visit = OpenVisit(past.made.store, past.made.visit(2))
+    for request in (
+        on(4, enter_size, 4, 10.25, tag_id=11, day=FIRST_DAY),
+        on(4, mark_king, tag_id=11, day=FIRST_DAY),
+    ):
+        apply(visit, request)
+    past.made.store.append(*(PhotoNoted(past.captures[2], f"Note{n}.") for n in range(10)))
+    state = replace(past.state, season=past.made.season)
 
     async def script(driven: AppDriver) -> None:
-        await open_cluster(driven, past.state)
+        await open_cluster(driven, state)
         await driven.press("left")
         assert "king caliper 10.25" in driven.text
         await driven.press("tab")
@@ -177,12 +140,12 @@ def test_cluster_without_a_photo_and_block_without_a_route(past: Past) -> None:
         await open_cluster(driven, replace(past.state, tag_id=21))
         await driven.press("left", "down", *"1fzkcm")
         assert driven.title == "Cluster" and driven.read("#message") == NO_PHOTO
-        for block in (past.made.block, "another"):
+        for season in (past.state.season, SEASON):
             await driven.press("escape")
-            route = replace(past.state.route, block=block, stops=())
-            await open_cluster(driven, replace(past.state, tag_id=None, route=route))
-            await driven.press("n")
-            assert ("Tag 12" in driven.text) is (block != "another")
+            route = replace(past.state.route, stops=())
+            await open_cluster(driven, replace(past.state, season=season, tag_id=None, route=route))
+            await driven.press("n", "n")
+            assert ("Tag 1" in driven.text or "Tag 2" in driven.text) is (season is not SEASON)
 
     assert not drive(SMALL, script).walk.asked
 

@@ -4,14 +4,14 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import verdict
+from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.scans import finish_scan
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.keys import CustomKeys, read_keys
-from fieldcam.tui.text.notices import format_refusal
 from fieldcam.types import Status
-from fieldcam.types.commands import FinishScan, Retake, Shoot
-from fieldcam.types.events import Alternative, Refused
 
 
 def read(folder: Path, text: str) -> CustomKeys:
@@ -118,9 +118,9 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
         assert "J Reject" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
 
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
-        Retake(),
-        FinishScan(),
-        Shoot(),
+        do(retake),
+        do(finish_scan),
+        SHOOT,
     ]
 
 
@@ -130,11 +130,11 @@ def test_messages_name_custom_keys(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
         assert driven.read("#answers") == "F3 Fallen H Still there"
-        await driven.send(Refused("None is missing.", Alternative.ADD_FRUITLET))
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.press("h")
         assert "press F2." in driven.text
 
     drive(SMALL, script, own_keymap=found.keymap)
-    assert format_refusal("None is missing.", Alternative.ADD_FRUITLET).endswith("press +.")
 
 
 def test_former_command_names_still_work(tmp_path: Path) -> None:

@@ -5,12 +5,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from support.factories.states import in_folder
+from support.requests import RESTART, ask
 from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.drift import TagSizes
 from fieldcam.session.device_status import Battery, Disk
-from fieldcam.session.view import WalkView
+from fieldcam.session.messages import Refused
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.text.device import (
     describe_battery,
@@ -19,9 +23,7 @@ from fieldcam.tui.text.device import (
     describe_disk,
     describe_worker,
 )
-from fieldcam.types.commands import RestartAnalysis, StartSync
-from fieldcam.types.events import Refused
-from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, WalkState
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 
 pytestmark = pytest.mark.integration
 
@@ -33,7 +35,7 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
         made.accept(made.visit(), 11)
-        yield WalkView(store, made.visit()).build_state()
+        yield OpenVisit(store, made.visit()).build_state()
 
 
 def test_screens_replace_each_other_and_close_by_their_own_key(state: WalkState) -> None:
@@ -65,7 +67,7 @@ def test_analysis_can_be_restarted(state: WalkState) -> None:
         await driven.send(Refused("It runs."))
         assert "It runs." in driven.text
 
-    assert drive(SMALL, script).walk.asked == [RestartAnalysis()]
+    assert drive(SMALL, script).walk.asked == [RESTART]
 
 
 def test_first_sync_asks_for_remote(state: WalkState, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -89,15 +91,17 @@ def test_first_sync_asks_for_remote(state: WalkState, monkeypatch: pytest.Monkey
         assert "an unsupported kind of address" in driven.read(".box")
         await driven.type("office:inbox/")
 
-    assert drive(SMALL, script).walk.asked == [StartSync(str(stick)), StartSync("office:inbox")]
+    assert drive(SMALL, script).walk.asked == [
+        ask("start_sync", str(stick)),
+        ask("start_sync", "office:inbox"),
+    ]
 
 
 def test_unreadable_store_is_reported(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(state, folder=state.folder / "gone"))
-        for key in NAMES:
-            await driven.press(key)
-            assert "There is no database at" in driven.text
+        await driven.send(in_folder(state, state.folder / "gone"))
+        await driven.press("i")
+        assert "There is no data folder at" in driven.text
 
     drive(SMALL, script)
 

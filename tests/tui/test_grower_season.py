@@ -19,10 +19,11 @@ from textual.events import Paste
 from textual.pilot import Pilot
 from textual.widgets import Input
 
-from fieldcam.dataset.seasons import Season, load_stored_seasons
+from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import CameraUnpluggedError, InputError
 from fieldcam.session.errors import SetupConfirmationError
+from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.store import open_store
@@ -32,7 +33,6 @@ from fieldcam.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.tui.start_app import BlockTask, StartApp, Task
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
-from fieldcam.types.events import Listener
 from fieldcam.types.state import WorkerConfig
 
 pytestmark = pytest.mark.integration
@@ -227,7 +227,7 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         use(app, walk)
         assert app.walk is not None
         app.walk.close()
-    assert load_stored_seasons(data, today) == (Season("Hollow", today, route=(("1", 7),)),)
+    assert load_stored_progress(data) == (BlockProgress("Hollow", today, route=(("1", 7),)),)
 
     async def choose(grower: Grower) -> None:
         await grower.press("Measure again between", "enter")
@@ -249,7 +249,9 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
 def test_next_visit_follows_the_last_one_and_the_spray(
     sprayed_on: date | None, days_later: int, expected: str
 ) -> None:
-    assert format_due(Season("A", FIRST, sprayed_on), FIRST + timedelta(days_later)) == expected
+    assert (
+        format_due(BlockProgress("A", FIRST, sprayed_on), FIRST + timedelta(days_later)) == expected
+    )
 
 
 @pytest.mark.parametrize("text", ["2026-05-19", "5/19/2026", "19.5.26", "May 19", "19 Mai 2026"])

@@ -1,33 +1,36 @@
 """The Growth screen: prediction, target, trend, warnings and their inputs."""
 
 import asyncio
+import json
 import threading
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
+from itertools import product
 from pathlib import Path
+from typing import Any
 
 import pytest
-from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
-from support.factories.tracks import track_with, tracked_by_id
+from support.cli import Capture, run
+from support.factories.states import AIM, in_folder
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
-from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+from support.walks.grown import photograph
+from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
 
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.dataset.forecast import build_block_report, load_crop_plan, track_clusters
-from fieldcam.growth.report import GrowthReport
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.journal.events import Added, Analyzed, SettingChanged, Sprayed
 from fieldcam.report.growth_text import Gauge
-from fieldcam.session.view import WalkView
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.clusters import load_block_rows
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.orchard import BlockSetting, Spray
-from fieldcam.tracking.tracks import ClusterRecords, Track
+from fieldcam.report.growth_warnings import format_warning
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
+from fieldcam.tracking.tracker import Tracking, track_fruitlets
+from fieldcam.tracking.tracks import ScanInput
 from fieldcam.tui.widgets.basic import Table
 from fieldcam.tui.widgets.scan import FruitletTable
-from fieldcam.types import Action, Setting
-from fieldcam.types.state import WalkState
+from fieldcam.types import DataKind, Setting
 
 pytestmark = pytest.mark.integration
 
@@ -39,44 +42,51 @@ class Grown:
     """Four clusters of six fruitlets on three visits; the smaller half barely grows."""
 
     made: StoredWalk
-    state: WalkState
+    tracked: list[int] = field(default_factory=list)
+    """The tags that were tracked."""
+    on_tracking: Callable[[int], None] = lambda _: None
+
+    @property
+    def state(self) -> WalkState:
+        state = replace(AIM, season=self.made.season, day=FIRST_DAY + timedelta(8), tag_id=11)
+        return in_folder(
+            replace(state, route=state.season.build_route(state.day)), kind=DataKind.SIMULATED
+        )
+
+    def track(self, scans: Sequence[ScanInput], *options: Any) -> Tracking:  # noqa: ANN401
+        """Track a cluster, but doubt every match of fruitlet 3."""
+        tag = scans[0].views[0].result.tag
+        assert tag is not None
+        self.tracked.append(tag.id)
+        self.on_tracking(tag.id)
+        tracking = track_fruitlets(scans, *options)
+        visits = tracking.tracks[2].visits
+        for day, each in list(visits.items())[1:]:
+            visits[day] = replace(each, sighting=replace(each.sighting, confidence=0.6))
+        return tracking
 
 
 def grow(made: StoredWalk, tag_id: int, day: int) -> None:
     """Add a capture in which fruitlet n starts at 7 + n / 2 mm and grows n / 5 mm a day."""
-    capture = made.take(made.visit(day), tag_id).key
-    fruitlets = [
-        made_fruitlet(n, (100.0 + 30 * n, 100.0), 7 + n / 2 + day * n / 5) for n in range(6)
-    ]
-    result = make_analysis_result(fruitlets, tag=replace(TAG, id=tag_id))
-    made.store.append(
-        build_result_row(capture, encoded(result), 400.0), Decision(capture, Action.ACCEPT)
-    )
-
-
-def get_tag(records: ClusterRecords) -> int:
-    return records.visits[0].views[0].result.tags_seen[0]
+    photograph(made, made.visit(day), tag_id, [7 + n / 2 + day * n / 5 for n in range(6)])
 
 
 @pytest.fixture
 def grown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Grown]:
-    monkeypatch.setattr(DiskSpace, "free_bytes", 72_000_000_000)
-    track_with(monkeypatch, tracked_by_id)
     with small_store(tmp_path) as store:
-        made = StoredWalk(store)
-        for day in DAYS:
-            for tag_id in made.tags:
-                grow(made, tag_id, day)
-        state = replace(WalkView(store, made.visit(8)).build_state(), tag_id=11, simulated=True)
-        yield Grown(made, state)
+        found = Grown(StoredWalk(store))
+        monkeypatch.setattr("fieldcam.tracking.tracker.track_fruitlets", found.track)
+        for day, tag_id in product(DAYS, found.made.tags):
+            grow(found.made, tag_id, day)
+        yield found
 
 
 def set_up(made: StoredWalk, bloom: float, target: float) -> None:
     made.store.append(
-        BlockSetting(made.block, Setting.BLOOM_CLUSTERS_PER_TREE, bloom),
-        BlockSetting(made.block, Setting.TARGET_FRUIT_PER_TREE, target),
-        Spray(made.block, FIRST_DAY + timedelta(2), "Fruitone", "7.5 ppm"),
-        Spray(made.block, FIRST_DAY + timedelta(30), "Too late", ""),
+        SettingChanged(made.block, Setting.BLOOM_CLUSTERS_PER_TREE, bloom),
+        SettingChanged(made.block, Setting.TARGET_FRUIT_PER_TREE, target),
+        Sprayed(made.block, FIRST_DAY + timedelta(2), "Fruitone", "7.5 ppm"),
+        Sprayed(made.block, FIRST_DAY + timedelta(30), "Too late", ""),
     )
 
 
@@ -141,7 +151,7 @@ def test_without_two_visits_there_is_no_forecast(
         made = StoredWalk(store)
         for day in range(visits):
             grow(made, 11, day)
-        state = WalkView(store, made.visit()).build_state()
+        state = OpenVisit(store, made.visit()).build_state()
 
         async def script(driven: AppDriver) -> None:
             await driven.send(state)
@@ -150,36 +160,22 @@ def test_without_two_visits_there_is_no_forecast(
             again = "Measure it again at least 3 days later."
             twice = "Measure it twice, at least 3 days apart."
             assert (again if visits else twice) in driven.read("#sentence")
-            await driven.send(replace(state, folder=tmp_path / "gone"))
-            assert "There is no database at" in driven.text
 
         drive(size, script)
 
 
-def test_only_changed_clusters_are_tracked_again(
-    grown: Grown, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    followed: list[int] = []
-
-    def counting(records: ClusterRecords) -> tuple[Track, ...]:
-        followed.append(get_tag(records))
-        return tracked_by_id(records)
-
-    track_with(monkeypatch, counting)
-
+def test_only_changed_clusters_are_tracked_again(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         await driven.press("g")
-        assert sorted(followed) == [11, 12, 21, 22]
-        followed.clear()
+        assert sorted(grown.tracked) == [11, 12, 21, 22]
+        grown.tracked.clear()
         await driven.send(grown.state)
-        assert followed == []
+        assert grown.tracked == []
         grow(grown.made, 12, 8)
         await driven.send(grown.state)
-        assert followed == [12]
-        followed.clear()
         await driven.press("g", "g")
-        assert "Fruit set" in driven.text and followed == []
+        assert "Fruit set" in driven.text and grown.tracked == [12]
 
     drive(SMALL, script)
 
@@ -198,16 +194,15 @@ def test_listed_cluster_can_be_opened(grown: Grown) -> None:
     drive(SMALL, script)
 
 
-def test_tracking_progress_is_shown(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tracking_progress_is_shown(grown: Grown) -> None:
     reached, go_on = threading.Event(), threading.Event()
 
-    def waiting(records: ClusterRecords) -> tuple[Track, ...]:
-        if get_tag(records) == 21:
+    def wait(tag_id: int) -> None:
+        if tag_id == 21:
             reached.set()
             assert go_on.wait(60)
-        return tracked_by_id(records)
 
-    track_with(monkeypatch, waiting)
+    grown.on_tracking = wait
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -234,7 +229,7 @@ def test_crashed_query_is_reported(
     def dying(*_: object, **__: object) -> None:
         next(iter(()))
 
-    monkeypatch.setattr("fieldcam.tui.screens.growth_screen.forecast_block_cached", dying)
+    monkeypatch.setattr("fieldcam.tui.screens.growth_screen.forecast_block", dying)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
 
     async def script(driven: AppDriver) -> None:
@@ -262,34 +257,29 @@ def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
 
 def test_bloom_is_the_mean_of_the_trees(grown: Grown) -> None:
     store, block = grown.made.store, grown.made.block
-    assert load_crop_plan(store.database, block) is None
-    store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 100))
-    tree = store.ensure_tree(block, "tree 1")
-    store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 60, tree))
-    plan = load_crop_plan(store.database, block)
+    assert load_plan(grown) is None
+    store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 100))
+    store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 60, "tree 1"))
+    plan = load_plan(grown)
     assert plan is not None and (plan.bloom_clusters, plan.target_fruit) == (80, None)
 
 
 def test_target_per_cm2_uses_measured_trunks(grown: Grown) -> None:
     store, block = grown.made.store, grown.made.block
-    store.append(BlockSetting(block, Setting.BLOOM_CLUSTERS_PER_TREE, 80))
-    store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_CM2, 8))
-    plan = load_crop_plan(store.database, block)
+    store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 80))
+    store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_CM2, 8))
+    plan = load_plan(grown)
     assert plan is not None and (plan.target_fruit, plan.trunk_cm2) == (None, None)
-    tree = store.ensure_tree(block, "tree 1")
-    store.append(BlockSetting(block, Setting.TRUNK_GIRTH_MM, 125.66, tree))
-    plan = load_crop_plan(store.database, block)
+    store.append(SettingChanged(block, Setting.TRUNK_GIRTH_MM, 125.66, "tree 1"))
+    plan = load_plan(grown)
     assert plan is not None and plan.target_fruit == round(8 * 12.566)
-    store.append(BlockSetting(block, Setting.TARGET_FRUIT_PER_TREE, 90))
-    plan = load_crop_plan(store.database, block)
+    store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 90))
+    plan = load_plan(grown)
     assert plan is not None and plan.target_fruit == 90
 
 
 def test_block_growth_is_computed_from_store(grown: Grown) -> None:
-    database, block = grown.made.store.database, grown.made.block
-    known = list(track_clusters(database, load_block_rows(database, block), {}))
-    growth = build_block_report(database, block, known)
-    assert isinstance(growth, GrowthReport)
+    growth = forecast_block(grown.made.season).report
     assert (growth.forecast.start.first, growth.forecast.end.first) == (
         FIRST_DAY + timedelta(4),
         FIRST_DAY + timedelta(8),
@@ -321,3 +311,29 @@ def test_report_is_written_from_the_palette(grown: Grown) -> None:
     drive(LARGE, script)
     (page,) = get_documents_folder().glob(f"North *fruit set {FIRST_DAY + timedelta(8)}.html")
     assert "NO RECOMMENDATION" in page.read_text()
+
+
+def load_plan(grown: Grown) -> CropPlan | None:
+    crop = forecast_block(grown.made.season).report.crop
+    return None if crop is None else crop.plan
+
+
+def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys: Capture) -> None:
+    made = grown.made
+    made.store.append(Added(made.visit(8), 12, number=7))
+    made.store.objects.path(
+        next(iter(reversed(list(made.season.captures.values())))).facts.all(Analyzed)[0].file.name
+    ).unlink()
+    forget_caches()
+    shown: list[ForecastWarning] = []
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(grown.state)
+        await driven.press("g")
+        shown.extend(vars(driven.app.screen)["_growth"].warnings)
+        assert format_warning(shown[0], in_full=False)[:20] in driven.read("#check")
+
+    drive(LARGE, script)
+    _, out, _ = run(capsys, "--data", made.store.folder.path, "growth", "--json")
+    codes = {each["code"] for each in json.loads(out)["warnings"]}
+    assert codes == {each.code for each in shown} >= {"corrupt_results", "unanswered_questions"}

@@ -4,10 +4,13 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM, verdict
+from support.requests import do
 from support.screens import SMALL, AppDriver, drive, until
 
+from fieldcam.session.actions.navigation import skip_cluster
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_last
 from fieldcam.types import Status
-from fieldcam.types.commands import FinishScan, SkipCluster, UndoLast
 
 PLAIN = (
     "Finish the scan and go on",
@@ -34,7 +37,7 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
             await driven.settle()
         await driven.press("enter")
 
-    assert drive(SMALL, script).walk.asked == [FinishScan(), UndoLast(), SkipCluster()]
+    assert drive(SMALL, script).walk.asked == [do(finish_scan), do(undo_last), do(skip_cluster, "")]
 
 
 @pytest.mark.integration

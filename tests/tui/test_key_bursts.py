@@ -4,11 +4,13 @@ import asyncio
 
 import pytest
 from support.factories.states import AIM
+from support.requests import do
 from support.screens import SMALL, AppDriver, drive
 from textual.events import Key
 
+from fieldcam.session.actions.captures import write_note
+from fieldcam.session.actions.navigation import skip_cluster
 from fieldcam.tui.dialogs.basic import Field, FormDialog
-from fieldcam.types.commands import SkipCluster, WriteNote
 
 pytestmark = pytest.mark.integration
 NAMES = {"\r": "enter", "\t": "tab", "\b": "backspace", " ": "space"}
@@ -45,8 +47,8 @@ def test_letters_of_note_are_not_commands(key: str) -> None:
         await burst(driven, f"{key}Some rust\rk1")
 
     assert drive(SMALL, script).walk.asked == [
-        WriteNote("Some rust"),
-        SkipCluster("Tag is missing"),
+        do(write_note, "Some rust"),
+        do(skip_cluster, "Tag is missing"),
     ]
 
 
@@ -55,8 +57,8 @@ def test_reopened_prompt_is_empty() -> None:
         await driven.send(AIM)
         await burst(driven, "nab\rnc\rk1k1k\r")
 
-    skips = map(SkipCluster, ("Tag is missing", "Tag is missing", ""))
-    assert drive(SMALL, script).walk.asked == [WriteNote("ab"), WriteNote("c"), *skips]
+    skips = (do(skip_cluster, why) for why in ("Tag is missing", "Tag is missing", ""))
+    assert drive(SMALL, script).walk.asked == [do(write_note, "ab"), do(write_note, "c"), *skips]
 
 
 def test_stuck_handler_does_not_block_keyboard(monkeypatch: pytest.MonkeyPatch) -> None:

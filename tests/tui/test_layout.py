@@ -7,20 +7,20 @@ from pathlib import Path
 import pytest
 import usb.core
 from support.factories.clusters import later, ring
-from support.factories.states import AIM, live_frame, verdict, with_step
+from support.factories.states import AIM, in_folder, live_frame, verdict, with_season, with_step
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, revisited, without
 from textual.widgets import Footer
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
+from fieldcam.session.messages import CameraFailed, CameraReady
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.pictures import Picture
-from fieldcam.types import Status
+from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Guide
-from fieldcam.types.events import CameraFailed, CameraReady
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
@@ -60,7 +60,8 @@ def check_nothing_is_cut_off(driven: AppDriver) -> None:
 @pytest.mark.parametrize("key", SCREENS, ids=SCREENS.values())
 def test_screen_and_its_help_fit_the_smallest_window(tmp_path: Path, key: str) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(state, block="Row 5, walked without a screen", simulated=True))
+        block = replace(state.season.block, name="Row 5, walked without a screen")
+        await driven.send(in_folder(with_season(state, block=block), kind=DataKind.SIMULATED))
         await driven.press(*key)
         assert driven.title == SCREENS[key]
         check_nothing_is_cut_off(driven)

@@ -11,12 +11,12 @@ from support.factories.states import AIM, live_frame, verdict, with_step
 from support.screens import check_golden, settled, text_of
 from textual.pilot import Pilot
 
+from fieldcam.session.messages import PreviewStopped
 from fieldcam.session.monitor import MonitorUpdate, NoWalk
 from fieldcam.tui.monitor_app import MonitorApp
 from fieldcam.tui.screens.monitor_screen import MonitorScreen
 from fieldcam.types import Status
 from fieldcam.types.aiming import Guide
-from fieldcam.types.events import PreviewStopped
 from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.integration

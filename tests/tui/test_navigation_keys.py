@@ -1,16 +1,19 @@
 """No navigation key changes data on the screen that it opens."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.tracks import track_with, tracked_by_id
+from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
-from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
+from fieldcam.session.actions.navigation import go_to, step
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.messages import Saved
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.view import WalkView
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle
@@ -18,9 +21,6 @@ from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.keys import RESERVED_KEYS, read_keys
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.types.commands import FinishScan, GoTo, Shoot, Step
-from fieldcam.types.events import Saved
-from fieldcam.types.state import WalkState
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
 PATHS = ("", "o", "v", "g", "i", "l", "e")
@@ -34,21 +34,21 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 @pytest.fixture
-def state(store: Store, monkeypatch: pytest.MonkeyPatch) -> WalkState:
+def state(store: Store) -> WalkState:
     """Return a second visit that stands at an undecided photo with missing fruitlets."""
-    track_with(monkeypatch, tracked_by_id)
     made = StoredWalk(store)
     made.accept(made.visit(), 11)
     visit = made.visit(2)
     made.read(made.take(visit, 11).key, 11, 3)
-    view = WalkView(store, visit)
-    return replace(view.build_state(), tag_id=11, shown=view.get_displayed(11, view.get_route()))
+    view = OpenVisit(store, visit)
+    view.move_to(11)
+    return view.build_state()
 
 
 def take_changes(driven: AppDriver) -> list[object]:
     """Return and forget the commands sent so far, except those that only move the operator."""
     commands, driven.walk.asked = driven.walk.asked, []
-    return [each for each in commands if not isinstance(each, GoTo | Step)]
+    return [each for each in commands if each.arguments[:1] not in ((go_to,), (step,))]
 
 
 def list_keys(screen: FullScreen) -> list[str]:
@@ -100,13 +100,13 @@ def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkStat
         await driven.press("o", "enter", "enter", "n", "down", "enter")
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
         await driven.press("y", "enter")
-        assert take_changes(driven) == [FinishScan()] * 2
+        assert take_changes(driven) == [do(finish_scan)] * 2
 
     drive(SMALL, script, NO_IMAGES)
 
 
 def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
-    saved = Saved(store.save(raw_pair()), 11, 10.0)
+    saved = Saved(save(store, raw_pair()), 11, 10.0)
 
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
@@ -114,7 +114,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(saved)
         await driven.press("enter")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert take_changes(driven) == [Shoot(), FinishScan()]
+        assert take_changes(driven) == [SHOOT, do(finish_scan)]
 
     drive(SMALL, script, NO_IMAGES)
 

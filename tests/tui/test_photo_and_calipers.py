@@ -7,11 +7,15 @@ from pathlib import Path
 
 import pytest
 from support.factories.results import made_fruitlet
+from support.requests import Request, ask, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import NEIGHBOR_PX, StoredWalk, small_store
 from textual.events import Paste
 
-from fieldcam.session.view import WalkView
+from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
+from fieldcam.session.actions.undo import undo_fruitlets
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.sketch import (
@@ -21,15 +25,17 @@ from fieldcam.tui.widgets.sketch import (
     list_weak_detections,
 )
 from fieldcam.types import Answer
-from fieldcam.types.commands import (
-    EnterCaliper,
-    FinishCalipers,
-    MeasureAt,
-    UndoFruit,
-)
-from fieldcam.types.state import WalkState
 
 pytestmark = pytest.mark.integration
+
+
+def enter(
+    value: float | Answer,
+    number: int | None = None,
+    may_be_tag: bool = False,
+    is_from_inches: bool = False,
+) -> Request:
+    return do(enter_caliper, value, number, may_be_tag, is_from_inches)
 
 
 @pytest.fixture
@@ -40,7 +46,7 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
         made.accept(made.visit(), 11)
         visit = made.visit(4)
         made.read(made.take(visit, 11).key, 11, other_mm=8.0)
-        yield replace(WalkView(store, visit).build_state(), free_bytes=72 * 10**9)
+        yield replace(OpenVisit(store, visit).build_state(), free_bytes=72 * 10**9)
 
 
 def get_zoom(driven: AppDriver) -> PhotoSketch:
@@ -65,10 +71,10 @@ def test_crosshair_weak_detections_and_clicks_all_measure(state: WalkState) -> N
 
     moved, weak, clicked, undo = drive(SMALL, script).walk.asked
     assert state.shown is not None
-    assert moved == MeasureAt(state.shown.id, (172.5, 112.5))
-    assert weak == MeasureAt(state.shown.id, NEIGHBOR_PX)
-    assert isinstance(clicked, MeasureAt) and clicked.at_px == pytest.approx(NEIGHBOR_PX, abs=4)
-    assert undo == UndoFruit(11)
+    assert moved == ask("measure_at", state.shown.id, (172.5, 112.5))
+    assert weak == ask("measure_at", state.shown.id, NEIGHBOR_PX)
+    assert clicked.arguments[1] == pytest.approx(NEIGHBOR_PX, abs=4)
+    assert undo == do(undo_fruitlets, 11)
 
 
 def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState) -> None:
@@ -84,21 +90,24 @@ def test_edges_are_marked_by_keys_or_clicks_and_can_be_canceled(state: WalkState
         assert driven.title == "Walk"
 
     by_keys, by_clicks = drive(SMALL, script).walk.asked
-    assert state.shown is not None and by_keys == MeasureAt(state.shown.id, (151, 100, 169, 101))
-    assert isinstance(by_clicks, MeasureAt) and len(by_clicks.at_px) == 4
-    x1, y1, x2, y2 = by_clicks.at_px
+    assert state.shown is not None and by_keys == ask(
+        "measure_at", state.shown.id, (151, 100, 169, 101)
+    )
+    x1, y1, x2, y2 = by_clicks.arguments[1]
     assert y1 == y2 and (x1 + x2) / 2 == pytest.approx(169, abs=3) and x2 - x1 > 20
 
 
 def test_tab_offers_only_sized_fruitlets_near_the_cluster(state: WalkState) -> None:
     shown = state.shown
-    assert shown is not None and shown.result is not None
+    assert shown is not None and shown.view and shown.result is not None
     near = made_fruitlet(50, (400.0, 100.0), in_target=False)
     far = replace(near, id=51, center_px=(450.0, 100.0), centroid_mm=(0.0, 0.0, 600.0))
     unsized = replace(near, id=52, center_px=(500.0, 100.0), diameter_mm=None)
     fruitlets = (*shown.result.target, near, far, unsized)
     result = replace(shown.result, fruitlets=fruitlets, faint_px=((550.0, 100.0),))
-    assert list_weak_detections(replace(shown, result=result)) == [near.center_px]
+    assert list_weak_detections(replace(shown, view=replace(shown.view, result=result))) == [
+        near.center_px
+    ]
 
 
 @pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.SIXEL])
@@ -115,7 +124,7 @@ def test_ring_of_a_fruitlet_centers_it_and_a_questioned_one_measures(
 
     assert state.shown is not None
     asked = drive(SMALL, script, Appearance(style)).walk.asked
-    assert asked == [MeasureAt(state.shown.id, NEIGHBOR_PX)]
+    assert asked == [ask("measure_at", state.shown.id, NEIGHBOR_PX)]
 
 
 def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
@@ -140,8 +149,8 @@ def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) ->
         await driven.click("#main", (1, 1))
 
     assert [
-        type(each) for each in drive(LARGE, script, Appearance(ImageStyle.KITTY)).walk.asked
-    ] == [MeasureAt]
+        each.method for each in drive(LARGE, script, Appearance(ImageStyle.KITTY)).walk.asked
+    ] == ["measure_at"]
 
 
 def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
@@ -164,38 +173,35 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
         await driven.press("down", *"12", "enter", "enter")
 
     asked = drive(SMALL, script).walk.asked
-    assert [each for each in asked if isinstance(each, EnterCaliper | FinishCalipers)] == [
-        EnterCaliper(14.2),
-        EnterCaliper(13.25),
-        EnterCaliper(Answer.FALLEN),
-        EnterCaliper(Answer.HIDDEN),
-        EnterCaliper(12.0, 2, may_be_tag=True),
-        FinishCalipers(),
+    assert asked == [
+        enter(14.2),
+        enter(13.25),
+        enter(Answer.FALLEN),
+        enter(Answer.HIDDEN),
+        enter(12.0, 2, may_be_tag=True),
+        do(finish_calipers),
     ]
 
 
 @pytest.mark.parametrize(
     ("typed", "expected"),
     [
-        ("8,520", EnterCaliper(8.52)),
-        ("01A+0008.52", EnterCaliper(8.52)),
-        ("0.3350 in", EnterCaliper(8.51, is_from_inches=True)),
-        ('.335"', EnterCaliper(8.51, is_from_inches=True)),
-        ("0,3350", EnterCaliper(8.51, is_from_inches=True)),
+        ("8,520", enter(8.52)),
+        ("01A+0008.52", enter(8.52)),
+        ("0.3350 in", enter(8.51, is_from_inches=True)),
+        ('.335"', enter(8.51, is_from_inches=True)),
+        ("0,3350", enter(8.51, is_from_inches=True)),
         ("0.85 cm", None),
     ],
 )
-def test_readings_of_usb_calipers(
-    state: WalkState, typed: str, expected: EnterCaliper | None
-) -> None:
+def test_readings_of_usb_calipers(state: WalkState, typed: str, expected: Request | None) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await driven.press("m", *typed, "enter", "tab")
         assert driven.app.screen.title == "Calipers"
 
     asked = drive(SMALL, script).walk.asked
-    entered = [each for each in asked if isinstance(each, EnterCaliper | FinishCalipers)]
-    assert entered == ([expected] if expected else [])
+    assert asked == ([expected] if expected else [])
 
 
 def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
@@ -204,8 +210,8 @@ def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
         await driven.press("m", *"9.5", "enter", *"17", "enter")
 
     assert drive(SMALL, script).walk.asked[-2:] == [
-        EnterCaliper(9.5),
-        EnterCaliper(17, may_be_tag=True),
+        enter(9.5),
+        enter(17, may_be_tag=True),
     ]
 
 
@@ -223,4 +229,4 @@ def test_pasted_readings_count_as_typed_but_sentences_are_no_shortcuts(state: Wa
         await paste(driven, "7.5\t")
 
     asked = drive(LARGE, script).walk.asked
-    assert asked == [EnterCaliper(8.52), EnterCaliper(9.1), EnterCaliper(7.5, 3)]
+    assert asked == [enter(8.52), enter(9.1), enter(7.5, 3)]

@@ -4,10 +4,12 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
+from support.requests import do
 from support.screens import SMALL, AppDriver, drive
 
+from fieldcam.session.actions.captures import write_note
+from fieldcam.session.actions.navigation import skip_cluster
 from fieldcam.tui.dialogs.presets import MAX_CHARS, Presets, read_presets
-from fieldcam.types.commands import SkipCluster, WriteNote
 
 USUAL = ("Scab",)
 
@@ -60,8 +62,8 @@ def test_one_key_selects_skip_reason_or_note(
         await driven.press("n", "space", "1", "enter")
 
     assert drive(SMALL, script).walk.asked == [
-        SkipCluster("Bees"),
-        SkipCluster(),
-        WriteNote("Hail"),
-        WriteNote("1"),
+        do(skip_cluster, "Bees"),
+        do(skip_cluster, ""),
+        do(write_note, "Hail"),
+        do(write_note, " 1"),
     ]

@@ -6,23 +6,22 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import later, ring
 from support.factories.states import AIM
+from support.requests import apply, by_number, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
-from support.walks.revisited import GONE, LEAF, TAG, revisited, without
+from support.walks.revisited import LEAF, TAG, revisited, without
 
-from fieldcam.session.actions.dispatch import apply_command
-from fieldcam.session.view import WalkView
-from fieldcam.store.rows.fruit import MissingFruitlet
+from fieldcam.journal.events import Missing
+from fieldcam.session.actions.fruitlets import mark_missing
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens.route_screen import SYMBOLS
 from fieldcam.types import Answer, ClusterState, Stop
-from fieldcam.types.commands import FinishScan, GoTo, MarkMissing
 
 
 def test_ten_trees_of_seven_clusters_fit_on_screen() -> None:
     states = list(ClusterState)
-    stops = tuple(
-        Stop(500 + n, f"tree{n // 7}", str(n // 7 + 1), states[n % len(states)], ())
-        for n in range(70)
-    )
+    stops = tuple(Stop(500 + n, str(n // 7 + 1), states[n % len(states)]) for n in range(70))
 
     async def script(driven: AppDriver) -> None:
         await driven.send(replace(AIM, route=replace(AIM.route, stops=stops), tag_id=500))
@@ -40,7 +39,7 @@ def test_enter_goes_to_the_selected_cluster(tag_id: int | None, below: int) -> N
         await driven.press("o", "down", "enter")
         assert driven.title == "Walk"
 
-    assert drive(SMALL, script).walk.asked == [GoTo(below)]
+    assert drive(SMALL, script).walk.asked == [do(go_to, below)]
 
 
 @pytest.mark.integration
@@ -51,7 +50,7 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
         check_golden("route-120x36", driven.text)
         assert "? 11" in driven.read("#trees") and "open question" in driven.read("#sentence")
         await driven.press("v", "f", "h")
-        answer = MissingFruitlet(cluster.visit, TAG, cluster.first, GONE, Answer.FALLEN)
+        answer = Missing(cluster.visit, TAG, number=3, answer=Answer.FALLEN)
         cluster.made.store.append(answer)
         await driven.send(cluster.state)
         await driven.press("escape")
@@ -59,8 +58,8 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
 
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
-        apply_command(WalkView(cluster.made.store, cluster.visit), FinishScan())
+        apply(OpenVisit(cluster.made.store, cluster.visit), do(finish_scan))
         state = cluster.state
         assert state.shown is not None
         asked = drive(LARGE, script).walk.asked
-    assert asked == [MarkMissing(answer, 3, state.shown.id) for answer in Answer]
+    assert by_number(asked) == [do(mark_missing, 3, answer) for answer in Answer]

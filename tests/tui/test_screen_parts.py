@@ -19,7 +19,6 @@ from fieldcam.tui.runner import iter_variable_warnings
 from fieldcam.tui.widgets.drawing import draw_lines, place_labels
 from fieldcam.tui.widgets.sketch import Marks, PhotoSketch, sketch_photo, to_preview_rgb
 from fieldcam.types import (
-    FruitletRef,
     PixelFormat,
     Region,
     StereoPair,
@@ -85,7 +84,7 @@ def test_dark_photo_is_brightened_alike_in_every_crop(tmp_path: Path) -> None:
     shown = shown_with(tmp_path, make_walk_result(12), pixel_format=PixelFormat.MONO8)
     image = np.full((480, 640), 40, np.uint8)
     image[:50, :100] = 200
-    shown.left.write_bytes(encode_raw(image))
+    shown.files.left.write_bytes(encode_raw(image))
     dark, mixed = (
         PhotoSketch(shown, Marks(), ((x, 20.5), 40)).render((120, 40))[0] for x in (360.5, 60.5)
     )
@@ -94,8 +93,8 @@ def test_dark_photo_is_brightened_alike_in_every_crop(tmp_path: Path) -> None:
 
 def test_rings_and_labels_leave_the_fruit_visible(tmp_path: Path) -> None:
     shown = shown_with(tmp_path, make_walk_result(12, 4), struck=(3,))
-    numbers = {FruitletRef("reading", n): 4 - n for n in range(4)}
-    sketch, size = sketch_photo(shown.with_numbers(numbers), Tone.GOOD), (300, 200)
+    numbers = {n: 4 - n for n in range(4)}
+    sketch, size = sketch_photo(replace(shown, numbers=numbers), Tone.GOOD), (300, 200)
     assert sketch is not None
     bare, crop = sketch.render(size)
     draw_lines(image := bare.copy(), sketch.marks, crop, 2.0)
@@ -122,14 +121,16 @@ def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> 
     rows, columns = np.mgrid[0:376, 0:672]
     raw = np.stack([rows // 2, columns // 3, rows * 0], axis=2).astype(np.uint8)
     shown = shown_with(tmp_path, pixel_format=PixelFormat.RGB8)
-    shown.left.write_bytes(encode_raw(raw))
+    shown.files.left.write_bytes(encode_raw(raw))
     region = Region(20, 20, 120, 100)
     expected = (
         load_calibrated_camera(calibration, (672, 376))
         .rectify(StereoPair(raw, raw))
         .left[region.slices]
     )
-    found = load_rectified_region(replace(shown, calibration=calibration), region)
+    found = load_rectified_region(
+        replace(shown, files=replace(shown.files, calibration=calibration)), region
+    )
     assert np.abs(found.astype(int) - expected).max() <= 1
     assert np.abs(found.astype(int) - raw[region.slices]).max() > 3
 

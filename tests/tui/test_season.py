@@ -1,6 +1,5 @@
 """A sketched season of three visits, with a frost and an unfinished scan."""
 
-from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from shutil import copytree
@@ -9,15 +8,12 @@ import pytest
 from support.sketched_season import BLOCK
 
 from fieldcam.cli import main
-from fieldcam.dataset.forecast import ForecastOutcome, forecast_block
+from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.report import GrowthReport
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.queries.blocks import find_block, list_visits
-from fieldcam.store.queries.walks import load_resume_state
-from fieldcam.store.read_only import open_read_only
-from fieldcam.store.store import open_store
+from fieldcam.session.visit import VisitReader
+from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import DataKind, Setting
 
 pytestmark = pytest.mark.integration
@@ -33,23 +29,21 @@ def test_season_passes_verification(folder: Path) -> None:
 
 
 def test_season_stops_before_cluster_that_needs_confirmation(folder: Path) -> None:
-    with closing(open_read_only(folder)) as store:
-        here = load_resume_state(store.database)
-        assert here is not None
-        assert (here.tag_id, len(here.undecided)) == (57, 1)
+    with open_read_only(folder) as store:
+        season = store.choose_season(None)
+        now = VisitReader(store, season.visits[max(season.visits)].ids[0]).now
+    assert (now.tag_id, len(season.get_scan(57, now.day).undecided)) == (57, 1)
 
 
 def test_frost_has_effect_of_second_spray(folder: Path) -> None:
-    with closing(open_read_only(folder)) as store:
-        block = find_block(store.database, BLOCK.name)
-        assert block is not None
-        assert len(list_visits(store.database, block.id)) == 3
-        grown: ForecastOutcome = forecast_block(store.database, block.id, {}, None, lambda *_: True)
-    assert isinstance(grown.growth, GrowthReport) and grown.growth.crop is not None
-    before_frost = grown.growth.trend[0].crop
+    with open_read_only(folder) as store:
+        season = store.choose_season(BLOCK.name)
+    growth = forecast_block(season).report
+    assert len(season.visits) == 3 and growth.crop is not None
+    before_frost = growth.trend[0].crop
     assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
-    assert grown.growth.recommendation.code is RecommendationCode.ON_TARGET
-    codes = {each.code for each in grown.growth.warnings}
+    assert growth.recommendation.code is RecommendationCode.ON_TARGET
+    codes = {each.code for each in growth.warnings}
     assert "undecided_captures" in codes
     assert not codes & {"few_clusters", "soon_after_spray", "analyzed_differently", "tags_changed"}
 
@@ -59,9 +53,9 @@ def test_setup_undoes_only_operator_entries(folder: Path, tmp_path: Path) -> Non
     with open_store(copy, DataKind.SIMULATED) as store:
         setup = WalkSetup(store)
         setup.resume()
-        before = replace(setup.get_state(), free_bytes=0)
+        before = replace(setup.get_state(), free_bytes=0, visits=())
         setup.set_setting(Setting.TARGET_FRUIT_PER_TREE, 40)
         assert setup.undo() == "Undone: the setting."
         with pytest.raises(InputError, match="nothing to undo"):
             setup.undo()
-        assert replace(setup.get_state(), free_bytes=0) == before
+        assert replace(setup.get_state(), free_bytes=0, visits=()) == before

@@ -7,24 +7,24 @@ from pathlib import Path
 
 import pytest
 from support.factories.states import AIM
+from support.requests import SHOOT, ask, do
 from support.screens import SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, small_store
 from textual.widgets import Input, OptionList
 
 from fieldcam.errors import InputError, StorageFullError
+from fieldcam.journal.events import BlockDescribed
+from fieldcam.session.actions.captures import write_note
+from fieldcam.session.messages import DateChange, DateConfirmationRequested
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.connection import fetch_rows
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.queries.blocks import list_visits as visits_of
 from fieldcam.store.store import Store
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.setup import Subject
-from fieldcam.types import Setting, VisitSummary
-from fieldcam.types.commands import Shoot, WriteNote
-from fieldcam.types.events import DateChange, DateConfirmationRequested
+from fieldcam.types import Setting
 
 pytestmark = pytest.mark.integration
 
@@ -81,7 +81,7 @@ async def choose(driven: AppDriver, subject: Subject) -> None:
 def test_settings_are_shown(north: WalkSetup) -> None:
     north.set_trees(10)
     north.set_setting(BLOOM, 120)
-    north.set_setting(BLOOM, 95, north.get_state().trees[1].id)
+    north.set_setting(BLOOM, 95, north.get_state().trees[1].label)
     north.set_setting(TARGET, 40)
     north.add_spray(FIRST_DAY - timedelta(days=2), "Brevis", "2.2 kg/ha")
 
@@ -226,7 +226,7 @@ def test_a_route_that_moves_bloom_counts_is_confirmed_first(
     route.write_text("tree,tag\nA,5\nB,6\nC,8\n")
     north.set_trees(5)
     for tree in north.get_state().trees:
-        north.set_setting(BLOOM, 80, tree.id)
+        north.set_setting(BLOOM, 80, tree.label)
 
     async def script(driven: AppDriver) -> None:
         await driven.press("e")
@@ -252,9 +252,12 @@ def test_block_details_can_be_corrected(north: WalkSetup, store: Store) -> None:
         assert "season Home, Gala, 2026" in words(driven)
 
     drive(SMALL, script, setup=north)
-    sql = "SELECT variety, reason, name FROM block_correction JOIN entry USING (id) JOIN operator"
-    (row,) = fetch_rows(store.database, f"{sql} ON operator.id = entry.operator")
-    assert row == {"variety": "Fuji", "reason": "misread", "name": "Ana"}
+    (entry,) = store.journal.read_newest(BlockDescribed, 9)
+    assert (entry.events[0].describe(), entry.reason, entry.operator) == (
+        "orchard Home, variety Fuji, season 2025",
+        "misread",
+        "Ana",
+    )
 
 
 def test_mistaken_spray_can_be_removed(north: WalkSetup) -> None:
@@ -434,7 +437,7 @@ def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
 def test_outlier_trunk_needs_confirmation(north: WalkSetup) -> None:
     north.set_trees(5)
     assert north.set_setting(Setting.TRUNK_GIRTH_MM, 126) == "Saved."
-    message = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].id)
+    message = north.set_setting(Setting.TRUNK_GIRTH_MM, 820, north.get_state().trees[0].label)
     assert "far from the other trees': 82 cm" in message
 
 
@@ -448,7 +451,7 @@ def test_switching_blocks_starts_a_new_walk(north: WalkSetup) -> None:
         await choose(driven, Subject.BLOCK)
         await driven.press("home", "down", "enter", "escape")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert (driven.started, driven.walk.asked) == (2, ["close"])
+        assert (driven.started, driven.walk.asked) == (2, [ask("close")])
 
     drive(SMALL, script, setup=north)
 
@@ -460,10 +463,10 @@ def test_operator_name_is_requested_once_and_is_optional(setup: WalkSetup, store
     async def script(driven: AppDriver) -> None:
         assert "Who is the operator?" in driven.text
         await driven.press("escape", "space")
-        assert driven.walk.asked == [Shoot()]
+        assert driven.walk.asked == [SHOOT]
 
     drive(SMALL, script, setup=setup)
-    assert store.operator is None
+    assert not store.operator
 
 
 @pytest.mark.parametrize(
@@ -492,7 +495,7 @@ def test_clock_set_back_needs_confirmation(
         assert ("according to the clock. You can correct" in driven.text) == (keys[-1] == "escape")
 
     drive(SMALL, script, setup=setup)
-    assert [visit.day for visit in visits(store, setup)] == sorted([FIRST_DAY, day])
+    assert list(store.choose_season("North").visits) == sorted([FIRST_DAY, day])
 
 
 def test_dead_clock_battery_is_caught_on_first_walk(
@@ -511,7 +514,7 @@ def test_dead_clock_battery_is_caught_on_first_walk(
         assert isinstance(driven.app.screen, WalkScreen)
 
     drive(SMALL, script, setup=setup)
-    assert [visit.day for visit in visits(store, setup)] == [date(2026, 5, 23)]
+    assert list(store.choose_season("North").visits) == [date(2026, 5, 23)]
 
 
 def test_walk_past_its_date_needs_confirmation(
@@ -540,10 +543,10 @@ def test_walk_past_its_date_needs_confirmation(
         await driven.settle()
         await driven.press("y")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert (driven.started, driven.walk.asked) == (2, ["close"])
+        assert (driven.started, driven.walk.asked) == (2, [ask("close")])
 
     drive(SMALL, script, setup=north)
-    assert [visit.day for visit in visits(store, north)] == [FIRST_DAY, date(2026, 5, 26)]
+    assert list(store.choose_season("North").visits) == [FIRST_DAY, date(2026, 5, 26)]
 
 
 def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock) -> None:
@@ -555,7 +558,7 @@ def test_date_prompt_does_not_steal_typed_letters(north: WalkSetup, clock: Clock
         clock.day = FIRST_DAY + timedelta(days=4)
         driven.app.check_calendar()
         await driven.press(*"any", "enter")
-        assert driven.walk.asked == [WriteNote("any")]
+        assert driven.walk.asked == [do(write_note, "any")]
 
     drive(SMALL, script, setup=north)
 
@@ -572,7 +575,7 @@ def test_tag_size_can_be_set(north: WalkSetup) -> None:
         assert "Tag size, mm 30" in words(driven)
         await driven.press("escape")
         assert isinstance(driven.app.screen, WalkScreen)
-        assert (driven.started, driven.walk.asked) == (2, ["close"])
+        assert (driven.started, driven.walk.asked) == (2, [ask("close")])
 
     drive(SMALL, script, setup=north)
     assert north.get_state().get_setting(Setting.TAG_SIZE_MM) == 30.0
@@ -593,12 +596,7 @@ def test_visit_date_can_be_corrected(north: WalkSetup, store: Store) -> None:
 
     north.sign_in("Ana")
     drive(SMALL, script, setup=north)
-    assert [visit.day for visit in visits(store, north)] == [date(2026, 5, 19)]
-
-
-def visits(store: Store, setup: WalkSetup) -> tuple[VisitSummary, ...]:
-    assert setup.block is not None
-    return visits_of(store.database, setup.block)
+    assert list(store.choose_season("North").visits) == [date(2026, 5, 19)]
 
 
 def test_startup_check_findings_are_shown_first(north: WalkSetup) -> None:

@@ -15,7 +15,6 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.queries.history import list_visit_captures
 from fieldcam.tui.dialogs.startup import ask_for_camera
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
@@ -41,7 +40,7 @@ def test_signal_during_capture(
         assert terminal.seen.rstrip().endswith("fieldcam: stopped.")
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
-        assert len(list_visit_captures(store.database, made.visit())) == 1
+        assert len(made.season.captures) == 1
 
 
 @pytest.mark.parametrize("in_a_thread", [False, True])

@@ -8,7 +8,8 @@ import pytest
 from support.terminals import Terminal
 
 from fieldcam.cli import main
-from fieldcam.store.read_only import run_query
+from fieldcam.journal.events import Calipered
+from fieldcam.store.store import open_read_only
 from fieldcam.tui.readings import Burst
 
 
@@ -47,9 +48,10 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
             terminal.wait_for(f"diameter of fruitlet {number}")
             terminal.press(reading)
         terminal.wait_for("diameter of fruitlet 4")
-    sql = (
-        "SELECT name, tag_id, diameter_mm FROM caliper_size JOIN entry USING (id)"
-        " JOIN operator ON operator.id = entry.operator ORDER BY fruit"
-    )
-    stored = run_query(tmp_path / "data", lambda database: database.execute(sql).fetchall())
+    with open_read_only(tmp_path / "data") as store:
+        (scan,) = store.choose_season(None).clusters[31].scans.values()
+    stored = [
+        (e.entry.operator, e.event.tag_id, e.event.diameter_mm)
+        for e in scan.facts.select(Calipered)
+    ]
     assert stored == [("Ann", 31, 8.52), ("Ann", 31, 9.1), ("Ann", 31, 7.35)]

@@ -5,55 +5,24 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import cast
 
 import pytest
 from support.factories.clusters import later, ring
-from support.factories.states import AIM, live_frame, shown_with, verdict, with_step
+from support.factories.states import AIM, in_folder, live_frame, shown_with, verdict, with_step
+from support.requests import SHOOT, apply, ask, by_number, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
+from support.walks.stored import START
 from textual.widgets import Input
 
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
-from fieldcam.session.actions.dispatch import apply_command
-from fieldcam.session.actions.scans import finish_if_done
+from fieldcam.session.actions.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.session.actions.fruitlets import add_by_hand, mark_missing, strike
+from fieldcam.session.actions.navigation import go_to_next_tree, skip_cluster, step
+from fieldcam.session.actions.scans import finish_if_done, finish_scan
+from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.view import WalkView
-from fieldcam.tui.appearance import Appearance, ImageStyle
-from fieldcam.tui.keys import join_shutter_keys
-from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.walk import format_tally
-from fieldcam.tui.widgets.basic import BigButton, PlainText
-from fieldcam.tui.widgets.scan import FruitletTable
-from fieldcam.types import (
-    Answer,
-    Presence,
-    ReasonCode,
-    SavedCapture,
-    Status,
-    Verdict,
-)
-from fieldcam.types.aiming import Guide
-from fieldcam.types.commands import (
-    AddByHand,
-    CorrectTag,
-    FinishScan,
-    MarkMissing,
-    MeasureAt,
-    NextTree,
-    Retake,
-    Shoot,
-    SkipCluster,
-    StartPreview,
-    Step,
-    Strike,
-    SwitchTarget,
-    UndoLast,
-    WriteCommand,
-    WriteNote,
-)
-from fieldcam.types.events import (
+from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
     ConfirmationRequested,
@@ -63,11 +32,31 @@ from fieldcam.types.events import (
     StorageFailed,
     VerdictReady,
 )
+from fieldcam.session.visit import OpenVisit
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.keys import join_shutter_keys
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.sound import Tune
+from fieldcam.tui.text.walk import format_tally
+from fieldcam.tui.widgets.basic import BigButton, PlainText
+from fieldcam.tui.widgets.scan import FruitletTable
+from fieldcam.types import (
+    Answer,
+    DataKind,
+    Exposure,
+    PixelFormat,
+    Presence,
+    ReasonCode,
+    SavedCapture,
+    Status,
+    Verdict,
+)
+from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
 pytestmark = pytest.mark.integration
-SAVED = SavedCapture("capture", Path("l"), Path("r"), Path("d"))
+SAVED = SavedCapture("capture", Path("l"), Path("r"), Exposure(PixelFormat.RGB8, START))
 
 
 def test_log_screen() -> None:
@@ -83,7 +72,7 @@ def test_log_screen() -> None:
 
 def test_top_bar_names_only_what_is_unusual() -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(AIM, simulated=False))
+        await driven.send(in_folder(AIM, kind=DataKind.FIELD))
         assert driven.read("TopBar") == "North May 23 Tree 1 Tag 12 2 of 4 14:32"
         await driven.send(replace(AIM, free_bytes=999_400_000, failed=1))
         assert all(each in driven.read("TopBar") for each in ("DEMO", "999 MB free", "1 failed"))
@@ -92,40 +81,57 @@ def test_top_bar_names_only_what_is_unusual() -> None:
 
 
 KEYS = {
-    "space": Shoot(),
-    "enter": FinishScan(),
-    "r": Retake(),
-    "backspace": Retake(),
-    "plus": AddByHand("capture"),
-    "f": MarkMissing(Answer.FALLEN),
-    "h": MarkMissing(Answer.HIDDEN),
-    "c": SwitchTarget(),
-    "down x": Strike(1),
-    "k enter": SkipCluster(),
-    "u": UndoLast(),
-    "left": Step(-1),
-    "right": Step(1),
-    "w": NextTree(),
+    "space": SHOOT,
+    "enter": do(finish_scan),
+    "r": do(retake),
+    "backspace": do(retake),
+    "plus": do(add_by_hand, 6),
+    "f": do(mark_missing, 5, Answer.FALLEN),
+    "h": do(mark_missing, 5, Answer.HIDDEN),
+    "c": do(switch_target),
+    "down x": do(strike, 1),
+    "k enter": do(skip_cluster, ""),
+    "u": do(undo_last),
+    "left": do(step, -1),
+    "right": do(step, 1),
+    "w": do(go_to_next_tree),
 }
 
 
 @pytest.mark.parametrize("has_caps_lock", [False, True])
 def test_each_key_sends_one_command(tmp_path: Path, has_caps_lock: bool) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
         for key in " ".join(KEYS).split():
             await driven.press(key.upper() if has_caps_lock and len(key) == 1 else key)
 
-    assert drive(SMALL, script).walk.asked == list(KEYS.values())
+    assert by_number(drive(SMALL, script).walk.asked) == list(KEYS.values())
 
 
 def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
-        await driven.press("x", "down", "down", "x", "up", "x", "up", "x", "escape", "x")
+        await driven.press(
+            "x", "down", "down", "x", "x", "down", "x", "up", "x", "up", "escape", "x"
+        )
 
     asked = drive(SMALL, script).walk.asked
-    assert asked == [Strike(2), Strike(1), Strike(5)]
+    assert by_number(asked) == [do(strike, 2), do(strike, 1), do(strike, 5)]
+
+
+@pytest.mark.parametrize("key", ["f", "h", "plus"])
+def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str) -> None:
+    now_s = [100.0]
+    monkeypatch.setattr("fieldcam.tui.screens.walk_screen.monotonic", lambda: now_s[0])
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
+        for pause_s, count in ((0.0, 1), (0.1, 1), (2.0, 2)):
+            now_s[0] += pause_s
+            await driven.press(key)
+            assert len(driven.walk.asked) == count
+
+    drive(SMALL, script)
 
 
 def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
@@ -136,7 +142,7 @@ def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
         await driven.press("t", "5", "escape")
         assert not driven.app.screen.query(Input)
 
-    assert drive(SMALL, script).walk.asked == [WriteNote("a leaf"), CorrectTag(21)]
+    assert drive(SMALL, script).walk.asked == [do(write_note, "a leaf"), do(correct_tag, 21)]
 
 
 def test_corrections_need_a_photo() -> None:
@@ -313,17 +319,22 @@ def test_question_is_answered_by_buttons_or_a_remote(tmp_path: Path) -> None:
         assert not driven.app.screen.query_one("#answers").display
         await driven.press("pageup", "pagedown", "lower_volume", "raise_volume")
 
-    answers = [MarkMissing(Answer.FALLEN), MarkMissing(Answer.HIDDEN)] * 3
-    assert drive(SMALL, script).walk.asked == [*answers, Shoot(), Strike(5), *[Shoot()] * 4]
+    answers = [do(mark_missing, 5, Answer.FALLEN), do(mark_missing, 5, Answer.HIDDEN)] * 3
+    assert by_number(drive(SMALL, script).walk.asked) == [
+        *answers,
+        SHOOT,
+        do(strike, 5),
+        *[SHOOT] * 4,
+    ]
 
 
 def test_live_preview_runs_only_while_the_screen_is_on_top() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         for key in ("question_mark", "o", "k"):
-            assert driven.walk.preview == StartPreview()
+            before = driven.walk.preview
             await driven.press(key)
-            assert not driven.walk.preview
+            assert (before, driven.walk.preview) == ("automatic", None)
             await driven.send(live_frame(Guide.CLOSER))
             await driven.press("escape")
 
@@ -337,12 +348,12 @@ def test_switches_are_remembered() -> None:
         await driven.send(AIM, Saved(SAVED, 12, 9.0))
         found.append((driven.walk.preview, driven.app.theme, bool(driven.sound.played)))
         await driven.press("a", "d", "s")
-        assert driven.walk.preview == StartPreview(len(found) == 2)
+        assert driven.walk.preview == ("automatic" if len(found) == 2 else "manual")
 
     for _ in range(3):
         drive(SMALL, script)
-    default = StartPreview(True), "fieldcam-dark", True
-    assert found == [default, (StartPreview(False), "fieldcam-light", False), default]
+    default = "automatic", "fieldcam-dark", True
+    assert found == [default, ("manual", "fieldcam-light", False), default]
 
 
 @pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
@@ -368,7 +379,7 @@ def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) ->
             assert table.picked_number == number
         await driven.click(table, (3, 2))
         assert table.picked_number == 1
-        await driven.send(replace(AIM, folder=state.folder))
+        await driven.send(replace(AIM, season=state.season, tag_id=21))
         assert "Last visit" not in driven.text
 
     with revisited(tmp_path) as cluster:
@@ -377,7 +388,7 @@ def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) ->
         (missing,) = state.fruitlets.unsettled
         assert state.shown is not None and missing.expected is not None
         asked = drive(LARGE, script, Appearance(style)).walk.asked
-    assert asked == [MeasureAt(state.shown.id, missing.expected.center_px)]
+    assert asked == [ask("measure_at", state.shown.id, missing.expected.center_px)]
 
 
 @pytest.mark.parametrize("seed", [1, 2])
@@ -396,12 +407,12 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             await driven.press(*step.split())
         while driven.walk.asked:
             with suppress(CommandRefusedError):
-                apply_command(view, cast(WriteCommand, driven.walk.asked.pop(0)), confirmed=True)
+                apply(view, driven.walk.asked.pop(0), confirmed=True)
 
     async def script(driven: AppDriver) -> None:
         steps = ["view", "view", "click", "f", "h", "down x", "plus", "r", "u", "u"] * 2
-        for step in ("view", *rng.sample(steps, len(steps))):
-            await take_step(driven, step)
+        for each in ("view", *rng.sample(steps, len(steps))):
+            await take_step(driven, each)
             await driven.send(state := view.build_state())
             rows = re.findall(
                 r"\d+ (\d+\.\d|\N{EN DASH} fallen|\N{EN DASH})", driven.read("#fruitlets")
@@ -412,7 +423,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             assert tally == (f"{sized} of {on_tree}" if state.fruitlets.used else "")
 
     with revisited(tmp_path) as cluster:
-        view = WalkView(cluster.made.store, cluster.visit)
+        view = OpenVisit(cluster.made.store, cluster.visit)
         drive(SMALL, script)
     assert len(tallies) > 3
 
@@ -433,7 +444,7 @@ def test_remote_control_key_can_be_learned(monkeypatch: pytest.MonkeyPatch) -> N
         assert "Set FIELDCAM_SHUTTER_KEYS=z to keep it" in driven.text
         await driven.press("z", "f6", "space")
 
-    assert drive(SMALL, script).walk.asked == [Shoot()] * 4
+    assert drive(SMALL, script).walk.asked == [SHOOT] * 4
 
 
 def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> None:

@@ -35,7 +35,7 @@ from fieldcam.types import (
     Verdict,
     serialization,
 )
-from fieldcam.types.serialization import dump_result, load_result
+from fieldcam.types.serialization import dump_json, load_result
 
 NUMBERS = st.floats(-1e4, 1e4, width=32)
 NUMBER_OR_NONE = st.none() | NUMBERS
@@ -139,19 +139,19 @@ def assert_same(found: object, expected: object) -> None:
 @settings(max_examples=30)
 @given(result=READINGS)
 def test_result_round_trips(result: AnalysisResult) -> None:
-    text = dump_result(result)
+    text = dump_json(result)
     assert_same(load_result(text), result)
-    assert dump_result(load_result(text)) == text
+    assert dump_json(load_result(text)) == text
     json.dumps(result_document(result), allow_nan=False)
 
 
 def document_of(result: AnalysisResult) -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(dump_result(result))
+    document: dict[str, Any] = json.loads(dump_json(result))
     return document
 
 
 def read_document(document: object) -> AnalysisResult:
-    return load_result(json.dumps(document))
+    return load_result(json.dumps(document).encode())
 
 
 def make_sample_result() -> AnalysisResult:
@@ -209,7 +209,7 @@ def test_size_document_has_the_documented_schema() -> None:
     assert result_document(replace(make_sample_result(), tag=None))["tag"] is None
 
 
-def test_fields_missing_in_older_versions_are_empty() -> None:
+def test_optional_fields_may_be_missing() -> None:
     document = document_of(replace(make_sample_result(), faint_px=((1.0, 2.0),)))
     for name in ("faint_px", "unsure_px", "processor", "tag_size_error"):
         del document[name]
@@ -222,22 +222,23 @@ def test_fields_missing_in_older_versions_are_empty() -> None:
 
 def test_newer_format_version_is_rejected() -> None:
     document = document_of(make_sample_result())
-    document["schema"] = RESULT_SCHEMA_VERSION + 1
+    document["schema_version"] = RESULT_SCHEMA_VERSION + 1
     with pytest.raises(InvalidResultError, match="newer version of fieldcam"):
         read_document(document)
 
 
 @pytest.mark.parametrize(
-    "document", [None, [], "x", {}, {"schema": "1"}, {"schema": True}, {"schema": 1.5}]
+    "document",
+    [None, [], "x", {}, {"schema_version": "1"}, {"schema_version": True}, {"schema_version": 1.5}],
 )
 def test_invalid_result_is_rejected(document: object) -> None:
-    with pytest.raises(InvalidResultError, match="not a stored result"):
+    with pytest.raises(InvalidResultError, match="corrupted"):
         read_document(document)
 
 
-@pytest.mark.parametrize("text", ["", "{", "\x00", "\udcff", '{"a":' + "[" * 100_000])
-def test_invalid_json_is_rejected(text: str) -> None:
-    with pytest.raises(InvalidResultError, match="not valid JSON"):
+@pytest.mark.parametrize("text", [b"", b"{", b"\x00", b"\xff", b'{"a":' + b"[" * 100_000], ids=len)
+def test_invalid_json_is_rejected(text: bytes) -> None:
+    with pytest.raises(InvalidResultError, match="corrupted"):
         load_result(text)
 
 
@@ -274,12 +275,12 @@ def test_fuzz_a_changed_document_is_read_or_rejected(
     except InvalidResultError as error:
         assert error.message.endswith(".")
     else:
-        dump_result(result)
+        dump_json(result)
 
 
-@given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.text(max_size=3))
-def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: str) -> None:
-    text = dump_result(make_sample_result())
+@given(place=st.integers(0, 10**6), length=st.integers(0, 40), insert=st.binary(max_size=3))
+def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: bytes) -> None:
+    text = dump_json(make_sample_result())
     start = place % len(text)
     try:
         load_result(text[:start] + insert + text[start + length :])
@@ -292,7 +293,7 @@ def test_fuzz_corrupt_text_is_read_or_rejected(place: int, length: int, insert: 
 )
 def test_missing_key_is_rejected(name: str) -> None:
     document = document_of(make_sample_result())
-    document["fruitlets"][0].pop({"cloud_mm": "cloud"}.get(name, name))
+    document["fruitlets"][0].pop(name)
     with pytest.raises(InvalidResultError, match="corrupted"):
         read_document(document)
 
@@ -300,7 +301,7 @@ def test_missing_key_is_rejected(name: str) -> None:
 def test_compressed_map_cannot_exhaust_memory() -> None:
     document = document_of(make_sample_result())
     bomb = serialization.encode_disparity(np.zeros((2000, 2000), np.float32))
-    document["window"]["steps"] = bomb["steps"]
+    document["window"]["disparity_px"]["steps"] = bomb["steps"]
     with pytest.raises(InvalidResultError, match="corrupted"):
         read_document(document)
 

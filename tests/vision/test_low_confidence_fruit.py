@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from support.factories.evidence import CAMERA, SEARCHED, evidence, judged, make_fruitlet
 
-from fieldcam.types import FIRST_UNTAGGED_ID, DisparityWindow, Expectation, Flag, Status
+from fieldcam.types import UNTAGGED_ID, DisparityWindow, Expectation, Flag, Status
 from fieldcam.vision.verdict import find_uncertain_spots
 
 BESIDE = (880.0, 610.0)
@@ -30,7 +30,7 @@ def _flat(range_mm: float) -> DisparityWindow:
                 make_fruitlet(BESIDE, (Flag.NO_DEPTH, Flag.BAD_OUTLINE), False),
             )
         },
-        {"faint_px": (BESIDE,), "tag": None, "expectation": Expectation(FIRST_UNTAGGED_ID)},
+        {"faint_px": (BESIDE,), "tag": None, "expectation": Expectation(UNTAGGED_ID)},
     ],
     ids=["faint", "too unsure to be sized", "of no cluster", "no depth", "untagged"],
 )
@@ -44,7 +44,7 @@ def test_possibly_missed_fruit_is_pointed_out_without_a_question(
 
 def test_untagged_cluster_without_sizes_requires_a_retake() -> None:
     hidden = (make_fruitlet(BESIDE, (Flag.HIDDEN,)),)
-    seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(FIRST_UNTAGGED_ID))
+    seen = replace(evidence(fruitlets=hidden), tag=None, expectation=Expectation(UNTAGGED_ID))
     assert judged(seen).status is Status.RETAKE
 
 

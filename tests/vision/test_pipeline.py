@@ -14,7 +14,7 @@ from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 
 from fieldcam.errors import CalibrationError, InputError, PairMismatchError
 from fieldcam.types import (
-    FIRST_UNTAGGED_ID,
+    UNTAGGED_ID,
     AnalysisResult,
     Calibration,
     DisparityWindow,
@@ -237,7 +237,7 @@ def test_neighbor_does_not_claim_a_cluster_that_the_live_preview_followed(
 def test_untagged_mode_targets_the_central_cluster() -> None:
     """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))
-    result = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(FIRST_UNTAGGED_ID))
+    result = pipeline.analyze(coordinate_pair(), CAMERA, Expectation(UNTAGGED_ID))
     assert result.tag is None and result.tags_seen == ()
     assert result.verdict.status is Status.ACCEPT
     sizes = [f.diameter_mm for f in result.target]
@@ -256,7 +256,7 @@ def test_untagged_mode_targets_the_central_cluster() -> None:
 def test_untagged_cluster_must_be_present_and_in_range(
     fruits: list[Fruit], code: ReasonCode
 ) -> None:
-    verdict = analyze_scene(fruits, expectation=Expectation(FIRST_UNTAGGED_ID)).verdict
+    verdict = analyze_scene(fruits, expectation=Expectation(UNTAGGED_ID)).verdict
     assert verdict.status is Status.RETAKE
     assert [reason.code for reason in verdict.reasons] == [code]
 

@@ -19,7 +19,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.results import PointPx, find_manual_fruitlet
-from fieldcam.types.serialization import dump_result, load_result, parse_result
+from fieldcam.types.serialization import dump_json, load_result
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import Segmenter
@@ -97,11 +97,11 @@ def test_missed_fruit_is_measured_and_counted(blind: Pipeline, capture: Simulate
         assert measured is not None and measured.flags == (Flag.MANUAL,)
         assert measured.diameter_mm == pytest.approx(fruit.diameter_mm, rel=0.05)
     assert result.verdict.status is not Status.RETAKE
-    assert Flag.MANUAL in dump_result(result) and parse_result(dump_result(result))
+    assert Flag.MANUAL in load_result(dump_json(result)).target[0].flags
 
 
 def test_point_in_an_analyzed_pair_is_measured(blind: Pipeline, capture: SimulatedCapture) -> None:
-    result, pair = load_result(dump_result(analyze(blind, capture, []))), capture.pair
+    result, pair = load_result(dump_json(analyze(blind, capture, []))), capture.pair
     for fruit in capture.truth.target:
         measured = blind.measure_at(pair, result, click_near(fruit))
         assert measured is not None and measured.in_target and measured.flags == (Flag.MANUAL,)

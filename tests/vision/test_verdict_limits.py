@@ -19,7 +19,7 @@ from support.factories.evidence import (
     spots,
 )
 
-from fieldcam.types import FIRST_UNTAGGED_ID, Detection, Expectation, Flag, Status
+from fieldcam.types import UNTAGGED_ID, Detection, Expectation, Flag, Status
 from fieldcam.vision.quality import PatchMatches
 from fieldcam.vision.verdict import find_uncertain_spots
 
@@ -27,7 +27,7 @@ Changes = dict[str, Any]
 PX_PER_MM = CAMERA.px_per_mm(440)
 TARGET = evidence().fruitlets
 NO_FRUIT: Changes = {"fruitlets": (), "fruit_brightness": None}
-UNTAGGED: Changes = UNREAD | {"expectation": Expectation(FIRST_UNTAGGED_ID)}
+UNTAGGED: Changes = UNREAD | {"expectation": Expectation(UNTAGGED_ID)}
 
 
 def shifted(rows_px: float = 0.0, wider: float = 0.0) -> Changes:

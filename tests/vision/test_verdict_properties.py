@@ -8,7 +8,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.factories.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 
-from fieldcam.types import FIRST_UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
+from fieldcam.types import UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
 from fieldcam.vision.quality import Evidence
 
 Fault = Callable[[Evidence], Evidence]
@@ -72,7 +72,7 @@ IMAGE_FAULTS: dict[str, Fault] = {
 }
 FAULTS = FRUIT_FAULTS | IMAGE_FAULTS
 EXPECTATIONS = st.sampled_from(
-    [Expectation(17), Expectation(17, 5), Expectation(17, 6), Expectation(FIRST_UNTAGGED_ID)]
+    [Expectation(17), Expectation(17, 5), Expectation(17, 6), Expectation(UNTAGGED_ID)]
 )
 FAULT_SETS = st.sets(st.sampled_from(list(FAULTS)), max_size=3)
 
@@ -92,7 +92,7 @@ def judge_with(expectation: Expectation, faults: Collection[str]) -> Verdict:
 @example(Expectation(17), {"no fruit"})
 @example(Expectation(17), {"slight drift"})
 @example(Expectation(17), {"two unclustered"})
-@example(Expectation(FIRST_UNTAGGED_ID), {"no fruit"})
+@example(Expectation(UNTAGGED_ID), {"no fruit"})
 def test_adding_a_fault_never_improves_the_verdict(
     expectation: Expectation, faults: set[str]
 ) -> None:

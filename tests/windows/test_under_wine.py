@@ -52,7 +52,7 @@ def test_windows_office_receives_and_confirms_a_linux_laptop(
     laptop, stick = ["--data", str(tmp_path / "laptop")], str(tmp_path / "stick")
     shutil.copytree(sketched_season, tmp_path / "laptop")
     with open_store(tmp_path / "laptop", DataKind.SIMULATED) as store:
-        devices = [row[0] for row in store.database.execute("SELECT id FROM device")]
+        devices = list(store.journal.list_devices())
     assert main([*laptop, "sync", stick]) == 0
     run(tmp_path, "--data büro office ingest stick")
     for number, device in enumerate(devices):

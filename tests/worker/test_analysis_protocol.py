@@ -23,7 +23,7 @@ from fieldcam._util.subprocesses import (
 )
 from fieldcam.errors import AnalysisError, FieldcamError, ImageReadError
 from fieldcam.types import Calibration, Expectation, Matcher, Method, SavedCapture, Settings
-from fieldcam.types.serialization import EncodedResult, dump_result
+from fieldcam.types.serialization import EncodedResult, dump_json
 from fieldcam.types.state import WorkerConfig
 from fieldcam.worker.protocol import (
     Analyze,
@@ -125,7 +125,7 @@ def test_result_arrives_in_its_stored_encoding() -> None:
     document = encode_reply(result)
     reply = decode_reply(document)
     assert isinstance(reply, EncodedResult)
-    assert reply.text == dump_result(result) == dump_result(reply.decode())
+    assert reply.content == dump_json(result) == dump_json(reply.decoded)
 
 
 def leaves(kind: type[FieldcamError]) -> list[type[FieldcamError]]:

@@ -32,7 +32,7 @@ from fieldcam.errors import (
     WorkerStoppedError,
 )
 from fieldcam.io.capture_folders import read_capture_folder
-from fieldcam.store.rows.orchard import Block
+from fieldcam.journal.events import BlockCreated
 from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
@@ -301,7 +301,7 @@ def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
     folder = write_pairs(tmp_path / "season", [f"2026-05-21/{tag}_1" for tag in tags])
     captures = read_capture_folder(folder).captures
     with small_store(tmp_path / "data") as store:
-        outcomes = [*import_pairs(store, Block("North"), Keyed(), captures)]
+        outcomes = [*import_pairs(store, BlockCreated("North"), Keyed(), captures)]
     pairs = [each for each in outcomes if isinstance(each, ImportOutcome)]
     assert [(each.file.tag_id, each.analysis_failed) for each in pairs] == [
         (17, False),
@@ -313,17 +313,17 @@ def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
 PARENT = """
 import sys
 from pathlib import Path
-from fieldcam.worker.protocol import WorkerConfig
 from fieldcam.worker.supervisor import Supervisor
 from fieldcam._util.subprocesses import PYTHON
-from fieldcam.store.captures import SavedCapture
 from fieldcam.types import Calibration, Expectation
+from fieldcam.types.state import WorkerConfig
+from support.supervisor import pair
 
 camera = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 command = (*PYTHON, "-m", "support.scripted_worker", "Scripted")
 supervisor = Supervisor(WorkerConfig(camera), command=command)
 gate = Path(sys.argv[2])
-supervisor.submit(SavedCapture(sys.argv[1], gate, gate, gate), Expectation())
+supervisor.submit(pair(sys.argv[1], gate), Expectation())
 sys.stdin.read()
 """
 

@@ -15,6 +15,7 @@ from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import write_calibration
 from support.scripted_worker import read_scripted
+from support.walks.stored import START
 
 from fieldcam.errors import (
     AnalysisError,
@@ -24,18 +25,19 @@ from fieldcam.errors import (
     RemoteUnreachableError,
     StorageError,
 )
-from fieldcam.store.rows.orchard import Block, BlockSetting
+from fieldcam.journal.events import BlockCreated, SettingChanged
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,
     Expectation,
+    Exposure,
     PixelFormat,
     RawPair,
     SavedCapture,
     Setting,
     StereoPair,
 )
-from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
+from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 from fieldcam.worker import batch
@@ -71,7 +73,7 @@ def loopback() -> Iterator[str]:
 
 
 def scripted(key: str) -> SavedCapture:
-    return SavedCapture(key, Path("left"), Path("right"), Path("none.db"))
+    return SavedCapture(key, Path("left"), Path("right"), Exposure(PixelFormat.RGB8, START))
 
 
 def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCapture:
@@ -79,8 +81,8 @@ def stored(folder: Path, pair: StereoPair, own_calibration: bool) -> SavedCaptur
     taken_at = datetime(2026, 5, 21, tzinfo=UTC)
     raw = RawPair(pair.left, pair.right, PixelFormat.RGB8, taken_at, 0, 0, "L", "R", 1)
     with open_store(folder / "data", DataKind.FIELD) as store:
-        block = store.ensure_block(Block("North"))
-        store.append(BlockSetting(block, Setting.TAG_SIZE_MM, CARD_MM))
+        block = store.ensure_block(BlockCreated("North"))
+        store.append(SettingChanged(block, Setting.TAG_SIZE_MM, CARD_MM))
         calibration = None
         if own_calibration:
             file = write_calibration(folder / "calibration.yml")
@@ -96,7 +98,7 @@ def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
         scripts = replace(pool, task=read_scripted)
         promised = {action: scripts.submit(scripted(action), EXPECTED) for action in actions}
         for action in ("nothing 1", "nothing 2"):
-            assert scripts.outcome(promised[action]).parsed.expectation.fruitlets == 4
+            assert scripts.outcome(promised[action]).decoded.expectation.fruitlets == 4
         with pytest.raises(AnalysisError, match="segmentation fault"):
             scripts.outcome(promised["segfault"])
         with pytest.raises(ImageReadError, match="The left image is empty"):
@@ -119,9 +121,9 @@ def test_cluster_receives_all_analysis_inputs(tmp_path: Path, pipeline: FakePipe
     noisy = StereoPair(noise, noise[::-1].copy())
     pairs = [stored(tmp_path / str(own), noisy, own_calibration=own) for own in (True, False)]
     setup = WorkerConfig(replace(CAMERA, width_px=64, height_px=48))
-    here = [dump_result(VisionBackend(setup).analyze(saved, EXPECTED)) for saved in pairs]
+    here = [dump_json(VisionBackend(setup).analyze(saved, EXPECTED)) for saved in pairs]
     with loopback() as address, dask_pool(setup, address) as pool:
-        there = [pool.outcome(pool.submit(saved, EXPECTED)).text for saved in pairs]
+        there = [pool.outcome(pool.submit(saved, EXPECTED)).content for saved in pairs]
         given_up = pool.submit(pairs[0], EXPECTED)
         assert given_up.cancel()
         with pytest.raises(RemoteUnreachableError, match="The connection to the cluster was lost"):
@@ -163,10 +165,10 @@ def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
 
     expected = Expectation(self_test.TAG_ID, 3)
 
-    def untimed(result: EncodedResult) -> str:
-        return dump_result(replace(result.decode(), timing_ms={}))
+    def untimed(result: EncodedResult) -> bytes:
+        return dump_json(replace(result.decoded, timing_ms={}))
 
-    def read(pool: Pool) -> str:
+    def read(pool: Pool) -> bytes:
         return untimed(pool.outcome(pool.submit(saved, expected)))
 
     here = untimed(parse_result(analyze_locally(setup, saved, expected)))

@@ -11,11 +11,12 @@ from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.recorded_pairs import save
 from support.walks.stored import raw_pair, small_store
+from support.walks.stored import save as save_on_visit
 
 from fieldcam.errors import CalibrationError
 from fieldcam.types import Expectation, Settings, StereoPair
 from fieldcam.types.images import REPLAY_SERIALS
-from fieldcam.types.serialization import dump_result
+from fieldcam.types.serialization import dump_json
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test
 from fieldcam.vision.model_registry import find_models
@@ -61,7 +62,7 @@ def test_subprocess_gives_the_same_result(tmp_path: Path) -> None:
     direct = CaptureAnalyzer(pipeline, self_test.CAMERA, Settings()).analyze(saved, expectation)
     with Supervisor(WorkerConfig(self_test.CAMERA), tmp_path / "analysis.log") as supervisor:
         apart = supervisor.submit(saved, expectation).result()
-    assert dump_result(replace(apart.decode(), timing_ms={})) == dump_result(
+    assert dump_json(replace(apart.decoded, timing_ms={})) == dump_json(
         replace(direct, timing_ms={})
     )
 
@@ -90,6 +91,6 @@ def test_serial_numbers_are_compared_with_the_calibration(
     file.write_text(json.dumps({"width": 64, "height": 48, "P": projection, **serials}))
     raw = replace(raw_pair(shape=(48, 64)), left_serial=captured[0], right_serial=captured[1])
     with small_store(tmp_path / "data") as store:
-        saved = store.save(raw)
+        saved = save_on_visit(store, raw)
     VisionBackend(WorkerConfig(file)).analyze(saved, Expectation(17))
     assert pipeline.asked[0].pair.other_camera is differs

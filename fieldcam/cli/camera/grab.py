@@ -110,7 +110,7 @@ def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
     from fieldcam.camera.grab import grab_pairs
     from fieldcam.session.setup import format_clock_warning, to_visit_date
     from fieldcam.store.folder import find_data_path
-    from fieldcam.store.rows.base import now
+    from fieldcam.store.store import now
 
     if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
         narrate(f"{warning} This date is used in the name of the output folder.")

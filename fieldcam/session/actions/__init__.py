@@ -1,4 +1,41 @@
-"""The operator's commands: the rows that each one writes, and when it is refused.
+"""The operator's commands. Each is a function that checks the season and appends events.
 
-Each action returns a status message for the operator.
+A command takes the `OpenVisit` and its own arguments, and returns a status message or an `Outcome`.
+A screen runs it with `walk.do(command, *arguments)`, in one transaction. If it raises
+CommandRefusedError or ConfirmationRequiredError, nothing is written.
 """
+
+from dataclasses import dataclass
+
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.types import HIGHEST_TAG_ID
+
+MAX_MM = 100.0
+"""No apple is this large in its first weeks."""
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """A command's status message, with the tags of today's scans that the camera must know of."""
+
+    message: str
+    finished: int | None = None
+    """A scan that wants no more views."""
+    reopened: int | None = None
+    """A scan that wants another view."""
+    retagged: int | None = None
+    """A scan whose last capture must be analyzed again."""
+
+
+def check_tag_id(tag_id: int) -> None:
+    """Raise CommandRefusedError if there is no such tag."""
+    if not 0 <= tag_id <= HIGHEST_TAG_ID:
+        raise CommandRefusedError(
+            f"There is no tag {tag_id}. Tags range from 0 to {HIGHEST_TAG_ID}."
+        )
+
+
+def check_diameter(diameter_mm: float) -> None:
+    """Raise CommandRefusedError unless a typed diameter is above 0 and at most `MAX_MM`."""
+    if not 0 < diameter_mm <= MAX_MM:
+        raise CommandRefusedError(f"The diameter must be between 0 and {MAX_MM:g} mm.")

@@ -1,22 +1,18 @@
-"""Actions of a walk with calipers, which needs no camera."""
+"""Commands of a walk with calipers, which needs no camera."""
 
 from collections.abc import Sequence
 from datetime import date
 
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
-from fieldcam.session.actions.context import check_diameter, check_tag_id, ensure_tree
+from fieldcam.journal import events
+from fieldcam.session.actions import check_diameter, check_tag_id
+from fieldcam.session.actions.fruitlets import confirm_last_photos
 from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import store_numbers
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.view import WalkView
-from fieldcam.store.queries.captures import get_row
-from fieldcam.store.queries.measurements import get_fruit_names
-from fieldcam.store.rows.base import Row
-from fieldcam.store.rows.fruit import CaliperAbsence, CaliperedCluster, CaliperIdentity, CaliperSize
-from fieldcam.store.rows.orchard import Cluster
-from fieldcam.store.rows.walk import Event, EventKind
+from fieldcam.session.errors import CommandRefusedError, DateChangedError
+from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, ClusterState, SizeSource, cluster_name
-from fieldcam.types.commands import EnterCaliper
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
@@ -24,92 +20,90 @@ CLOSED_MM = 0.1
 """Closed calipers read less than this."""
 
 
-def enter_caliper(view: WalkView, command: EnterCaliper, confirmed: bool) -> str:
-    """Record one fruitlet's caliper size or absence, and return a status message.
+def enter_caliper(
+    visit: OpenVisit,
+    value: float | Answer,
+    number: int | None = None,
+    may_be_tag: bool = False,
+    is_from_inches: bool = False,
+) -> str:
+    """Record a caliper size in the current cluster, or that a fruitlet fell or was not found.
 
-    Raises:
-        CommandRefusedError: If there is no such fruitlet, or the size is impossible.
-        ConfirmationRequiredError: If the size is implausible and `confirmed` is false.
+    The walk moves on once every fruitlet that is known from earlier has an entry.
+
+    Args:
+        visit: The visit.
+        value: The diameter in mm, or the reason why there is none.
+        number: The fruitlet. None means the next one without an entry, or else a new one, so that
+            the operator can type ahead of the screen.
+        may_be_tag: Whether the value was typed as an integer, which between clusters is a tag.
+        is_from_inches: Whether the size was converted.
     """
-    if view.get_current_tag() is None and command.may_be_tag:
-        stop = view.get_route().find_stop(int(command.value))
-        if stop is not None and stop.tree != view.get_location()[1] and not confirmed:
-            raise ConfirmationRequiredError(
-                f"Tag {stop.tag_id} is on tree {stop.tree_label}. Each cluster in the block needs"
-                " its own number. Go to that cluster?"
+    now = visit.now
+    if visit.date_change is not None:
+        raise DateChangedError(visit.date_change)
+    if now.tag_id is None and may_be_tag:
+        stop = now.route.find_stop(int(value))
+        if stop is not None and stop.tree != now.location.tree:
+            visit.confirm(
+                f"Tag {stop.tag_id} is on tree {stop.tree}. Each cluster in the block needs its own"
+                " number. Go to that cluster?"
             )
-        return open_cluster(view, int(command.value), confirmed)
-    sheet, day = _load_sheet(view)
-    wanted = command.number or sheet.next_row.number
-    row = next((row for row in sheet.rows if row.number == wanted), None)
-    if row is None:
-        raise CommandRefusedError(f"This cluster has no fruitlet {wanted}.")
-    fruit, entry, value = str(row.number), list[Row](), command.value
+        return open_cluster(visit, int(value))
+    sheet = _load_sheet(visit)
+    number = number or sheet.next_row.number
+    if (row := next((row for row in sheet.rows if row.number == number), None)) is None:
+        raise CommandRefusedError(f"This cluster has no fruitlet {number}.")
     if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
-        if not confirmed:
-            raise ConfirmationRequiredError(f"The size is 0. Has fruitlet {fruit} dropped?")
+        visit.confirm(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
+    stated: list[events.Event] = []
     if isinstance(value, Answer):
         if not row.is_known:
-            raise CommandRefusedError(f"Fruitlet {fruit} is new, so it cannot be missing.")
-        entry.append(CaliperAbsence(view.visit, sheet.tag_id, fruit, value))
-        message = f"Fruitlet {fruit}: {'dropped' if value is Answer.FALLEN else 'not found'}."
+            raise CommandRefusedError(f"Fruitlet {number} is new, so it cannot be missing.")
+        stated.append(events.Missing(visit.id, sheet.tag_id, number=number, answer=value))
+        message = f"Fruitlet {number}: {'dropped' if value is Answer.FALLEN else 'not found'}."
     else:
         check_diameter(value)
-        if not confirmed and (question := _question_size(row, value, day)):
-            raise ConfirmationRequiredError(question)
-        entry.append(CaliperSize(view.get_route().block, sheet.tag_id, day, fruit, value))
-        message = f"Fruitlet {fruit}: {value:.2f} mm."
-        message += " The calipers are set to inches." if command.is_from_inches else ""
+        visit.confirm(_question_size(row, value, now.day))
+        stated.append(events.Calipered(visit.id, sheet.tag_id, number=number, diameter_mm=value))
+        message = f"Fruitlet {number}: {value:.2f} mm."
+        message += " The calipers are set to inches." if is_from_inches else ""
     # The operator found this fruitlet by its number in the photo, so that number must not change.
-    if (ref := row.in_photo) and ref.fruitlet not in get_fruit_names(
-        view.store.database, ref.result
-    ):
-        entry.insert(0, CaliperIdentity(ref.result, ref.fruitlet, fruit))
+    stated += store_numbers(now.season, sheet.tag_id, now.day)
+    stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)
     if [each for each in sheet.rows if each.is_open] == [row]:
-        return f"{message} {_finish(view, sheet.tag_id, entry)}"
-    view.store.append(*entry)
+        return f"{message} {_finish(visit, sheet.tag_id, stated)}"
+    visit.store.append(*stated)
     return message
 
 
-def finish_calipers(view: WalkView) -> str:
-    """Finish the current cluster, move on and return a status message.
-
-    Raises:
-        CommandRefusedError: If a fruitlet still needs an entry, or the cluster has none at all.
-    """
-    sheet, _ = _load_sheet(view)
+def finish_calipers(visit: OpenVisit) -> str:
+    """State that the current cluster has no more fruitlets to measure, and move on."""
+    sheet = _load_sheet(visit)
     if sheet.next_row.is_open or len(sheet.rows) == 1:
         raise CommandRefusedError(f"Fruitlet {sheet.next_row.number} has no size yet.")
-    return _finish(view, sheet.tag_id, ())
+    return _finish(visit, sheet.tag_id, ())
 
 
-def open_cluster(view: WalkView, tag_id: int, confirmed: bool) -> str:
-    """Move to a cluster, adding it to the current tree if it is new; return a status message.
-
-    Raises:
-        CommandRefusedError: If there is no such tag.
-        ConfirmationRequiredError: If a planned route lacks the tag and `confirmed` is false.
-    """
-    route = view.get_route()
+def open_cluster(visit: OpenVisit, tag_id: int) -> str:
+    """Move to a cluster, first adding it to the current tree if it is not on the route."""
+    now = visit.now
     check_tag_id(tag_id)
-    if route.find_stop(tag_id) is None:
-        if route.planned and not confirmed:
-            raise ConfirmationRequiredError(f"Tag {tag_id} is not on this route. Add it?")
-        tree = ensure_tree(view, view.get_location()[1])
-        view.store.append(Cluster(route.block, tag_id, tree))
-    return go_to(view, tag_id)
+    if now.route.find_stop(tag_id) is None:
+        if now.route.planned:
+            visit.confirm(f"Tag {tag_id} is not on this route. Add it?")
+        visit.store.append(events.TagAssigned(now.season.block.id, tag_id, now.tree_for_new_tag))
+    return go_to(visit, tag_id)
 
 
-def _load_sheet(view: WalkView) -> tuple[CaliperSheet, date]:
-    """Return the current cluster's sheet and the visit's date, or raise CommandRefusedError."""
-    route, tag_id, database = view.get_route(), view.get_current_tag(), view.store.database
-    if tag_id is None:
+def _load_sheet(visit: OpenVisit) -> CaliperSheet:
+    now = visit.now
+    if now.tag_id is None:
         raise CommandRefusedError("Type the number on the tag first.")
-    if route.find_stop(tag_id) is None:
+    if now.route.find_stop(now.tag_id) is None:
         raise CommandRefusedError("Go to a cluster on the route first.")
-    day = date.fromisoformat(get_row(database, "current_visit", view.visit)["day"])
-    return load_caliper_sheet(database, route.block, tag_id, day), day
+    return load_caliper_sheet(now.season, now.tag_id, now.day)
 
 
 def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
@@ -127,18 +121,17 @@ def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
     return f"{warning} Keep it?" if warning else ""
 
 
-def _finish(view: WalkView, tag_id: int, entry: Sequence[Row]) -> str:
+def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     """Store the last entry and the end of a cluster as one command, and move to the next one."""
-    tree = view.get_location()[1]
-    view.store.append(*entry, CaliperedCluster(view.visit, tag_id))
-    route = view.get_route()
+    tree = visit.now.location.tree
+    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
+    route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:
         # Calipers may be checking the camera, on clusters that already have a photo.
         later = route.stops[[stop.tag_id for stop in route.stops].index(tag_id) :]
         unchecked = (s for s in later if s.state is ClusterState.ACCEPTED and not s.is_calipered)
-        following = next((stop.tag_id for stop in unchecked if later[0].captures), None)
+        following = next((stop.tag_id for stop in unchecked if later[0].has_photos), None)
     # The tree stays current, so that a new tag that is entered next belongs to it.
-    tree = tree if following is None else None
-    view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=following, tree=tree))
+    visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
     return f"{cluster_name(tag_id).capitalize()} is done."

@@ -1,82 +1,106 @@
-"""Actions on the displayed capture: rejecting it, correcting its tag or cluster, and notes."""
+"""Commands about a photo: rejecting it, correcting its tag or cluster, outlines and notes."""
 
-from fieldcam.session.actions.context import (
-    build_cluster,
-    check_tag_id,
-    move_to,
-    require_capture,
-)
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.view import WalkView
-from fieldcam.store.rows.annotations import (
-    Decision,
-    Note,
-    TagCorrection,
-    TargetCorrection,
-)
-from fieldcam.types import (
-    Action,
-    ClusterState,
-    cluster_name,
-)
+from fieldcam._util.text import escape_surrogates, format_sd
+from fieldcam.journal import events
+from fieldcam.session.actions import Outcome, check_tag_id
+from fieldcam.session.actions.scans import finish_if_done, to_pixel
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.messages import Alternative
+from fieldcam.session.state import DisplayedCapture
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.seasons import is_replaced
+from fieldcam.types import Action, ClusterState, Detection, EntryId, Flag, cluster_name
 
-
-def retake(view: WalkView) -> str:
-    """Mark the displayed capture for retake and return a status message.
-
-    This overrides any earlier decision.
-    """
-    view.store.append(Decision(require_capture(view).id, Action.RETAKE))
-    tag_id = view.get_current_tag()
-    return "Retake the photo." if tag_id is None else f"Retake the photo of {cluster_name(tag_id)}."
+UNSIZED_REASONS = {
+    Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
+    Flag.HIDDEN: "too much of it is hidden",
+    Flag.NO_DEPTH: "only one of the two cameras sees it",
+    Flag.OUTLIER: "the size would be implausible",
+    Flag.MANUAL: "its outline is too uncertain",
+}
+"""Why a fruitlet that was pointed at has no size. The first entry whose flag it has applies."""
 
 
-def correct_tag(view: WalkView, tag_id: int, confirmed: bool) -> str:
-    """Set the displayed capture's tag and return a status message.
+def retake(visit: OpenVisit) -> Outcome:
+    """Reject the displayed capture, even if it was accepted."""
+    capture, tag_id = visit.require_capture(), visit.now.tag_id
+    if capture.action is not Action.RETAKE:
+        visit.store.append(events.Decided(capture.id, Action.RETAKE))
+    of_cluster = "" if tag_id is None else f" of {cluster_name(tag_id)}"
+    return Outcome(f"Retake the photo{of_cluster}.", reopened=tag_id)
 
-    Adding a tag to a planned route needs `confirmed`. An invalid tag raises CommandRefusedError.
-    """
-    shown, route = require_capture(view), view.get_route()
+
+def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
+    """Set the displayed capture's tag. A tag that is done or off the route needs confirmation."""
+    capture, route = visit.require_capture(), visit.now.route
     check_tag_id(tag_id)
     stop = route.find_stop(tag_id)
-    done = stop is not None and stop.state is ClusterState.ACCEPTED
-    if not confirmed and done and shown.record.tag_id != tag_id:
-        raise ConfirmationRequiredError(
-            f"Tag {tag_id} is already done. Is this another photo of it?"
-        )
-    if not confirmed and stop is None and route.planned:
-        raise ConfirmationRequiredError(f"Tag {tag_id} is not on this route. Add it to this tree?")
-    new = (build_cluster(view, shown.id, tag_id),) if stop is None else ()
-    view.store.append(TagCorrection(shown.id, tag_id), *new)
-    move_to(view, tag_id)
-    return f"The photo was assigned to tag {tag_id}."
+    if stop is not None and stop.state is ClusterState.ACCEPTED and capture.tag_id != tag_id:
+        visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
+    if stop is None and route.planned:
+        visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
+    visit.store.append(events.TagCorrected(capture.id, tag_id))
+    visit.move_to(tag_id)
+    return Outcome(f"The photo was assigned to tag {tag_id}.", retagged=tag_id)
 
 
-def switch_target(view: WalkView) -> str:
-    """Make the next cluster in the displayed photo the target; return a status message.
-
-    The choice wraps around. Raise CommandRefusedError if the photo has not been analyzed.
-    """
-    shown = require_capture(view)
-    if shown.result is None or shown.record.result is None:
-        raise CommandRefusedError("This photo has not been analyzed yet.")
-    found = sorted({f.cluster for f in shown.result.fruitlets if f.cluster is not None})
+def switch_target(visit: OpenVisit) -> str:
+    """Make the next cluster in the displayed photo the tagged one, wrapping around."""
+    shown = _require_analyzed(visit, visit.require_capture().id)
+    assert shown.view is not None
+    examples = {each.cluster: each for each in shown.view.fruitlets}
+    found = sorted(each for each in examples if each is not None)
     if len(found) < 2:
         raise CommandRefusedError("Only one cluster was found in this photo.")
-    ids = {fruitlet.id for fruitlet in shown.target}
-    now = next((f.cluster for f in shown.result.fruitlets if f.id in ids), None)
-    chosen = found[(found.index(now) + 1) % len(found)] if now in found else found[0]
-    view.store.append(TargetCorrection(shown.record.result.id, chosen))
-    return f"The target is cluster {found.index(chosen) + 1} of {len(found)}."
+    current = next((each.cluster for each in shown.target), None)
+    index = (found.index(current) + 1) % len(found) if current in found else 0
+    visit.store.append(events.TargetChosen(shown.id, to_pixel(examples[found[index]].center_px)))
+    finish_if_done(visit)
+    return f"The target is cluster {index + 1} of {len(found)}."
 
 
-def write_note(view: WalkView, text: str) -> str:
-    """Add a note to the displayed capture, or else the visit; return a status message.
-
-    An empty note raises CommandRefusedError.
-    """
-    if not text.strip():
+def write_note(visit: OpenVisit, text: str) -> str:
+    """Add a note to the displayed capture, or else to the visit."""
+    if not (text := escape_surrogates(text.strip())):
         raise CommandRefusedError("The note is empty.")
-    shown = view.get_displayed(view.get_current_tag(), view.get_route())
-    view.store.append(Note(text.strip(), view.visit if shown is None else shown.id))
+    capture = visit.now.last_capture
+    note = events.PhotoNoted(capture.id, text) if capture else events.VisitNoted(visit.id, text)
+    visit.store.append(note)
     return "Note saved."
+
+
+def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_span: bool) -> str:
+    """Add the fruit that the worker measured at a point, or between two edges, to any capture.
+
+    A point is refused if it would give the cluster neither a new fruitlet nor a new size. A span
+    replaces the outline that covers its center, which corrects two fruitlets outlined as one.
+    """
+    if found is None:
+        raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
+    outlined = events.Outlined(capture, found, is_span)
+    same = [
+        each for each in _require_analyzed(visit, capture).target if is_replaced(each, outlined)
+    ]
+    if not is_span and any(each.diameter_mm is not None for each in same):
+        raise CommandRefusedError("That fruitlet is already measured.")
+    if found.diameter_mm is None:
+        reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
+        if same:
+            message = f"That fruitlet has no size because {reason}."
+            raise CommandRefusedError(message, Alternative.MARK_EDGES)
+        message = f"Added a fruitlet without a size, because {reason}."
+    elif is_span and same:
+        size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
+        message = f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
+    else:
+        message = f"Added a fruitlet of {found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}."
+    visit.store.append(outlined)
+    finish_if_done(visit)
+    return message
+
+
+def _require_analyzed(visit: OpenVisit, capture: EntryId) -> DisplayedCapture:
+    season = visit.now.season
+    if (shown := DisplayedCapture.load(season, season.captures[capture])).view is None:
+        raise CommandRefusedError("This photo has not been analyzed yet.")
+    return shown

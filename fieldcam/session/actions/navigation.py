@@ -1,166 +1,130 @@
-"""Actions that move along the route, choose the next capture or undo a command."""
+"""Commands that move along the route, and the choice of the next capture."""
 
 from dataclasses import replace
+from itertools import count
 
-from fieldcam.session.actions.context import (
-    advance,
-    ensure_next_tree,
-    format_nothing_due,
-    is_learning_route,
-    move_to,
-    require_tag,
-)
+from fieldcam.journal import events
 from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.messages import Alternative
 from fieldcam.session.shutter import Shot
-from fieldcam.session.view import WalkView
-from fieldcam.store.journal import get_logical_time
-from fieldcam.store.queries.blocks import get_trees
-from fieldcam.store.rows.annotations import Skip
-from fieldcam.store.rows.walk import Event, EventKind
-from fieldcam.store.undo import undo_for_cluster, undo_last
+from fieldcam.session.visit import FIRST_TREE, OpenVisit, Standpoint
 from fieldcam.types import OPEN_STATES, Action, ClusterState, cluster_name
 from fieldcam.types.scans import NextStep
-from fieldcam.types.state import Stage
 
 
-def skip_cluster(view: WalkView, reason: str) -> str:
-    """Skip the current cluster, move to the next unfinished one; return a status message."""
-    tag_id = require_tag(view)
-    view.store.append(Skip(view.visit, tag_id), why=reason or None)
+def skip_cluster(visit: OpenVisit, reason: str = "") -> str:
+    """Skip the current cluster on this visit, and move to the next unfinished one."""
+    tag_id = visit.require_tag()
+    visit.store.append(events.Skipped(visit.id, tag_id), why=reason)
     # The move is always recorded, so that a photo that is still being taken does not undo it.
-    following = view.get_route().next_tag(tag_id)
-    view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=following))
+    visit.store.append(events.Moved(visit.id, visit.now.route.next_tag(tag_id)))
     message = f"{cluster_name(tag_id).capitalize()} skipped"
     return f"{message}: {reason}." if reason else f"{message}."
 
 
-def go_to(view: WalkView, tag_id: int) -> str:
-    """Move to a cluster in any state, finishing the scan that is left; return a status message.
-
-    Raise CommandRefusedError if its tag is not on the route.
-    """
-    stop = view.get_route().find_stop(tag_id)
+def go_to(visit: OpenVisit, tag_id: int) -> str:
+    """Move to a cluster of the route in any state, and finish the scan that is left."""
+    stop = visit.now.route.find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
-    if (current := view.get_current_tag()) != tag_id:
-        walk_on(view, current)
-    move_to(view, tag_id)
+    if (current := visit.now.tag_id) != tag_id:
+        walk_on(visit, current)
+    visit.move_to(tag_id)
     done = ", which is already done" if stop.state is ClusterState.ACCEPTED else ""
     return f"At {cluster_name(tag_id)}{done}."
 
 
-def step(view: WalkView, by: int) -> str:
-    """Move `by` clusters along the route, wrapping around, and return a status message.
-
-    A negative `by` moves backward. An empty route raises CommandRefusedError.
-    """
-    tags = [stop.tag_id for stop in view.get_route().stops]
+def step(visit: OpenVisit, by: int) -> str:
+    """Move `by` clusters along the route, or backward if it is negative, wrapping around."""
+    tags, current = visit.now.season.route, visit.now.tag_id
     if not tags:
         raise CommandRefusedError("This block has no clusters yet.")
-    current = view.get_current_tag()
     if current not in tags:
-        return go_to(view, tags[0 if by > 0 else -1])
-    return go_to(view, tags[(tags.index(current) + by) % len(tags)])
+        return go_to(visit, tags[0 if by > 0 else -1])
+    return go_to(visit, tags[(tags.index(current) + by) % len(tags)])
 
 
-def go_to_next_tree(view: WalkView) -> str:
-    """Move to the next tree and return a status message.
-
-    After the last tree, a new one is created if the current tree has a cluster.
-    """
-    tree = ensure_next_tree(view)
-    walk_on(view, view.get_current_tag())
-    route = view.get_route()
-    stops = [stop for stop in route.stops if stop.tree == tree]
+def go_to_next_tree(visit: OpenVisit) -> str:
+    """Move to the next tree's first open cluster. After the last tree, begin a new one."""
+    tree, season = _choose_next_tree(visit.now), visit.now.season
+    if tree not in season.trees:
+        visit.store.append(events.TreeListed(season.block.id, tree))
+    walk_on(visit, visit.now.tag_id)
+    stops = [stop for stop in visit.now.route.stops if stop.tree == tree]
     due = [stop for stop in stops if stop.state in OPEN_STATES]
-    tag_id = next((stop.tag_id for stop in due or stops), None)
-    view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id, tree=tree))
-    label = get_trees(view.store.database, route.block)[tree]
-    return (
-        f"Tree {label}."
-        if stops
-        else f"You are at tree {label}. Each new tag is added to the route."
-    )
+    visit.store.append(events.Moved(visit.id, next((e.tag_id for e in due or stops), None), tree))
+    if stops:
+        return f"Tree {tree}."
+    return f"You are at tree {tree}. Each new tag is added to the route."
 
 
-def follow_aim(view: WalkView, tag_id: int) -> None:
+def _choose_next_tree(now: Standpoint) -> str:
+    stops, trees, current = now.route.stops, now.season.trees, now.location.tree
+    if stops and all(stop.tree is None for stop in stops):
+        raise CommandRefusedError("These tags are not assigned to trees.", Alternative.ASSIGN_TREES)
+    if current not in trees:
+        return next(iter(trees), FIRST_TREE)
+    if following := trees[trees.index(current) + 1 :]:
+        return following[0]
+    if all(stop.tree != current for stop in stops):
+        raise CommandRefusedError(f"Tree {current} has no clusters yet.")
+    return next(str(number) for number in count(len(trees) + 1) if str(number) not in trees)
+
+
+def follow_aim(visit: OpenVisit, tag_id: int) -> None:
     """Move to the cluster that the camera points at, which may not be on the route yet."""
-    current, tree = view.get_location()
+    current, tree = visit.now.location
     if current != tag_id:
-        walk_on(view, current)
+        walk_on(visit, current)
         # A new tag joins the tree that the operator is at.
-        tree = None if view.get_route().find_stop(tag_id) else tree
-        view.store.append(Event(EventKind.WENT_TO, view.visit, tag_id=tag_id, tree=tree))
+        is_new = visit.now.route.find_stop(tag_id) is None
+        visit.store.append(events.Moved(visit.id, tag_id, tree if is_new else None))
 
 
-def move_to_subject(view: WalkView, aimed: int | None, is_for_next: bool) -> None:
+def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> None:
     """Move to the cluster that a press of the shutter means.
 
     That is the one that the camera points at. Without a live preview, the caller knows whether the
     press `is_for_next` cluster.
     """
-    route, current = view.get_route(), view.get_current_tag()
-    has_next = route.next_tag(current) is not None or is_learning_route(view)
+    route, current = visit.now.route, visit.now.tag_id
+    has_next = route.next_tag(current) is not None or visit.now.is_learning
     if aimed is not None and (route.find_stop(aimed) is not None or not route.planned):
-        follow_aim(view, aimed)
+        follow_aim(visit, aimed)
     elif aimed is None and is_for_next and has_next and current is not None:
-        advance(view, current)
+        visit.advance(current)
 
 
-def check_photo_is_due(view: WalkView) -> None:
+def check_photo_is_due(now: Standpoint) -> None:
     """Raise ConfirmationRequiredError if the current scan is complete, or no cluster is due."""
-    tag_id, route = view.get_current_tag(), view.get_route()
-    if tag_id is None:
-        if not is_learning_route(view):
+    if now.tag_id is None:
+        if not now.is_learning:
             raise ConfirmationRequiredError(
-                f"{format_nothing_due(view)} Photograph a cluster that is not on the route?"
+                f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
             )
         return
-    stop, shown = route.find_stop(tag_id), view.get_displayed(tag_id, route)
-    is_rejected = shown is not None and shown.record.action is Action.RETAKE
+    stop, last, listed = (
+        now.route.find_stop(now.tag_id),
+        now.last_capture,
+        now.load_list(now.tag_id),
+    )
+    is_rejected = last is not None and last.action is Action.RETAKE
     is_finished = stop is not None and stop.state is ClusterState.ACCEPTED and not is_rejected
-    listed = view.get_list(tag_id)
     if is_finished and (listed.next_step is NextStep.DONE or not listed.used):
         raise ConfirmationRequiredError(
-            f"{cluster_name(tag_id).capitalize()} is already done. Add another photo?"
+            f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"
         )
 
 
-def plan_shot(view: WalkView) -> Shot:
+def plan_shot(now: Standpoint) -> Shot:
     """Return the capture request for the operator's current position."""
-    tag_id, tree = view.get_location()
-    shot = Shot(tag_id, tree, get_logical_time(view.store.database))
-    if (shown := view.get_displayed(tag_id, view.get_route())) is None:
+    requested_at = now.season.entries[-1].logical_time
+    shot = Shot(now.tag_id, now.tree_for_new_tag, requested_at)
+    if (last := now.last_capture) is None:
         return shot
-    if tag_id is None:  # It replaces a capture that showed no tag.
-        return shot if shown.stage is Stage.ANALYZING else replace(shot, retake_of=shown.id)
-    if shown.record.action is Action.RETAKE:
-        return replace(shot, view=shown.record.view, retake_of=shown.id)
-    return replace(shot, view=shown.record.view + 1)
-
-
-def undo_command(view: WalkView) -> str:
-    """Undo the latest command or photo, move to its cluster and return a status message.
-
-    Raise CommandRefusedError if there is nothing to undo.
-    """
-    undone = undo_last(view.store, view.visit, view.get_current_tag())
-    if undone is None:
-        raise CommandRefusedError("There is nothing to undo.")
-    if undone.tag_id is None:
-        return f"Undone: {undone.label}."
-    move_to(view, undone.tag_id)
-    return f"Undone: {undone.label} on {cluster_name(undone.tag_id)}."
-
-
-def undo_fruit(view: WalkView, tag_id: int) -> str:
-    """Undo this visit's latest change to a cluster's fruitlets, and return a status message.
-
-    Raise CommandRefusedError if there is none.
-    """
-    if (undone := undo_for_cluster(view.store, view.visit, tag_id)) is None:
-        raise CommandRefusedError(
-            f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
-        )
-    return f"Undone: {undone.label} on {cluster_name(tag_id)}."
+    if now.tag_id is None:  # It replaces a capture that showed no tag.
+        return replace(shot, retake_of=last.id) if last.result or last.failure else shot
+    if last.action is Action.RETAKE:
+        return replace(shot, view=last.taken.view, retake_of=last.id)
+    return replace(shot, view=last.taken.view + 1)

@@ -9,6 +9,7 @@ from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
 from fieldcam.errors import FieldcamError, InputError
+from fieldcam.session import messages
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import (
     MAX_TREES,
@@ -29,7 +30,7 @@ from fieldcam.tui.text.setup import (
     format_spray,
     format_visit,
 )
-from fieldcam.types import TAG_SIZE_MM, Setting, events
+from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.trunks import check_load, parse_girth_mm
 
 Change = Callable[[], str]
@@ -40,7 +41,7 @@ GIRTH = Setting.TRUNK_GIRTH_MM
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE
 
 
-def apply_change(change: Change, submit: Callable[[Change], object]) -> events.LiveEvent:
+def apply_change(change: Change, submit: Callable[[Change], object]) -> messages.Message:
     """Apply a change and return the event that reports its outcome.
 
     Args:
@@ -48,18 +49,18 @@ def apply_change(change: Change, submit: Callable[[Change], object]) -> events.L
         submit: Queues the change again if it needed confirmation and the operator gave it.
     """
     try:
-        return events.Done(change())
+        return messages.Done(change())
     except SetupConfirmationError as pending:
         apply = pending.apply
 
         def confirm() -> None:
             submit(apply)
 
-        return events.ConfirmationRequested(f"{pending} Continue?", confirm)
+        return messages.ConfirmationRequested(f"{pending} Continue?", confirm)
     except InputError as refusal:
-        return events.Refused(str(refusal))
+        return messages.Refused(str(refusal))
     except FieldcamError as error:
-        return events.StorageFailed(error)
+        return messages.StorageFailed(error)
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +204,7 @@ class SetupDialogs:
 
             def answered(yes: bool | None) -> None:
                 if yes:
-                    self.submit(partial(self.setup.remove_spray, spray.id))
+                    self.submit(partial(self.setup.remove_spray, spray))
 
             self.app.push_screen(ConfirmDialog(f"Remove {format_spray(spray)}?"), answered)
 
@@ -212,7 +213,7 @@ class SetupDialogs:
 
     def ask_visit_date(self) -> None:
         """Ask for a visit and its correct date."""
-        known, current = self.state.visits, self.state.corrections
+        known = self.state.visits
 
         def chosen(index: int | None) -> None:
             if index is None:
@@ -222,7 +223,7 @@ class SetupDialogs:
             def change(day: str, reason: str) -> Change:
                 corrected = self._parse_day(day)
                 return partial(
-                    self.setup.correct_day, visit.id, corrected, answers.parse_text(reason)
+                    self.setup.correct_day, visit.day, corrected, answers.parse_text(reason)
                 )
 
             fields = [
@@ -233,7 +234,7 @@ class SetupDialogs:
                 f"What is the correct date for the visit on {visit.day}?", fields, change
             )
 
-        lines = [format_visit(visit, current.get(visit.id)) for visit in known]
+        lines = list(map(format_visit, known))
         self.app.push_screen(ChoiceDialog("Which visit has the wrong date?", lines), chosen)
 
     def ask_route(self) -> None:
@@ -279,7 +280,7 @@ class SetupDialogs:
         """Open the table of trees for a setting. `read` parses the entered text."""
 
         def save(value: float | None, tree: TreeInfo | None) -> None:
-            key = None if tree is None else tree.id
+            key = None if tree is None else tree.label
             self.submit(partial(self.setup.set_setting, name, value, key, confirmed=True))
 
         self.app.push_screen(TreeTable(question, name, read, self.state, save))

@@ -17,7 +17,7 @@ from textual.widgets import Input
 from fieldcam._util.atomic import check_new_target, write_target
 from fieldcam._util.paths import get_documents_folder
 from fieldcam._util.text import format_count
-from fieldcam.dataset.seasons import Season
+from fieldcam.dataset.progress import BlockProgress
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.report.growth_text import reading_lines
@@ -233,15 +233,17 @@ async def _ask_dates(
     return await app.push_screen_wait(FormDialog(question, [field], parse))
 
 
-async def write_blank(app: App[object], blocks: Sequence[Season]) -> Path | None:
+async def write_blank(app: App[object], blocks: Sequence[BlockProgress]) -> Path | None:
     """Ask for a route and a file name, write a blank workbook, and return its path or None."""
 
-    def number_clusters(trees: str, each: str) -> Season:
+    def number_clusters(trees: str, each: str) -> BlockProgress:
         count = answers.parse_count(each, 1, MAX_CLUSTERS_PER_TREE)
         total = count * answers.parse_count(trees, 1, MAX_SAMPLED_TREES)
-        return Season("fruitlets", route=tuple((str(n // count + 1), n + 1) for n in range(total)))
+        return BlockProgress(
+            "fruitlets", route=tuple((str(n // count + 1), n + 1) for n in range(total))
+        )
 
-    def write(block: Season, text: str) -> Path:
+    def write(block: BlockProgress, text: str) -> Path:
         path = get_documents_folder() / answers.parse_path(text)
         path = path if path.suffix else path.with_suffix(".xlsx")
         check_new_target(path, ".xlsx", "it is an Excel workbook")

@@ -6,14 +6,14 @@ from datetime import date
 from textual.app import App
 
 from fieldcam.errors import StorageError
+from fieldcam.session.messages import ConfirmationRequested, DateChange
 from fieldcam.session.setup import WalkSetup, format_day
+from fieldcam.session.state import Stage, WalkState
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
 from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import EntryId
-from fieldcam.types.events import ConfirmationRequested, DateChange
-from fieldcam.types.state import Stage, WalkState
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
 """A tag, its capture and the capture's stage."""

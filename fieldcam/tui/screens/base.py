@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from datetime import date
 from functools import partial
-from pathlib import Path
 from typing import ClassVar, TypeVar, cast
 
 from textual.app import ComposeResult
@@ -15,7 +14,10 @@ from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import FieldcamError
-from fieldcam.store.read_only import Query, run_query
+from fieldcam.session.actions import navigation
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog
@@ -23,8 +25,6 @@ from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import PlainText, TopBar
 from fieldcam.types import WalkRoute, cluster_name
-from fieldcam.types.commands import SkipCluster, Step, UndoLast, Walk
-from fieldcam.types.state import WalkState
 
 _Found = TypeVar("_Found")
 MIN_SIZE = (80, 24)
@@ -73,20 +73,16 @@ class FullScreen(Screen[None]):
             line.update(notice.text)
             line.set_class(notice.bad, "-bad")
 
-    def query_store(
-        self,
-        folder: Path,
-        query: Query[_Found],
-        show: Callable[[_Found], None],
-        group: str = "store",
+    def load_in_background(
+        self, load: Callable[[], _Found], show: Callable[[_Found], None], group: str = "store"
     ) -> None:
-        """Run a query in a worker thread, in place of its group's last, and `show` the result."""
-        task = partial(self._look_up, folder, query, show)
-        self.run_worker(task, "look up", group, "look up", False, exclusive=True, thread=True)
+        """Call `load` in a worker thread, in place of its group's last, and `show` the result."""
+        task = partial(self._load, load, show)
+        self.run_worker(task, "load", group, "load", False, exclusive=True, thread=True)
 
-    def _look_up(self, folder: Path, query: Query[_Found], show: Callable[[_Found], None]) -> None:
+    def _load(self, load: Callable[[], _Found], show: Callable[[_Found], None]) -> None:
         try:
-            found = run_query(folder, query)
+            found = load()
         except (FieldcamError, OSError) as error:
             notice = partial(self.show_notice, Notice(str(error), bad=True))
         except Exception as error:  # Otherwise the screen would wait forever.
@@ -166,7 +162,7 @@ class RoutePage(Page):
 
     def action_step(self, by: int) -> None:
         """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
-        self.walk.submit(Step(by))
+        self.walk.do(navigation.step, by)
 
     def action_skip(self) -> None:
         """Ask for a reason and skip the cluster."""
@@ -179,11 +175,11 @@ class RoutePage(Page):
 
     def _skip_with_reason(self, reason: str | None) -> None:
         if reason is not None:
-            self.walk.submit(SkipCluster(reason.strip()))
+            self.walk.do(navigation.skip_cluster, reason.strip())
 
     def action_undo(self) -> None:
         """Undo the last step."""
-        self.walk.submit(UndoLast())
+        self.walk.do(undo_last)
 
 
 def format_place(route: WalkRoute, tag_id: int | None) -> str:
@@ -191,5 +187,5 @@ def format_place(route: WalkRoute, tag_id: int | None) -> str:
     if tag_id is None:
         return ""
     stop = route.find_stop(tag_id)
-    tree = f"Tree {stop.tree_label}  " if stop is not None and stop.tree_label else ""
+    tree = f"Tree {stop.tree}  " if stop is not None and stop.tree else ""
     return tree + cluster_name(tag_id).capitalize()

@@ -1,5 +1,6 @@
 """The Calipers screen, which walks the route without a camera."""
 
+from functools import partial
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -11,7 +12,10 @@ from textual.widgets import Digits
 from fieldcam.dataset.history import load_sheet_and_photo
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.actions import calipers, navigation
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog
@@ -24,8 +28,6 @@ from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table, t
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import HIGHEST_TAG_ID, Answer
-from fieldcam.types.commands import EnterCaliper, FinishCalipers, NextTree, OpenCluster, Walk
-from fieldcam.types.state import DisplayedCapture, WalkState
 
 NUMBER_CHARACTERS = frozenset("0123456789.,+-")
 """USB calipers also type a sign, and a decimal comma in some countries."""
@@ -102,13 +104,8 @@ class CaliperScreen(RoutePage):
         super().show(state)
         self._redraw()
         if (tag_id := state.tag_id) is not None:
-            self.query_store(
-                state.folder,
-                lambda database: load_sheet_and_photo(
-                    database, state.route.block, tag_id, state.day
-                ),
-                self._set_sheet,
-            )
+            load = partial(load_sheet_and_photo, state.season, tag_id, state.day)
+            self.load_in_background(load, self._set_sheet)
 
     def on_key(self, event: Key) -> None:
         """Edit the number that is being typed. Letters after a number are its unit."""
@@ -146,7 +143,7 @@ class CaliperScreen(RoutePage):
                 diameter_mm, is_inches = parse_reading(typed, unit)
                 self._enter(diameter_mm, typed.isdigit() and not unit, is_inches)
             else:
-                self.walk.submit(FinishCalipers())
+                self.walk.do(calipers.finish_calipers)
         except InputError as error:
             self.show_notice(Notice(str(error), bad=True))
             self.app.bell()
@@ -175,14 +172,14 @@ class CaliperScreen(RoutePage):
     def action_next_tree(self) -> None:
         """Move to the next tree."""
         self._typed = ""
-        self.walk.submit(NextTree())
+        self.walk.do(navigation.go_to_next_tree)
 
     def action_ask_tag(self) -> None:
         """Ask for a tag to go to."""
 
         def answered(tag_id: int | None) -> None:
             if tag_id is not None:
-                self.walk.submit(OpenCluster(tag_id))
+                self.walk.do(calipers.open_cluster, tag_id)
 
         self._typed = ""
         self.app.push_screen(FormDialog("Which cluster?", [Field("Tag")], _parse_tag), answered)
@@ -190,7 +187,7 @@ class CaliperScreen(RoutePage):
     def _enter(
         self, value: float | Answer, may_be_tag: bool = False, is_inches: bool = False
     ) -> None:
-        self.walk.submit(EnterCaliper(value, self._picked, may_be_tag, is_inches))
+        self.walk.do(calipers.enter_caliper, value, self._picked, may_be_tag, is_inches)
         self._typed, self._picked = "", None
 
     @property
@@ -214,7 +211,7 @@ class CaliperScreen(RoutePage):
     def on_picture_picked(self, event: Picture.Picked) -> None:
         """Select the fruitlet whose ring was clicked."""
         if self._photo is not None:
-            self._picked = self._photo.record.get_number(event.ref.fruitlet)
+            self._picked = self._photo.numbers.get(event.ref.detection)
             self._redraw()
 
     def _redraw(self) -> None:
@@ -230,8 +227,8 @@ class CaliperScreen(RoutePage):
         photo, panel = self._photo if row else None, self.query_one("#photo-panel")
         self.query_one(Picture).draw(sketch_photo(photo, Tone.BUSY, row.number if row else None))
         panel.display = photo is not None
-        if photo is not None and photo.record.day is not None:
-            panel.border_title = f"Photo, {format_day(photo.record.day)}"
+        if photo is not None:
+            panel.border_title = f"Photo, {format_day(photo.capture.day)}"
 
 
 def _parse_tag(text: str) -> int:

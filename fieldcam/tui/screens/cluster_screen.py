@@ -2,7 +2,7 @@
 
 from datetime import date
 from functools import partial
-from itertools import product
+from itertools import starmap
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -11,7 +11,14 @@ from textual.containers import Container, Horizontal
 from textual.widgets import TabbedContent, TabPane, Tabs
 
 from fieldcam.dataset.history import ClusterHistory, load_history
+from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.actions import fruitlets
+from fieldcam.session.actions.fruitlets import Pick
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_fruitlets
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog
@@ -23,13 +30,11 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
-from fieldcam.tui.widgets.sketch import mark_missing, sketch_photo
-from fieldcam.types import Answer, EntryId, FruitletRef, MarkKind, MatchAnnotation
-from fieldcam.types import commands as c
-from fieldcam.types.scans import FruitletList, ListedFruitlet
-from fieldcam.types.state import WalkState
+from fieldcam.tui.widgets.sketch import mark_expected, sketch_photo
+from fieldcam.types import Answer, EntryId
 
 NO_PHOTO = "This cluster has no photo yet."
+MAX_NUMBER = 999
 PANES = ("list", "visits", "changes")
 
 
@@ -67,7 +72,7 @@ class ClusterScreen(Page):
 
     def __init__(
         self,
-        walk: c.Walk,
+        walk: Walk,
         state: WalkState | None = None,
         tag_id: int | None = None,
         day: date | None = None,
@@ -100,8 +105,8 @@ class ClusterScreen(Page):
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the history."""
         self.state = state
-        query = partial(load_history, state=state, requested=self._tag_id, capture=self._capture)
-        self.query_store(state.folder, query, partial(self._set_history, state))
+        load = partial(load_history, state, self._tag_id, self._capture)
+        self.load_in_background(load, partial(self._set_history, state))
 
     def _set_history(self, state: WalkState, history: ClusterHistory) -> None:
         self._history, self._tag_id, listed = history, history.tag_id, history.fruitlets
@@ -116,20 +121,20 @@ class ClusterScreen(Page):
             self._table.pick(self._wanted or (first.number if first else None))
         self._wanted, numbers = None, {each.id: n for n, each in enumerate(history.captures, 1)}
         self.query_one("#days", Table).fill(
-            text.DAY_HEADINGS, map(text.format_day_row, history.days)
+            text.DAY_HEADINGS, starmap(text.format_day_row, history.days)
         )
         self.query_one("#agreement", PlainText).update(text.format_agreement(history.paired_mm))
-        changes = (text.format_annotation(each, numbers) for each in reversed(history.annotations))
+        changes = (text.format_correction(each, numbers) for each in reversed(history.corrections))
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
-        shown, day = history.shown, history.earlier and history.earlier.record.day
-        caption = shown and text.format_caption(shown.record, numbers[shown.id], len(numbers))
+        shown, day = history.shown, history.earlier and history.earlier.capture.day
+        caption = shown and text.format_caption(shown.capture, numbers[shown.id], len(numbers))
         self.query_one("#now-panel").border_title = caption or "Photo"
         self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
         self._draw_photos()
 
     def _draw_photos(self) -> None:
         history, chosen = self._history, self._table.picked_number
-        missing = mark_missing(history.shown, history.fruitlets) if history.shown else ()
+        missing = mark_expected(history.shown, history.fruitlets) if history.shown else ()
         before = sketch_photo(history.earlier, Tone.BUSY, chosen)
         self.query_one("#before", Picture).draw(before, "There is no earlier photo.")
         now = sketch_photo(history.shown, Tone.GOOD, chosen, missing)
@@ -181,7 +186,7 @@ class ClusterScreen(Page):
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked in either photo."""
         self.show_notice(Notice("Measuring …"))
-        self.walk.submit(c.MeasureAt(event.capture, event.point_px))
+        self.walk.measure_at(event.capture, event.point_px)
 
     def action_zoom(self) -> None:
         """Open the Photo screen on the displayed photo."""
@@ -189,110 +194,89 @@ class ClusterScreen(Page):
 
     def action_match(self, number: int) -> None:
         """Say that the selected fruitlet is the one with this number, or for 0 that it is new."""
-        picked = self._table.picked
-        match = build_match(self._history.fruitlets, picked, number) if picked else None
-        if match is None:
-            self.show_notice(Notice("A match needs a fruitlet from each of two photos.", bad=True))
-        else:
-            self.walk.submit(c.MatchFruit(match))
+        if (pick := self._require_selection()) is not None:
+            self.walk.do(fruitlets.match, pick, number)
 
     def action_answer(self, answer: str) -> None:
         """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit."""
-        if (shown := self._history.shown) is not None and (row := self._table.picked) is not None:
-            self.walk.submit(c.MarkMissing(Answer(answer), row.number, shown.id))
+        if (pick := self._require_selection()) is not None:
+            self.walk.do(fruitlets.mark_missing, pick, Answer(answer))
 
     def action_finish(self) -> None:
         """Finish the displayed photo's scan."""
-        if (shown := self._history.shown) is None or shown.record.action is not None:
+        shown, tag_id = self._history.shown, self._history.tag_id
+        if shown is None or tag_id is None or shown.capture.action is not None:
             self.show_notice(Notice("There is no unfinished scan in this photo."))
         else:
-            self.walk.submit(c.FinishScan(shown.id))
+            self.walk.do(finish_scan, (tag_id, self._history.day))
 
     def action_king(self) -> None:
         """Mark the selected fruitlet as the king fruit."""
-        if (found := self._require_selection()) is not None:
-            self.walk.submit(c.MarkKing(*found))
+        if (pick := self._require_selection()) is not None:
+            self.walk.do(fruitlets.mark_king, pick)
 
     def action_add_by_hand(self) -> None:
         """Ask for the diameter of an undetected fruitlet and add it."""
-        if (shown := self._history.shown) is None:
+        history = self._history
+        if self.state is None or history.shown is None or history.tag_id is None:
             self.show_notice(Notice(NO_PHOTO))
             return
+        new = Pick.of_new(self.state.season, history.tag_id, history.day, history.fruitlets)
 
         def measured(text: str | None) -> None:
             if text:
-                self.walk.submit(c.AddByHand(shown.id, float(text)))
+                self.walk.do(fruitlets.add_by_hand, new, float(text))
 
         self.app.push_screen(TextDialog("Caliper diameter in mm:", "number"), measured)
 
     def action_caliper(self) -> None:
-        """Ask for the selected fruitlet's caliper size and name."""
-        if (found := self._require_selection()) is None or self._table.picked is None:
+        """Ask for the selected fruitlet's caliper size, and the number on its marker."""
+        if (pick := self._require_selection()) is None:
             return
-        known, number = self._history.names.get(found[1]), self._table.picked.number
 
-        def measured(answer: tuple[str, float | None] | None) -> None:
+        def measured(answer: tuple[int, float | None] | None) -> None:
             if answer is not None:
-                self.walk.submit(c.NameFruit(*found, *answer))
+                self.walk.do(fruitlets.enter_size, pick, *answer)
 
         fields = [
             Field("Diameter in mm (optional)", check=answers.parse_size_mm),
-            Field("Number or name", str(number) if known is None else known.fruit),
+            Field("Number", str(pick.number)),
         ]
-        question = f"Caliper size of fruitlet {number}:"
+        question = f"Caliper size of fruitlet {pick.number}:"
         self.app.push_screen(FormDialog(question, fields, _parse_measurement), measured)
 
     def action_undo(self) -> None:
         """Undo the last change to the cluster's fruitlets."""
         if self._tag_id is not None:
-            self.walk.submit(c.UndoFruit(self._tag_id))
+            self.walk.do(undo_fruitlets, self._tag_id)
 
-    def _require_selection(self) -> tuple[EntryId, int] | None:
-        """Return the displayed capture and the selected fruitlet's ID in it, or say why not."""
-        shown, picked = self._history.shown, self._table.picked
-        if shown is not None and picked is not None:
-            for seen in shown.target:
-                if seen.number == picked.number:
-                    return shown.id, seen.id
-        self.show_notice(Notice("Go to a photo that shows this fruitlet." if shown else NO_PHOTO))
-        return None
-
-
-def build_match(
-    listed: FruitletList, picked: ListedFruitlet, number: int
-) -> MatchAnnotation | None:
-    """Build the statement that two rows are one fruitlet, or return None if they cannot be.
-
-    A row's own number confirms its match, and 0 says that its two visits show different fruitlets.
-    """
-    if not number:
-        if not (picked.earlier_refs and picked.refs):
+    def _require_selection(self) -> Pick | None:
+        """Return the selected fruitlet of the displayed visit, or say that there is none."""
+        history, row = self._history, self._table.picked
+        if history.tag_id is None or row is None:
+            self.show_notice(Notice("Select a fruitlet first." if history.shown else NO_PHOTO))
             return None
-        return MatchAnnotation(picked.earlier_refs[-1], None, picked.refs[0].result)
-    other = next((each for each in listed.fruitlets if each.number == number), None)
-    if other is None:
-        return None
-    candidates: tuple[tuple[FruitletRef, FruitletRef], ...] = (
-        *product(picked.earlier_refs[-1:], other.refs),
-        *product(other.earlier_refs[-1:], picked.refs),
-        *product(picked.refs, other.refs if other is not picked else ()),
-    )
-    return next((MatchAnnotation(a, b) for a, b in candidates if a.result != b.result), None)
+        return Pick.of(history.tag_id, history.day, row)
 
 
 def _list_notes(history: ClusterHistory) -> dict[int, str]:
-    """Return by number what was entered about the displayed photo's fruitlets, or is asked."""
-    notes = {
-        each.number: "F fallen, H still there"
-        for each in history.fruitlets.unsettled
-        if not each.refs
-    }
-    for seen in history.shown.target if history.shown else ():
-        name = history.names.get(seen.id)
-        parts = "king" * (MarkKind.KING in seen.marks), text.format_fruit_name(name) if name else ""
-        notes[seen.number or 0] = " ".join(filter(None, parts))
-    return notes if history.fruitlets.used else {}
+    """Return by number what was entered about the displayed visit's fruitlets, or is asked."""
+    notes = {}
+    for each in history.fruitlets.fruitlets if history.fruitlets.used else ():
+        size_mm = (
+            history.calipers[each.number].diameter_mm if each.number in history.calipers else None
+        )
+        is_asked = not (each.is_settled or each.refs)
+        parts = (
+            *each.marks,
+            size_mm and f"caliper {size_mm:.2f}",
+            "F fallen, H still there" * is_asked,
+        )
+        notes[each.number] = " ".join(part for part in parts if part)
+    return notes
 
 
-def _parse_measurement(size: str, fruit: str) -> tuple[str, float | None]:
-    return answers.parse_text(fruit), answers.parse_size_mm(size)
+def _parse_measurement(size: str, number: str) -> tuple[int, float | None]:
+    if not number.strip():
+        raise InputError("Type the fruitlet's number.")
+    return answers.parse_count(number, 1, MAX_NUMBER), answers.parse_size_mm(size)

@@ -1,6 +1,7 @@
 """The Device screen, with the status of camera, networks, disk, battery and analysis."""
 
 from functools import partial
+from pathlib import Path
 from typing import ClassVar
 
 from rich.table import Table
@@ -17,6 +18,8 @@ from fieldcam.session.device_status import (
     measure_tag_sizes,
     read_batteries,
 )
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.sync.remotes import normalize_address
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.tui.screens.base import Page
@@ -31,9 +34,6 @@ from fieldcam.tui.text.device import (
     describe_worker,
 )
 from fieldcam.tui.widgets.basic import PlainText, titled
-from fieldcam.types import EntryId
-from fieldcam.types.commands import Refresh, RestartAnalysis, StartSync, Walk
-from fieldcam.types.state import WalkState
 from fieldcam.vision.model_registry import Models
 
 GPS_REFRESH_S = 2.0
@@ -60,7 +60,7 @@ class DeviceScreen(Page):
     ) -> None:
         super().__init__(walk, state)
         self._models = models
-        self._checked: tuple[EntryId, ...] | None = None
+        self._checked: tuple[Path, ...] | None = None
         self._sizes: TagSizes | None = None
         self._never_synced = False
         """Whether no remote has been reached yet."""
@@ -80,11 +80,13 @@ class DeviceScreen(Page):
     def show(self, state: WalkState) -> None:
         """Display a new state and reload the equipment status."""
         super().show(state)
-        self.query_store(state.folder, load_equipment, partial(self._set_equipment, state))
+        self.load_in_background(
+            partial(load_equipment, state.folder), partial(self._set_equipment, state)
+        )
 
     def action_restart(self) -> None:
         """Restart the analysis worker."""
-        self.walk.submit(RestartAnalysis())
+        self.walk.restart_analysis()
 
     def action_sync_now(self) -> None:
         """Start a sync, asking for the remote the first time."""
@@ -94,16 +96,16 @@ class DeviceScreen(Page):
                 FolderDialog(REMOTE_QUESTION, normalize_address, start=start), self._sync_to
             )
         else:
-            self.walk.submit(StartSync())
+            self.walk.start_sync()
 
     def _sync_to(self, target: str | None) -> None:
         if target is not None:
-            self.walk.submit(StartSync(target))
+            self.walk.start_sync(target)
 
     def _poll_gps(self) -> None:
         """Poll the GPS position, which is not published while nobody is watching."""
         if self.state is not None and self.state.gps is not None:
-            self.walk.submit(Refresh())
+            self.walk.refresh()
 
     def _set_equipment(self, state: WalkState, found: Equipment) -> None:
         """Show the equipment status, and recheck the tag sizes if there are new results."""
@@ -117,7 +119,7 @@ class DeviceScreen(Page):
             self._show_status(state, found)
 
         # The calibration check is slow, so it runs after the rest is shown.
-        self.query_store(state.folder, partial(measure_tag_sizes, results=found.results), show)
+        self.load_in_background(partial(measure_tag_sizes, found.results), show)
 
     def _show_status(self, state: WalkState, found: Equipment) -> None:
         """Redraw the table of camera, calibration, disk, sync, battery and other statuses."""

@@ -1,8 +1,6 @@
 """The Growth screen, with the block's thinning recommendation and the figures behind it."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, field
-from datetime import date
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import ClassVar
 
@@ -13,11 +11,14 @@ from textual.content import Content
 from textual.widgets import Digits
 from textual.worker import get_current_worker
 
-from fieldcam.dataset.forecast import CachedCluster, forecast_block_cached
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.forecast import find_uncertain_matches
 from fieldcam.growth.report import GrowthReport
 from fieldcam.report.growth_warnings import format_day, format_warning
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.basic import ChoiceDialog
 from fieldcam.tui.screens.base import FullScreen, Page
@@ -29,19 +30,8 @@ from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, PlainText, ScrollPanel, Table, titled
 from fieldcam.tui.widgets.histogram import RateHistogram
 from fieldcam.types import EntryId, parse_fruit_number
-from fieldcam.types.commands import Walk
-from fieldcam.types.state import WalkState
 
 TRACKING_MESSAGE = "Tracking fruitlets across visits"
-
-
-@dataclass(frozen=True, slots=True)
-class GrowthMemory:
-    """What outlives the screen until the app is closed, by block."""
-
-    clusters: dict[EntryId, dict[int, CachedCluster]] = field(default_factory=dict)
-    answers: dict[EntryId, Assumptions] = field(default_factory=dict)
-    """These are not stored, because they may not hold for the next visit."""
 
 
 class ForecastScreen(FullScreen):
@@ -194,54 +184,53 @@ class GrowthScreen(ForecastScreen, Page):
         Binding("enter", "open", "Open", show=False, tooltip="Open the selected cluster"),
     ]
 
-    def __init__(self, walk: Walk, state: WalkState | None, memory: GrowthMemory) -> None:
-        """Create the screen, which updates `memory`."""
+    def __init__(
+        self, walk: Walk, state: WalkState | None, answers: dict[EntryId, Assumptions]
+    ) -> None:
+        """Create the screen, which keeps each block's `answers` there for its next time."""
         super().__init__(walk, state)
-        self._memory = memory
-        self._block: EntryId | None = None
+        self._answers = answers
+        self._computed_for: object = None
         self._lists_matches = False
 
     def show(self, state: WalkState) -> None:
-        """Display a new state and recompute the forecast."""
+        """Display a new state, and compute the forecast again if its input has changed."""
         super().show(state)
-        block = state.route.block
-        if block != self._block:
-            self._block, self._growth = block, None
-        self.assumptions = self._memory.answers.get(block, NO_ASSUMPTIONS)
-        question = partial(
-            forecast_block_cached,
-            block=block,
-            before={**self._memory.clusters.setdefault(block, {})},
-            today=None if state.simulated else date.today(),
-            on_progress=partial(self._post_progress, block),
-            assumptions=self.assumptions,
-        )
-        self.query_store(
-            state.folder, question, lambda found: self.show_growth(found.growth, found.problem)
-        )
+        self.assumptions = self._answers.get(state.season.block.id, NO_ASSUMPTIONS)
+        if (state.season, self.assumptions) != self._computed_for:
+            self._computed_for = state.season, self.assumptions
+            compute = partial(self._compute, state, self.assumptions)
+            self.load_in_background(compute, lambda found: self.show_growth(*found))
+
+    def _compute(
+        self, state: WalkState, assumptions: Assumptions
+    ) -> tuple[GrowthReport | None, str]:
+        """Return the forecast, or None with the reason. This runs in a worker thread."""
+        try:
+            found = forecast_block(state.season, assumptions=assumptions, progress=self._track)
+        except InputError as error:
+            return None, str(error)
+        return found.report, ""
+
+    def _track(self, tags: Iterable[int], count: int) -> Iterator[int]:
+        """Show the progress of tracking, and end it if a newer state has replaced this one."""
+        for done, tag_id in enumerate(tags):
+            if get_current_worker().is_cancelled:
+                raise InputError("The forecast was canceled.")
+            self.call_later(self._show_tracked, done, count)
+            yield tag_id
+
+    def _show_tracked(self, done: int, count: int) -> None:
+        if done and self._growth is None:
+            self.show_progress(f"{TRACKING_MESSAGE}, {done} of {count}.")
 
     def assume(self, assumptions: Assumptions) -> None:
         if self.state is not None:
-            self._memory.answers[self.state.route.block] = assumptions
+            self._answers[self.state.season.block.id] = assumptions
             self.show(self.state)
 
     def enter(self, subject: Subject) -> None:
         self.call_later(self.run_action, f"app.set_up({subject.name!r})")
-
-    def _post_progress(
-        self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
-    ) -> bool:
-        """Forward progress from the worker thread, and return False once it is canceled."""
-        self.call_later(self._cache_cluster, block, cluster, done, clusters)
-        return not get_current_worker().is_cancelled
-
-    def _cache_cluster(
-        self, block: EntryId, cluster: CachedCluster, done: int, clusters: int
-    ) -> None:
-        """Cache a cluster immediately, because a new state restarts the computation."""
-        self._memory.clusters[block][cluster.rows.tag_id] = cluster
-        if block == self._block and self._growth is None:
-            self.show_progress(f"{TRACKING_MESSAGE}, {done} of {clusters}.")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer photos and matches only in an app that can show them."""

@@ -8,11 +8,11 @@ from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 from textual.content import Content
 
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.widgets.basic import PlainText, titled
-from fieldcam.types.commands import Walk
-from fieldcam.types.state import WalkState
 
 
 class LogScreen(Page):

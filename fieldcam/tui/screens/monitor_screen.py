@@ -5,14 +5,14 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 
+from fieldcam.session.messages import Previewed
 from fieldcam.session.monitor import NoWalk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import FullScreen, format_place
 from fieldcam.tui.text.walk import Band, build_band, format_tally
 from fieldcam.tui.widgets.basic import BandPanel, TopBar
 from fieldcam.tui.widgets.scan import ScanPanel
-from fieldcam.types.events import Previewed
-from fieldcam.types.state import WalkState
 
 
 class MonitorScreen(FullScreen):

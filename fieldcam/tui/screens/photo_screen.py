@@ -7,9 +7,10 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container
 
-from fieldcam._util.text import format_count
-from fieldcam.dataset.history import load_numbered_capture
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.actions.undo import undo_fruitlets
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import ImageStyle, Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
@@ -22,13 +23,10 @@ from fieldcam.tui.widgets.sketch import (
     Point,
     Ring,
     get_cluster_center,
-    get_target_fruitlets,
     list_weak_detections,
     mark_photo,
 )
 from fieldcam.types import Ellipse, cluster_name
-from fieldcam.types.commands import MeasureAt, UndoFruit, Walk
-from fieldcam.types.state import DisplayedCapture, WalkState
 
 HEIGHTS_PX = (720, 360, 200, 110, 60)
 """The height of the visible part at each zoom level. A fruitlet is 20 to 80 pixels wide."""
@@ -90,9 +88,10 @@ class PhotoScreen(Page):
         """Display a new state and reload the capture, which may have gained a fruitlet."""
         super().show(state)
         self._redraw()
-        if not state.has_same_records(self._loaded_state):
-            query = partial(load_numbered_capture, block=state.route.block, capture=self._shown.id)
-            self.query_store(state.folder, query, partial(self._set_capture, state))
+        capture, loaded = state.season.captures.get(self._shown.id), self._loaded_state
+        if capture is not None and (loaded is None or loaded.season is not state.season):
+            load = partial(DisplayedCapture.load, state.season, capture)
+            self.load_in_background(load, partial(self._set_capture, state))
 
     def action_move(self, dx: int, dy: int) -> None:
         """Move the crosshair by one step, staying inside the image."""
@@ -135,15 +134,19 @@ class PhotoScreen(Page):
 
     def action_next_weak(self) -> None:
         """Move the crosshair to the next weak detection."""
-        if not (spots := list_weak_detections(self._shown)):
+        if not (centers_px := list_weak_detections(self._shown)):
             self.show_notice(
                 Notice("No other fruitlet was found. Press E to mark the edges of one.")
             )
             return
-        index = (spots.index(self._center_px) + 1) % len(spots) if self._center_px in spots else 0
-        self._center_px, self._has_overlay = spots[index], True
+        index = (
+            (centers_px.index(self._center_px) + 1) % len(centers_px)
+            if self._center_px in centers_px
+            else 0
+        )
+        self._center_px, self._has_overlay = centers_px[index], True
         self.show_notice(
-            Notice(f"Possible fruitlet {index + 1} of {len(spots)}. Press Enter to add it.")
+            Notice(f"Possible fruitlet {index + 1} of {len(centers_px)}. Press Enter to add it.")
         )
         self._redraw()
 
@@ -153,9 +156,7 @@ class PhotoScreen(Page):
 
     def on_picture_picked(self, event: Picture.Picked) -> None:
         """Move the crosshair to the fruitlet whose ring was clicked."""
-        found = (
-            each for each in get_target_fruitlets(self._shown) if each.id == event.ref.fruitlet
-        )
+        found = (each for each in self._shown.target if each.id == event.ref.detection)
         self._center_px = next((each.center_px for each in found), self._center_px)
         self._redraw()
 
@@ -165,8 +166,8 @@ class PhotoScreen(Page):
 
     def action_undo(self) -> None:
         """Undo the last change to this cluster's fruitlets."""
-        if (tag_id := self._shown.record.tag_id) is not None:
-            self.walk.submit(UndoFruit(tag_id))
+        if (tag_id := self._shown.capture.tag_id) is not None:
+            self.walk.do(undo_fruitlets, tag_id)
 
     def _measure(self, point_px: Point) -> None:
         if self._edges_px == []:
@@ -175,12 +176,12 @@ class PhotoScreen(Page):
             at_px = (*self._edges_px[0], *point_px) if self._edges_px else point_px
             self._edges_px, self._has_overlay = None, True
             self.show_notice(Notice("Measuring …"))
-            self.walk.submit(MeasureAt(self._shown.id, at_px))
+            self.walk.measure_at(self._shown.id, at_px)
         self._redraw()
 
-    def _set_capture(self, state: WalkState, shown: DisplayedCapture | None) -> None:
+    def _set_capture(self, state: WalkState, shown: DisplayedCapture) -> None:
         self._loaded_state = state
-        if shown is not None and shown.result is not None:
+        if shown.result is not None:
             self._shown = shown
             self._redraw()
 
@@ -194,15 +195,21 @@ class PhotoScreen(Page):
             band = Band(Tone.BUSY, "● EDGES", f"Click {edge}, or aim and press Enter.")
         elif self._has_overlay:
             weak = (
-                Ring(Ellipse(spot, WEAK_PX, WEAK_PX, 0.0), "?", Tone.ASK, spot, is_dashed=True)
-                for spot in list_weak_detections(shown)
+                Ring(
+                    Ellipse(center_px, WEAK_PX, WEAK_PX, 0.0),
+                    "?",
+                    Tone.ASK,
+                    center_px,
+                    is_dashed=True,
+                )
+                for center_px in list_weak_detections(shown)
             )
             marks = Marks((*mark_photo(shown, Tone.GOOD), *weak), has_crosshair=True)
         window = self._center_px, HEIGHTS_PX[self._level]
         self.query_one(Picture).draw(PhotoSketch(shown, marks, window))
-        self.query_one(BandPanel).show(band, format_count(shown.living or 0, "fruitlet"))
-        name, day = cluster_name(shown.record.tag_id).capitalize(), shown.record.day
-        self.query_one("#photo-panel").border_title = f"{name}, {format_day(day)}" if day else name
+        self.query_one(BandPanel).show(band, f"{len(shown.numbers)} in this photo")
+        name, day = cluster_name(shown.capture.tag_id).capitalize(), shown.capture.day
+        self.query_one("#photo-panel").border_title = f"{name}, {format_day(day)}"
 
 
 def open_photo(page: Page, shown: DisplayedCapture | None, number: int | None) -> None:

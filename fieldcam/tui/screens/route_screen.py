@@ -14,6 +14,10 @@ from textual.widgets import DataTable
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.dataset.history import BlockDay, ClusterHistory, load_block_days, load_history
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.interface import Walk
+from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.walk import Band
@@ -23,8 +27,6 @@ from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.types import ClusterState, WalkRoute
 from fieldcam.types.blocks import SETTLED_STATES
-from fieldcam.types.commands import GoTo, UndoLast, Walk
-from fieldcam.types.state import WalkState
 
 SYMBOLS = {
     ClusterState.TODO: ("○", "$foreground"),
@@ -91,8 +93,9 @@ class RouteScreen(Page):
         super().show(state)
         self.query_one(TopBar).show_progress(state)
         self._fill_grid(state)
-        query = partial(load_block_days, block=state.route.block)
-        self.query_store(state.folder, query, partial(self._show_days, state))
+        self.load_in_background(
+            partial(load_block_days, state.season), partial(self._show_days, state)
+        )
 
     def _fill_grid(self, state: WalkState) -> None:
         trees = [list(stops) for _, stops in groupby(state.route.stops, key=lambda stop: stop.tree)]
@@ -103,7 +106,7 @@ class RouteScreen(Page):
         )
         self._tags, rows = {}, []
         for row, stops in enumerate(trees):
-            cells: list[Cell] = [(stops[0].tree_label or "?", "$secondary")]
+            cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
                 is_open = stop.state is ClusterState.ACCEPTED and stop.tag_id in self._questions
                 symbol, color = QUESTION if is_open else SYMBOLS[stop.state]
@@ -129,12 +132,12 @@ class RouteScreen(Page):
     def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
         """Load the selected cluster's last photo and list, if there is room for them."""
         if self.state is not None and self._selected is not None and self.has_class("-wide"):
-            query = partial(load_history, state=self.state, requested=self._selected, capture=None)
-            self.query_store(self.state.folder, query, self._show_cluster, group="cluster")
+            load = partial(load_history, self.state, self._selected, None)
+            self.load_in_background(load, self._show_cluster, group="cluster")
 
     def _show_cluster(self, history: ClusterHistory) -> None:
         day, table = (
-            history.shown.record.day if history.shown else None,
+            history.shown.capture.day if history.shown else None,
             self.query_one(FruitletTable),
         )
         table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
@@ -149,7 +152,7 @@ class RouteScreen(Page):
     def action_go(self) -> None:
         """Move the walk to the selected cluster and close the screen."""
         if self._selected is not None:
-            self.walk.submit(GoTo(self._selected))
+            self.walk.do(go_to, self._selected)
             self.app.pop_screen()
 
     async def action_photos(self) -> None:
@@ -158,7 +161,7 @@ class RouteScreen(Page):
 
     def action_undo(self) -> None:
         """Undo the last step."""
-        self.walk.submit(UndoLast())
+        self.walk.do(undo_last)
 
 
 def _build_band(route: WalkRoute, questions: int) -> Band:
@@ -177,7 +180,7 @@ def _build_band(route: WalkRoute, questions: int) -> Band:
 
 def _format_visit(day: BlockDay) -> tuple[str, ...]:
     """Return a visit's cells under `VISIT_HEADINGS`."""
-    counts = day.accepted, day.skipped, day.retaken, day.unanalyzed, len(day.sizes_mm)
+    counts = day.finished, day.skipped, day.retaken, day.unanalyzed, len(day.sizes_mm)
     return (
         format_day(day.day),
         *map(str, counts),

@@ -9,6 +9,7 @@ from textual.content import Content
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
+from fieldcam.session.messages import Listener
 from fieldcam.session.setup import SetupState, WalkSetup
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs.setup import Change, SetupDialogs, apply_change
@@ -17,7 +18,6 @@ from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.text.setup import UNKNOWN, Line, Subject, build_lines
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
-from fieldcam.types.events import Listener
 
 HINT = "Select a line to change it. Only the block is required."
 

@@ -11,11 +11,22 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
 from fieldcam.dataset.history import load_last_photo
+from fieldcam.session.actions import captures, fruitlets, navigation, scans
+from fieldcam.session.actions.fruitlets import Pick
+from fieldcam.session.interface import Walk
+from fieldcam.session.messages import Previewed
+from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
-from fieldcam.tui.keys import FRUITLET_BINDINGS, SHUTTER_BINDING, find_action_key, make_configurable
+from fieldcam.tui.keys import (
+    FRUITLET_BINDINGS,
+    SHUTTER_BINDING,
+    find_action_key,
+    get_key_label,
+    make_configurable,
+)
 from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.sound import Tune
@@ -25,9 +36,8 @@ from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
 from fieldcam.types import Answer
-from fieldcam.types import commands as c
-from fieldcam.types.events import Previewed
-from fieldcam.types.state import CameraState, DisplayedCapture, WalkState
+from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types.state import CameraState
 
 REMOTE_ANSWERS = {
     **dict.fromkeys(("pageup", "lower_volume"), "fallen"),
@@ -35,6 +45,8 @@ REMOTE_ANSWERS = {
 }
 """A remote's two buttons during a question. One with a single button gives the harmless answer."""
 PROBLEM_S = 10.0
+REPEAT_S = 0.5
+"""A key that is repeated sooner has bounced, and must not answer the next question too."""
 NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
@@ -78,7 +90,7 @@ class WalkScreen(RoutePage):
         Binding("escape", "choose(0)", "Deselect", show=False),
     ]
 
-    def __init__(self, walk: c.Walk, play: Callable[[Tune, str], None]) -> None:
+    def __init__(self, walk: Walk, play: Callable[[Tune, str], None]) -> None:
         """Create the screen, which calls `play` whenever the band asks for something new."""
         super().__init__(walk)
         self._play, self._unsaved = play, ""
@@ -88,6 +100,8 @@ class WalkScreen(RoutePage):
         self._loaded_for: WalkState | None = None
         self._heard: object = None
         self._expiry_s = math.inf
+        self._last_press = "", -math.inf
+        """The last action that would do something else if it were repeated, and its time."""
         self._offered: object = None
         """What the footer's keys last depended on."""
 
@@ -103,11 +117,11 @@ class WalkScreen(RoutePage):
     def on_screen_resume(self) -> None:
         """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
-        self.walk.submit(c.StartPreview(Switch.MANUAL_SHUTTER not in switches))
+        self.walk.set_preview(True, Switch.MANUAL_SHUTTER not in switches)
 
     def on_screen_suspend(self) -> None:
         """Stop the live preview, so that nothing happens behind another screen."""
-        self.walk.submit(c.StopPreview())
+        self.walk.set_preview(False)
 
     def show(self, state: WalkState) -> None:
         """Display a new state, and load the photo of the cluster's last visit."""
@@ -120,12 +134,10 @@ class WalkScreen(RoutePage):
             self._frame = None  # An old frame must not appear to be live.
         self._redraw()
         loaded = self._loaded_for
-        is_loaded = loaded and loaded.tag_id == state.tag_id and state.has_same_records(loaded)
+        is_loaded = loaded and loaded.tag_id == state.tag_id and loaded.season is state.season
         if state.tag_id is not None and not is_loaded and not (self.last and state.shown):
-            query = partial(
-                load_last_photo, block=state.route.block, tag_id=state.tag_id, day=state.day
-            )
-            self.query_store(state.folder, query, partial(self._set_last, state))
+            load = partial(load_last_photo, state.season, state.tag_id, state.day)
+            self.load_in_background(load, partial(self._set_last, state))
 
     def show_preview(self, frame: Previewed) -> None:
         """Display a live frame, and drop a complaint that nobody has a hand free to dismiss."""
@@ -148,9 +160,9 @@ class WalkScreen(RoutePage):
     def last(self) -> DisplayedCapture | None:
         """The current cluster's photo of its last visit, or None if it has none or is loading."""
         last, state = self._last, self.state
-        if last is None or state is None or last.record.tag_id != state.tag_id:
+        if last is None or state is None or last.capture.tag_id != state.tag_id:
             return None
-        return last.with_numbers(state.fruitlets.numbers)
+        return last.with_list(state.fruitlets)
 
     def _set_last(self, state: WalkState, last: DisplayedCapture | None) -> None:
         self._loaded_for, self._last = state, last
@@ -165,9 +177,8 @@ class WalkScreen(RoutePage):
         self.query_one(ScanPanel).show(state, band, self._frame, self.last)
         is_asking = has_question(state)
         is_seen = is_asking and bool(state.fruitlets.unsettled[0].refs)
-        if (
-            offered := (is_asking, is_seen, state.shown is None, self.last is None)
-        ) != self._offered:
+        offered = is_asking, is_seen, state.shown is None, _has_photos(state)
+        if offered != self._offered:  # Rebuilding the footer takes longer than all the rest.
             self._offered = offered
             self._show_answers(is_asking, is_seen)
             self.refresh_bindings()
@@ -187,7 +198,8 @@ class WalkScreen(RoutePage):
         """Offer only the keys that do something now."""
         has_photo = self.state is not None and self.state.shown is not None
         if action in (*NEED_A_PHOTO, "finish", "zoom") and not has_photo:
-            return action == "zoom" and self.last is not None and not self.too_small
+            can_zoom = self.state is not None and _has_photos(self.state) and not self.too_small
+            return action == "zoom" and can_zoom
         return super().check_action(action, parameters)
 
     def answer_by_remote(self, key: str) -> bool:
@@ -199,7 +211,7 @@ class WalkScreen(RoutePage):
 
     def action_shoot(self) -> None:
         """Take a photo."""
-        self.walk.submit(c.Shoot())
+        self.walk.shoot()
 
     def action_automatic(self) -> None:
         """Turn automatic capture on or off, and remember that."""
@@ -209,50 +221,76 @@ class WalkScreen(RoutePage):
 
     def action_finish(self) -> None:
         """Finish the scan with the views that it has."""
-        self.walk.submit(c.FinishScan())
+        self.walk.do(scans.finish_scan)
 
     def action_one_more(self) -> None:
         """Say that the cluster has a fruitlet that the list lacks."""
-        if self.state is not None and self.state.shown is not None:
-            self.walk.submit(c.AddByHand(self.state.shown.id))
+        if (state := self.state) is None or self._is_repeat("one_more"):
+            return
+        if state.tag_id is None:
+            self.show_notice(Notice("This photo's tag is not known yet.", bad=True))
+        else:
+            new = Pick.of_new(state.season, state.tag_id, state.day, state.fruitlets)
+            self.walk.do(fruitlets.add_by_hand, new)
 
     def action_retake(self) -> None:
         """Reject the last photo."""
-        self.walk.submit(c.Retake())
+        self.walk.do(captures.retake)
 
     def action_fallen(self) -> None:
         """Say that the fruitlet in question has fallen or, if a photo shows it, that it is none."""
-        asked = (
-            self.state.fruitlets.unsettled[0] if self.state and has_question(self.state) else None
-        )
-        if asked is not None and asked.refs and self._get_unsized() in (None, asked.number):
-            self.walk.submit(c.Strike(asked.number))
-        else:
-            self.walk.submit(c.MarkMissing(Answer.FALLEN, self._get_unsized()))
+        self._answer(Answer.FALLEN)
 
     def action_hidden(self) -> None:
         """Say that the fruitlet in question is still on the tree."""
-        self.walk.submit(c.MarkMissing(Answer.HIDDEN, self._get_unsized()))
+        self._answer(Answer.HIDDEN)
+
+    def _answer(self, answer: Answer) -> None:
+        """Answer about the selected fruitlet if it has no size, or else the first unsettled one."""
+        if (state := self.state) is None or self._is_repeat(answer):
+            return
+        picked, first = self.query_one(ScanPanel).table.picked, state.fruitlets.unsettled[:1]
+        row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
+        if row is None:
+            hint = f"If the list lacks one, press {get_key_label('+')}."
+            self.show_notice(Notice(f"No fruitlet is missing. {hint}", bad=True))
+        elif answer is Answer.FALLEN and row.refs and has_question(state) and row in first:
+            self.walk.do(fruitlets.strike, self._to_pick(row))
+        else:
+            self.walk.do(fruitlets.mark_missing, self._to_pick(row), answer)
+
+    def _to_pick(self, row: ListedFruitlet) -> Pick:
+        assert (
+            self.state is not None and self.state.tag_id is not None
+        )  # Otherwise there is no row.
+        return Pick.of(self.state.tag_id, self.state.day, row)
+
+    def _is_repeat(self, action: str) -> bool:
+        (last, at_s), self._last_press = self._last_press, (action, monotonic())
+        return last == action and monotonic() - at_s < REPEAT_S
 
     def action_other_target(self) -> None:
         """Make another cluster in the photo the target."""
-        self.walk.submit(c.SwitchTarget())
+        self.walk.do(captures.switch_target)
 
     def action_strike(self) -> None:
         """Mark the selected row as not being a fruitlet."""
-        if (picked := self.query_one(ScanPanel).table.picked) is None:
+        table = self.query_one(ScanPanel).table
+        if (picked := table.picked) is None:
             self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
         else:
-            self.walk.submit(c.Strike(picked.number))
+            self.walk.do(fruitlets.strike, self._to_pick(picked))
+            table.pick(None)
 
     def action_next_tree(self) -> None:
         """Move to the next tree."""
-        self.walk.submit(c.NextTree())
+        self.walk.do(navigation.go_to_next_tree)
 
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet, or for 0 none."""
         table = self.query_one(ScanPanel).table
         table.choose(by) if by else table.pick(None)
+        self._is_repeat("choose")  # The next answer is about the new selection.
         self._redraw()
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
@@ -268,13 +306,14 @@ class WalkScreen(RoutePage):
     def _pick(self, number: int | None) -> None:
         table = self.query_one(ScanPanel).table
         table.pick(None if table.picked_number == number else number)
+        self._is_repeat("choose")
         self._redraw()
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked in today's photo."""
         if self.state is not None and self.state.shown and self.state.shown.id == event.capture:
             self.show_notice(Notice("Measuring …"))
-            self.walk.submit(c.MeasureAt(event.capture, event.point_px))
+            self.walk.measure_at(event.capture, event.point_px)
 
     def action_zoom(self) -> None:
         """Open the Photo screen on today's last photo, or else on the last visit's."""
@@ -291,15 +330,14 @@ class WalkScreen(RoutePage):
         """Ask for the photo's correct tag."""
         self.app.push_screen(TextDialog("Which tag is in this photo?", "integer"), self._save_tag)
 
-    def _get_unsized(self) -> int | None:
-        """Return the selected fruitlet's number if it has no size. Otherwise the walk chooses."""
-        picked = self.query_one(ScanPanel).table.picked
-        return picked.number if picked is not None and picked.diameter_mm is None else None
-
     def _save_note(self, text: str | None) -> None:
         if text is not None:
-            self.walk.submit(c.WriteNote(text.strip()))
+            self.walk.do(captures.write_note, text)
 
     def _save_tag(self, text: str | None) -> None:
         if text:
-            self.walk.submit(c.CorrectTag(int(text)))
+            self.walk.do(captures.correct_tag, int(text))
+
+
+def _has_photos(state: WalkState) -> bool:
+    return state.tag_id is not None and bool(state.season.get_cluster(state.tag_id).captures)

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.caliper_sheet import SheetRow
-from fieldcam.session.view import format_unfinished
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_end_band
 from fieldcam.tui.widgets.basic import Cell
 from fieldcam.types import Presence, SizeSource
-from fieldcam.types.state import WalkState
 
 HEADINGS = ("<#", "before", "<", "  today", "change")
 KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."

@@ -8,8 +8,9 @@ from fieldcam._util.text import format_count
 from fieldcam.calibration.drift import MIN_CAPTURES, TAG_SIZE_BIAS, TagSizes
 from fieldcam.session.background import SyncSummary
 from fieldcam.session.device_status import Battery, Disk, is_battery_low
-from fieldcam.types import GpsStatus, LastCamera
-from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState, SyncProgress
+from fieldcam.session.state import SyncProgress
+from fieldcam.types import Exposure, GpsStatus
+from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 from fieldcam.vision.model_registry import ModelFile, Models
 
 CAMERA_LABELS = {
@@ -32,7 +33,7 @@ class StatusLine:
 
 
 def describe_camera(
-    state: CameraState, last: LastCamera | None, notes: Sequence[str] = ()
+    state: CameraState, last: Exposure | None, notes: Sequence[str] = ()
 ) -> Iterator[StatusLine]:
     """Yield the camera's status. `notes` are from when it was last opened."""
     yield StatusLine("camera", CAMERA_LABELS[state], state is CameraState.LOST)

@@ -1,4 +1,4 @@
-"""The text of the Cluster screen: captures, days and annotations."""
+"""The text of the Cluster screen: captures, visits and corrections."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -6,60 +6,53 @@ from datetime import timedelta
 from statistics import mean
 
 from fieldcam._util.text import format_count, format_interval
-from fieldcam.dataset.history import ClusterDay, FruitName
 from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
+from fieldcam.journal.season import Capture, Correction, Scan
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.text.walk import PRESENCE_LABELS
-from fieldcam.types import Action, ActiveAnnotation, CaptureRecord, EntryId, parse_fruit_number
+from fieldcam.types import Action, EntryId, Presence
+from fieldcam.types.scans import FruitletList
 
 DAY_HEADINGS = ("<visit", "photos", "fruitlets", "mean mm", "<sizes, mm")
 
 
-def format_caption(record: CaptureRecord, number: int, count: int) -> str:
+def format_caption(capture: Capture, number: int, count: int) -> str:
     """Format a capture's time, `number` among the cluster's photos, counted from 1, and fate."""
     fates = {None: "unfinished", Action.ACCEPT: ""}
-    fate = fates.get(record.action, "not used") if record.result else "no sizes"
-    return ", ".join(filter(None, (_format_time(record), f"{number} of {count}", fate)))
+    fate = fates.get(capture.action, "not used") if capture.result else "no sizes"
+    at = capture.taken.exposure.taken_at
+    is_clock_right = timedelta(0) <= at.date() - capture.day <= timedelta(days=1)
+    when = f"{format_day(at.date() if is_clock_right else capture.day)} {at:%H:%M}"
+    return ", ".join(filter(None, (when, f"{number} of {count}", fate)))
 
 
-def _format_time(record: CaptureRecord) -> str:
-    """Format a capture's time, using the visit's date if the clock was wrong."""
-    taken, visit_date = record.taken_at.date(), record.day
-    wrong = visit_date is not None and not timedelta(0) <= taken - visit_date <= timedelta(days=1)
-    return f"{format_day(visit_date if visit_date and wrong else taken)} {record.taken_at:%H:%M}"
-
-
-def format_day_row(day: ClusterDay) -> tuple[str, ...]:
-    """Return a visit's cells under `DAY_HEADINGS`."""
-    when, photos = format_day(day.day), str(len(day.captures))
-    if day.fruitlets is None:
+def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
+    """Return a scan's cells under `DAY_HEADINGS`. It has a list once it is finished."""
+    when, photos = format_day(scan.day), str(len(scan.captures))
+    if listed is None:
         return when, photos, "", "", "not finished"
-    absent = Counter(each.sighting.presence for each in day.fruitlets if not each.is_present)
-    sizes = [f"{size_mm:.1f}" for size_mm in day.sizes_mm]
+    rows, present = [e for e in listed.fruitlets if e.is_listed], (Presence.SIZED, Presence.SEEN)
+    absent = Counter(each.presence for each in rows if each.presence not in present)
+    sizes_mm = sorted(each.diameter_mm for each in rows if each.diameter_mm)
+    sizes = [f"{size_mm:.1f}" for size_mm in sizes_mm]
     return (
         when,
         photos,
-        str(sum(each.is_present for each in day.fruitlets)),
-        f"{mean(day.sizes_mm):.1f}" if sizes else "",
+        str(listed.count(*present)),
+        f"{mean(sizes_mm):.1f}" if sizes else "",
         "  ".join([*sizes, *(f"{n} {PRESENCE_LABELS[state]}" for state, n in absent.items())]),
     )
 
 
-def format_annotation(annotation: ActiveAnnotation, numbers: Mapping[EntryId, int]) -> str:
-    """Format an annotation. `numbers` holds each capture's number, counted from 1."""
-    who = f" {annotation.who}" if annotation.who else ""
-    number = numbers.get(annotation.capture or "")
+def format_correction(correction: Correction, numbers: Mapping[EntryId, int]) -> str:
+    """Format a correction. `numbers` holds each capture's number, counted from 1."""
+    event, entry = correction.statement.event, correction.statement.entry
+    who = f" {entry.operator}" if entry.operator else ""
+    number = numbers.get(correction.capture or "")
     capture = "" if number is None else f", photo {number}"
-    reason = f" ({annotation.why})" if annotation.why else ""
-    when = f"{format_day(annotation.at)} {annotation.at:%H:%M}"
-    return f"{when}{who}{capture}: {annotation.text}{reason}"
-
-
-def format_fruit_name(fruit: FruitName) -> str:
-    """Format a fruit's caliper size, and its name unless that is its number."""
-    name = "" if parse_fruit_number(fruit.fruit) else f'"{fruit.fruit}"'
-    measured = "" if fruit.calipers_mm is None else f"caliper {fruit.calipers_mm:.2f}"
-    return f"{name} {measured}".strip()
+    reason = f" ({entry.reason})" if entry.reason else ""
+    when = f"{format_day(entry.moment.at)} {entry.moment.at:%H:%M}"
+    return f"{when}{who}{capture}: {event.describe()}{reason}"
 
 
 def format_agreement(paired_mm: Sequence[tuple[float, float]]) -> str:

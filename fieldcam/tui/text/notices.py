@@ -3,10 +3,11 @@
 from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
+from fieldcam.session import messages
+from fieldcam.session.messages import Alternative, SyncOutcome, SyncResult
 from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
-from fieldcam.types import cluster_name, events
-from fieldcam.types.events import Alternative, SyncOutcome, SyncResult
+from fieldcam.types import cluster_name
 from fieldcam.types.scans import NextStep
 
 
@@ -23,45 +24,45 @@ class Notice:
     """Whether it is only logged, because the band says the same."""
 
 
-def to_notice(event: events.LiveEvent) -> Notice | None:
+def to_notice(event: messages.Message) -> Notice | None:
     """Return the notice for an event, or None if it only changes the display."""
     match event:
-        case events.Done(text):
+        case messages.Done(text):
             return Notice(text)
-        case events.Refused(text, alternative):
+        case messages.Refused(text, alternative):
             return Notice(format_refusal(text, alternative), bad=True)
-        case events.CorruptionFound(text):
+        case messages.CorruptionFound(text):
             return Notice(text, bad=True, tune=Tune.TROUBLE)
-        case events.PositionLost(text):
+        case messages.PositionLost(text):
             return Notice(text, bad=True)
-        case events.Saved(_, tag_id, duration_ms):
+        case messages.Saved(_, tag_id, duration_ms):
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
             return Notice(text, tune=Tune.PHOTO, is_routine=True)
-        case events.PassStarted(tag_id):
+        case messages.PassStarted(tag_id):
             return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.SWING, is_routine=True)
-        case events.PassEnded(tag_id, views):
+        case messages.PassEnded(tag_id, views):
             text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
             return Notice(text, tune=Tune.STOP, is_routine=True)
-        case events.VerdictReady(_, tag_id, verdict, duration_ms, step):
+        case messages.VerdictReady(_, tag_id, verdict, duration_ms, step):
             outcome = f"photo {verdict.status}" if step is None else step
             text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."
             if step is NextStep.RETAKE and verdict.reasons:
                 return Notice(f"The photo was not used. {verdict.reasons[0].text}", bad=True)
             return Notice(text, is_routine=True)
-        case events.AnalysisFailed(_, tag_id, error):
+        case messages.AnalysisFailed(_, tag_id, error):
             return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)
-        case events.CameraReady(missed, notes):
+        case messages.CameraReady(missed, notes):
             last = (f"The last photo was not taken: {missed}",) if missed else ()
             return Notice(
                 " ".join(("The camera is ready.", *last, *notes)), is_routine=not (last or notes)
             )
-        case events.CameraFailed(error, lost=True):
+        case messages.CameraFailed(error, lost=True):
             return Notice(str(error), bad=True, is_routine=True)
-        case events.CameraFailed(error) | events.TaskFailed(error):
+        case messages.CameraFailed(error) | messages.TaskFailed(error):
             return Notice(str(error), bad=True, tune=Tune.TROUBLE)
-        case events.StorageFailed(error):
+        case messages.StorageFailed(error):
             return Notice(f"Not saved: {error}", bad=True, tune=Tune.TROUBLE, unsaved=True)
-        case events.SyncEnded(results):
+        case messages.SyncEnded(results):
             message = " ".join(map(_format_sync_result, results))
             if any(each.outcome is SyncOutcome.FAILED for each in results):
                 return Notice(message, bad=True, tune=Tune.TROUBLE)
@@ -90,7 +91,6 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
     return {
-        Alternative.ADD_FRUITLET: f"If the list lacks one, press {get_key_label('+')}",
         Alternative.SET_TAG_OR_RETAKE: (
             f"Press {get_key_label('T')} to set the tag or {get_key_label('R')} to retake the photo"
         ),

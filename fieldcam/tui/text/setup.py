@@ -5,15 +5,10 @@ from enum import StrEnum
 from statistics import mean
 
 from fieldcam._util.text import format_count
+from fieldcam.journal.events import VisitRedated
+from fieldcam.journal.season import Block, Visit
 from fieldcam.session.setup import SetupState, TreeInfo
-from fieldcam.types import (
-    TAG_SIZE_MM,
-    BlockSummary,
-    DayCorrection,
-    Setting,
-    SprayRecord,
-    VisitSummary,
-)
+from fieldcam.types import TAG_SIZE_MM, Setting, SprayRecord
 
 UNKNOWN = "unknown"
 TREE_HEADING = f" {'Tree':20}{'Bloom clusters':18}Trunk girth"
@@ -51,7 +46,7 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
     tag_size = f"{TAG_SIZE_MM:g} (default)" if size_mm is None else f"{size_mm:g}"
     values = {
         Subject.OPERATOR: state.operator or UNKNOWN,
-        Subject.BLOCK: UNKNOWN if state.block is None else state.block.name,
+        Subject.BLOCK: UNKNOWN if state.block is None else state.block.label,
         Subject.FACTS: UNKNOWN if state.block is None else format_block_details(state.block),
         Subject.TAGS: tag_size,
         Subject.TREES: str(len(state.trees)) if state.trees else UNKNOWN,
@@ -68,22 +63,21 @@ def build_lines(state: SetupState) -> tuple[Line, ...]:
     )
 
 
-def format_block_details(block: BlockSummary) -> str:
+def format_block_details(block: Block) -> str:
     """Format a block's orchard, variety and season."""
     season = str(block.season) if block.season else ""
     return ", ".join(filter(None, [block.orchard, block.variety, season])) or UNKNOWN
 
 
-def format_visit(visit: VisitSummary, correction: DayCorrection | None = None) -> str:
+def format_visit(visit: Visit) -> str:
     """Format a visit, with its original date, author and reason if it was corrected."""
-    line = f"{visit.day}  {format_count(visit.captures, 'photo') if visit.captures else ''}".strip()
-    if correction is None:
+    photos = format_count(len(visit.captures), "photo") if visit.captures else ""
+    line = f"{visit.day}  {photos}".strip()
+    if visit.started_on == visit.day:
         return line
-    who, reason = (
-        correction.who and f" ({correction.who})",
-        correction.why and f": {correction.why}",
-    )
-    return f"{line}   was {correction.given}{who}{reason}"
+    entry = visit.facts.select(VisitRedated)[-1].entry
+    who, reason = entry.operator and f" ({entry.operator})", entry.reason and f": {entry.reason}"
+    return f"{line}   was {visit.started_on}{who}{reason}"
 
 
 def format_spray(spray: SprayRecord) -> str:
@@ -94,7 +88,7 @@ def format_spray(spray: SprayRecord) -> str:
 def format_tree_rows(state: SetupState) -> list[str]:
     """Format the bloom count and trunk girth of all trees together, and then of each tree."""
     common = map(state.get_setting, (Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TRUNK_GIRTH_MM))
-    rows = [TreeInfo("", "All trees", *common), *state.trees]
+    rows = [TreeInfo("All trees", *common), *state.trees]
     return [
         f"{row.label:20.19}{_format_number(row.bloom_clusters):18}{_format_girth(row.girth_mm)}"
         for row in rows
@@ -153,13 +147,13 @@ def _format_visits(state: SetupState) -> str:
     """Format the number of visits, the last date and any date corrections, or "none"."""
     if not state.visits:
         return "none"
-    corrected = f", {len(state.corrections)} corrected" if state.corrections else ""
+    count = sum(each.started_on != each.day for each in state.visits)
+    corrected = f", {count} corrected" if count else ""
     return f"{len(state.visits)}, last {state.visits[-1].day}{corrected}"
 
 
 def _format_route(state: SetupState) -> str:
     """Say whether the route is planned or learned by walking, and how many tags it has."""
-    clusters = 0 if state.block is None else state.block.clusters
     if state.planned:
-        return f"planned, {format_count(clusters, 'tag')}"
-    return f"recorded as you walk, {format_count(clusters, 'tag')} so far"
+        return f"planned, {format_count(state.clusters, 'tag')}"
+    return f"recorded as you walk, {format_count(state.clusters, 'tag')} so far"

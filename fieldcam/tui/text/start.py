@@ -2,7 +2,7 @@
 
 from datetime import date
 
-from fieldcam.dataset.seasons import Season
+from fieldcam.dataset.progress import BlockProgress
 from fieldcam.growth.recommendation import RecommendationCode, plan_next_visit
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import WarningCode
@@ -11,7 +11,7 @@ from fieldcam.report.growth_warnings import format_day
 _NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.OPEN_QUESTION)
 
 
-def format_due(season: Season, today: date) -> str:
+def format_due(season: BlockProgress, today: date) -> str:
     """Return the one thing that is due next in a block."""
     advice, last = season.advice, season.last_visit
     if season.problem:

@@ -3,14 +3,15 @@
 from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
-from fieldcam.session.view import format_tags, format_unfinished
+from fieldcam.session.state import Stage, WalkState
+from fieldcam.session.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, ClusterState, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
-from fieldcam.types.state import AnalysisState, CameraState, Stage, WalkState
+from fieldcam.types.state import AnalysisState, CameraState
 
 PRESENCE_LABELS = {
     Presence.SEEN: "no size",
@@ -121,8 +122,8 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
         headline, sentence = "NO ANALYSIS", f"The analysis stopped. {restart} Space saves photos."
     elif state.uncalibrated and state.camera is CameraState.READY:
         headline, sentence = "NO CALIBRATION", f"{state.uncalibrated} Space saves photos."
-    elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.record.action:
-        headline, sentence = "NO SIZES", f"{state.shown.record.failure} Press Space to try again."
+    elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.capture.action:
+        headline, sentence = "NO SIZES", f"{state.shown.failure} Press Space to try again."
     else:
         return None
     return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
@@ -132,7 +133,7 @@ def _find_activity(state: WalkState) -> Band | None:
     """Return the band for a photo that is being taken or analyzed, or None."""
     if state.camera is CameraState.EXPOSING:
         return Band(Tone.BUSY, "● PHOTO", "Hold still.", "● HOLD")
-    if state.shown is None or state.shown.result is not None or state.shown.record.action:
+    if state.shown is None or state.shown.result is not None or state.shown.capture.action:
         return None
     if state.analysis.state is AnalysisState.RESTARTING:
         return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
@@ -146,7 +147,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
     is_flawed = state.fruitlets.next_step is NextStep.RETAKE and state.shown is not None
     match cue.guide:
-        case Guide.HOLD if is_flawed and state.shown and not state.shown.record.action:
+        case Guide.HOLD if is_flawed and state.shown and not state.shown.capture.action:
             return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
@@ -193,8 +194,8 @@ def _format_next(state: WalkState) -> str:
         stop := route.find_stop(state.next_tag or 0)
     ):
         is_same = here is not None and here.tree == stop.tree
-        tree = ", on the same tree" if is_same else f", on tree {stop.tree_label}"
-        return f"Next: tag {stop.tag_id}{tree if stop.tree_label else ''}."
+        tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
+        return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not route.planned:
         return f"Aim at the next tag. Press {get_key_label('W')} first if it is on another tree."
     if state.cluster_state in (ClusterState.UNDECIDED, ClusterState.RETAKE):
@@ -224,7 +225,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
             reason = f"Keep tag {state.tag_id} in view."
         headline, badge = f"{arrow} MOVE {step.upper()}", f"{arrow} {step.upper()}"
         return Band(Tone.ASK, headline, reason + press, badge, Tune(step), step)
-    if shown is None or shown.result is None or shown.record.action is Action.RETAKE:
+    if shown is None or shown.result is None or shown.capture.action is Action.RETAKE:
         count = listed.count_before
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
         tone = Tone.ASK if state.space_warning else Tone.PLAIN

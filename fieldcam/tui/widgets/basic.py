@@ -17,9 +17,9 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
+from fieldcam.session.state import WalkState
 from fieldcam.tui.text.walk import Band
 from fieldcam.types.blocks import SETTLED_STATES
-from fieldcam.types.state import WalkState
 
 STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000

@@ -40,7 +40,7 @@ from fieldcam.tui.widgets.sketch import (
     Sketch,
     format_image_error,
 )
-from fieldcam.types import EntryId, FruitletRef, ImageU8
+from fieldcam.types import DetectionRef, EntryId, ImageU8
 
 LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
 """A quantization to 32 levels per channel, so that cells repeat and can be cached."""
@@ -78,7 +78,7 @@ class Picture(Widget):
         """The message that a fruitlet was clicked."""
 
         view: "Picture"
-        ref: FruitletRef
+        ref: DetectionRef
 
     @dataclass
     class Pointed(Message):
@@ -120,13 +120,13 @@ class Picture(Widget):
         """Report the ring or the point that was clicked."""
         point = (event.x + 0.5) * self.cell_px[0], (event.y + 0.5) * self.cell_px[1]
         nearest = min(self._drawn.placed, key=lambda each: each.measure_miss(point), default=None)
-        target: FruitletRef | Point | None = None
+        target: DetectionRef | Point | None = None
         # Clicks are known only to the cell.
         if nearest is not None and nearest.measure_miss(point) <= self.cell_px[1] / 2:
             target = nearest.ring.target
         elif self._drawn.crop is not None:
             target = self._drawn.crop.to_image(*point)
-        if isinstance(target, FruitletRef):
+        if isinstance(target, DetectionRef):
             self.post_message(self.Picked(self, target))
         elif target is not None and isinstance(self.sketch, PhotoSketch):
             self.post_message(self.Pointed(self.sketch.shown.id, target))

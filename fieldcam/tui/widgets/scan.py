@@ -9,6 +9,8 @@ from textual.content import Content
 from textual.widget import Widget
 
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.session.messages import Previewed
+from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, format_views, has_question
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, titled
@@ -16,15 +18,13 @@ from fieldcam.tui.widgets.pictures import create_picture
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
     PhotoSketch,
+    mark_expected,
     mark_live,
-    mark_missing,
     sketch_photo,
 )
 from fieldcam.types import Presence
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.events import Previewed
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
-from fieldcam.types.state import DisplayedCapture, WalkState
 
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
 ARC_CELLS = 21
@@ -50,11 +50,13 @@ class FruitletTable(Table):
 
     def show(self, listed: FruitletList, notes: Mapping[int, str] | None = None) -> None:
         """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
-        added = listed.numbers.keys() - self._listed.numbers.keys()
+        added, picked = listed.numbers.keys() - self._listed.numbers.keys(), self.picked
         if listed.used != self._listed.used:
             self._picked = None
         elif len(added) == 1:  # It was just pointed at, so its outline should be checked.
             self._picked = listed.numbers[added.pop()]
+        elif picked is not None and picked.refs:  # A match may have changed its number.
+            self._picked = listed.numbers.get(picked.refs[0])
         self._listed = listed
         headings = ["<#", "   mm", "<    ", "mm/day", "<" + " " * BAR_CELLS, " "]
         rows = [_format_row(each, listed) for each in listed.fruitlets]
@@ -100,6 +102,7 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
         remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}"
     elif not row.is_settled:
         symbol, style = "?", "$warning"
+        remark = remark if row.found_as is None else f"may be {row.found_as}"
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
@@ -159,7 +162,9 @@ class ScanPanel(Horizontal):
         listed, shown, cue = state.fruitlets, state.shown, frame.cue if frame else None
         self.table.show(listed)
         chosen = self.table.picked_number
-        photo = sketch_photo(shown, Tone.GOOD, chosen, mark_missing(shown, listed) if shown else ())
+        photo = sketch_photo(
+            shown, Tone.GOOD, chosen, mark_expected(shown, listed) if shown else ()
+        )
         is_leaving = cue is not None and cue.guide is not Guide.NOTHING
         is_checking = photo and (chosen is not None or has_question(state)) and not is_leaving
         main: PhotoSketch | LiveSketch | None = photo
@@ -177,9 +182,9 @@ class ScanPanel(Horizontal):
         self.query_one("#range", PlainText).update(
             arc + format_range(cue) if is_roomy else arc or format_range(cue)
         )
-        if last is not None and last.record.day is not None:
+        if last is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
-            _set_titles(self._side_panel, f"Last visit, {format_day(last.record.day)}")
+            _set_titles(self._side_panel, f"Last visit, {format_day(last.capture.day)}")
         elif shown is None or shown.result is not None:
             is_free = title == "Live"
             hint = "A photo will appear here." if is_free else "There is no earlier visit."

@@ -15,12 +15,14 @@ import numpy as np
 from PIL import Image
 
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
-from fieldcam.errors import ImageOffloadedError, ImageReadError
+from fieldcam.errors import ImageReadError
+from fieldcam.session.messages import Previewed
+from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.types import (
     Detection,
+    DetectionRef,
     Ellipse,
-    FruitletRef,
     ImageU8,
     PixelFormat,
     Presence,
@@ -28,10 +30,8 @@ from fieldcam.types import (
     TagPose,
 )
 from fieldcam.types.aiming import compute_bearing, measure_angle_deg
-from fieldcam.types.events import Previewed
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
-from fieldcam.types.state import DisplayedCapture, WalkState
 
 Size = tuple[int, int]
 """A width and height in sketch pixels."""
@@ -57,7 +57,7 @@ class Ring:
     outline: Ellipse
     text: str
     tone: Tone
-    target: FruitletRef | Point
+    target: DetectionRef | Point
     """What a click means: the fruitlet to select, or the point to measure."""
     is_dashed: bool = False
     """Whether the fruitlet has no size, or is only expected there."""
@@ -143,7 +143,7 @@ class PhotoSketch:
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return self.shown.left, self.shown.result is None, self.marks, self.window
+        return self.shown.files.left, self.shown.result is None, self.marks, self.window
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
@@ -154,7 +154,7 @@ class PhotoSketch:
         elif points:
             crop = Crop.around(points, size)
         else:
-            image = to_preview_rgb(whole, self.shown.record.pixel_format)
+            image = to_preview_rgb(whole, self.shown.files.exposure.pixel_format)
             width_px = self.shown.result.calibration.width_px if self.shown.result else None
             return _render_center(brighten(image), (width_px or 1) / image.shape[1], size, np.inf)
         x0, y0 = floor(crop.x0), floor(crop.y0)
@@ -204,18 +204,16 @@ def _render_center(
 
 def mark_photo(shown: DisplayedCapture, tone: Tone, chosen: int | None = None) -> Iterator[Ring]:
     """Yield a ring for each fruitlet of a photo's cluster. `chosen` is a fruitlet's number."""
-    living = {seen.id for seen in shown.target if seen.living}
-    for each in get_target_fruitlets(shown):
-        assert shown.record.result is not None
-        number, ref = shown.record.get_number(each.id), FruitletRef(shown.record.result.id, each.id)
-        if each.id in living and number is not None:
+    for each in shown.target:
+        if (number := shown.numbers.get(each.id)) is not None:
+            ref = DetectionRef(shown.id, each.id)
             is_unsized = each.diameter_mm is None
             yield Ring(get_outline(each), str(number), tone, ref, is_unsized, number == chosen)
 
 
-def mark_missing(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring]:
+def mark_expected(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring]:
     """Yield a ring where the scan's last photo should show each fruitlet that has no size."""
-    if shown.record.result is not None and shown.record.result.id in listed.used[-1:]:
+    if shown.id in listed.used[-1:]:
         for each in listed.unsettled:
             if (outline := each.expected) is not None:
                 yield Ring(outline, f"{each.number}?", Tone.ASK, outline.center_px, is_dashed=True)
@@ -265,8 +263,6 @@ def get_outline(fruitlet: Detection) -> Ellipse:
 
 def format_image_error(error: OSError | ImageReadError) -> str:
     """Explain why an image is unavailable and what to do."""
-    if isinstance(error, ImageOffloadedError):
-        return str(error)
     if isinstance(error, FileNotFoundError):
         return f"This photo's file is missing. {RESTORE_HINT}"
     if isinstance(error, OSError):
@@ -294,7 +290,7 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
     if (result := shown.result) is None:
         return []
     ids, center = {seen.id for seen in shown.target}, get_cluster_center(shown)
-    members_mm = [each.centroid_mm for each in get_target_fruitlets(shown) if each.centroid_mm]
+    members_mm = [each.centroid_mm for each in shown.target if each.centroid_mm]
     spots = (
         each.center_px
         for each in result.fruitlets
@@ -309,15 +305,8 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
 def get_cluster_center(shown: DisplayedCapture) -> Point:
     """Return the center of an analyzed capture's target cluster, or else of its tag or image."""
     assert shown.result is not None
-    if centers := [each.center_px for each in get_target_fruitlets(shown)]:
+    if centers := [each.center_px for each in shown.target]:
         x, y = np.mean(centers, axis=0)
         return float(x), float(y)
     width, height = shown.result.calibration.size_px
     return (width / 2, height / 2) if shown.result.tag is None else shown.result.tag.center_px
-
-
-def get_target_fruitlets(shown: DisplayedCapture) -> tuple[Detection, ...]:
-    """Return the fruitlets of the target cluster, after the operator's correction."""
-    ids = {seen.id for seen in shown.target}
-    fruitlets = () if shown.result is None else shown.result.fruitlets
-    return tuple(fruitlet for fruitlet in fruitlets if fruitlet.id in ids)

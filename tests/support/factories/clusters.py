@@ -1,7 +1,7 @@
 """Synthetic analysis results for clusters of spheres, for association tests."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 
 import numpy as np
@@ -9,16 +9,16 @@ import numpy.typing as npt
 from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ClusterRecords, ClusterVisit, Track, View
+from fieldcam.tracking.tracks import ScanInput, StoredNumber, Track, View
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
     Detection,
+    DetectionRef,
     DisparityWindow,
     Expectation,
     Flag,
     Mask,
-    MatchAnnotation,
     Region,
     Settings,
     Status,
@@ -104,14 +104,14 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
     return View(name, result)
 
 
-def made_scan(day: int, spheres: Sequence[Sphere], *orbits_deg: float) -> ClusterVisit:
+def made_scan(day: int, spheres: Sequence[Sphere], *orbits_deg: float) -> ScanInput:
     """Build a visit with a view from each angle, or from three. Views are named like `4/35`."""
     poses = (Pose(orbit_deg=each) for each in orbits_deg or (0, 35, -35))
     return made_visit(day, *(made_view(f"{day}/{p.orbit_deg}", spheres, p) for p in poses))
 
 
-def made_visit(day: int, *views: View) -> ClusterVisit:
-    return ClusterVisit(FIRST_DAY + timedelta(days=day), views)
+def made_visit(day: int, *views: View) -> ScanInput:
+    return ScanInput(FIRST_DAY + timedelta(days=day), views)
 
 
 def _tag(pose: Pose) -> TagPose:
@@ -179,8 +179,20 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
 
 def list_track_ids(tracks: Sequence[Track]) -> list[tuple[int, ...]]:
     """Return the fruitlet IDs of each track, capture by capture."""
-    return [tuple(p.fruitlet for v in t.visits.values() for p in v.refs) for t in tracks]
+    return [tuple(p.detection for v in t.visits.values() for p in v.refs) for t in tracks]
 
 
-def track(*visits: ClusterVisit, matches: Sequence[MatchAnnotation] = ()) -> tuple[Track, ...]:
-    return track_fruitlets(ClusterRecords(visits, tuple(matches))).tracks
+def track(*visits: ScanInput) -> tuple[Track, ...]:
+    return track_fruitlets(visits).tracks
+
+
+def with_numbers(
+    scan: ScanInput, by_id: Mapping[int, int], is_confirmed: bool = False
+) -> ScanInput:
+    """Return a scan in whose views the spheres have stored numbers."""
+    numbers = {
+        DetectionRef(view.id, sphere): StoredNumber(number, is_confirmed)
+        for view in scan.views
+        for sphere, number in by_id.items()
+    }
+    return replace(scan, numbers=numbers)

@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
 from fieldcam.evaluation.scores import NamedCluster
-from fieldcam.tracking.tracks import ClusterVisit
-from fieldcam.types import BlockRecord, FruitletRecord, FruitletRef, Presence, Sighting, SizeSource
+from fieldcam.tracking.tracks import ScanInput
+from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence, Sighting, SizeSource
 from support.factories.clusters import FIRST_DAY, made_view, made_visit, ring
 
 Sizes = Mapping[str, float | None]
@@ -43,14 +43,14 @@ def named_cluster(
 
     NaN removes a fruitlet from a capture, and None leaves it without a size.
     """
-    called: dict[FruitletRef, str] = {}
-    made: list[ClusterVisit] = []
+    called: dict[DetectionRef, str] = {}
+    made: list[ScanInput] = []
     for number, images in visits.items():
         views = []
         for k, sizes in enumerate(images):
             result = f"{tag_id}/{number}/{k}"
             shown = [s for s in ring(sizes) if s.diameter_mm is None or s.diameter_mm > 0]
             views.append(made_view(result, shown))
-            called |= {FruitletRef(result, s.id): names[s.id] for s in shown if names[s.id] != "?"}
+            called |= {DetectionRef(result, s.id): names[s.id] for s in shown if names[s.id] != "?"}
         made.append(made_visit(number, *views))
     return NamedCluster(tag_id, tuple(made), called)

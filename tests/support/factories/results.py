@@ -18,7 +18,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.types.serialization import EncodedResult, dump_result, parse_result
+from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 
 CAMERA = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
 TAG = TagPose(
@@ -95,7 +95,7 @@ def make_analysis_result(
 
 def encoded(result: AnalysisResult) -> EncodedResult:
     """Encode a result as the worker process does."""
-    return parse_result(dump_result(result))
+    return parse_result(dump_json(result))
 
 
 def gray_image(level: int = 90) -> ImageU8:

@@ -4,35 +4,39 @@ from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
 from fieldcam.io.images_raw import encode_raw
+from fieldcam.journal.events import BlockCreated
+from fieldcam.session.messages import Previewed
+from fieldcam.session.state import DisplayedCapture, WalkState
+from fieldcam.store.store import open_store
+from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     Action,
     AnalysisResult,
-    CaptureRecord,
     ClusterState,
-    FruitletRef,
-    FruitletSummary,
+    DataKind,
+    DetectionRef,
+    EntryId,
     PixelFormat,
     Presence,
     Progress,
     ReasonCode,
-    ResultSummary,
     Status,
     Stop,
     WalkRoute,
 )
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.commands import Command, Refresh, StartPreview, StopPreview
-from fieldcam.types.events import Previewed
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
-from fieldcam.types.state import DisplayedCapture, WalkState
 from support.factories.cues import seen, tag
+from support.factories.results import encoded
+from support.requests import RESTART, SHOOT, Command, Request, ask, do
 from support.walks.live import make_walk_result
-from support.walks.stored import small_store
+from support.walks.stored import SteppingClock, raw_pair
 
 STATES = {
     11: ClusterState.ACCEPTED,
@@ -40,31 +44,34 @@ STATES = {
     21: ClusterState.RETAKE,
     22: ClusterState.SKIPPED,
 }
-ROUTE = WalkRoute(
-    "block",
-    "visit",
-    tuple(
-        Stop(tag, f"tree {tag // 10}", f"{tag // 10}", state, ()) for tag, state in STATES.items()
-    ),
-)
+ROUTE = WalkRoute(tuple(Stop(tag, f"{tag // 10}", state) for tag, state in STATES.items()))
 LAST_VISIT = tuple(
     ListedFruitlet(n + 1, Presence.NOT_SEEN, before=Presence.SIZED, last_mm=8.0 + n)
     for n in range(5)
 )
 _FOLDER = TemporaryDirectory(prefix="fieldcam-states-")
-with small_store(Path(_FOLDER.name)):
-    """Screens search this folder for other days, and it has none."""
+DAY = date(2026, 5, 23)
+with open_store(Path(_FOLDER.name), DataKind.SIMULATED, SteppingClock()) as _store:
+    _block = _store.ensure_block(BlockCreated("North"))
+    _visit = _store.ensure_visit(_block, DAY)
+    _season = _store.load_season(_block)
+    _raw = replace(raw_pair(simulated=True), taken_at=datetime(2026, 5, 23, tzinfo=UTC))
+    _FILES = _store.save(_raw, _visit, tag_expected=12)
+    _store.save_result(_FILES.key, encoded(make_walk_result(12)), 1.0)
+    _CAPTURE = _store.load_capture(_FILES.key)
+SEASON = _season
+"""Screens search this season for other days, and it has none."""
+CAPTURE = _CAPTURE.id
+"""The ID of the capture that these states show."""
 AIM = WalkState(
-    block="North",
-    day=date(2026, 5, 23),
-    simulated=True,
+    season=SEASON,
+    day=DAY,
     tag_id=12,
     next_tag=21,
     progress=Progress(1, 2, 2, 2),
     shown=None,
     route=ROUTE,
     fruitlets=FruitletList(LAST_VISIT),
-    folder=Path(_FOLDER.name),
     seconds_per_cluster=14.2,
     free_bytes=72_000_000_000,
 )
@@ -81,26 +88,11 @@ def shown_with(
     """Save a gray image of tag 12 and return it together with its result."""
     left = folder / "left.pgm"
     left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
-    record = CaptureRecord(
-        id="capture",
-        visit="visit",
-        day=AIM.day,
-        taken_at=datetime(2026, 5, 23, tzinfo=UTC),
-        tag_id=12,
-        tag_expected=12,
-        view=1,
-        retake_of=None,
-        action=action,
-        answer=None,
-        left_file=left.name,
-        right_file=left.name,
-        pixel_format=pixel_format,
-        result=None if result is None else _summary(result, struck),
-        failure=failure,
-        corrected=False,
-        notes=(),
-    )
-    return DisplayedCapture(record, left, left, result)
+    exposure = replace(_FILES.exposure, pixel_format=pixel_format)
+    files = replace(_FILES, left=left, right=left, exposure=exposure)
+    capture = replace(_CAPTURE, action=action, result=_CAPTURE.result if result else None)
+    view = View(CAPTURE, result, frozenset(struck)) if result else None
+    return DisplayedCapture(capture, files, view, failure=failure)
 
 
 def verdict(
@@ -120,13 +112,13 @@ def verdict(
             presence=Presence.SIZED,
             diameter_mm=each.diameter_mm,
             rate_mm_per_day=0.5,
-            refs=(FruitletRef("reading", each.id),),
+            refs=(DetectionRef(CAPTURE, each.id),),
         )
         for row, each in zip(LAST_VISIT, result.target, strict=False)
     )
     step = NextStep.CONFIRM if fruitlets < len(LAST_VISIT) else NextStep.DONE
-    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, 40, used=("reading",))
-    return replace(AIM, shown=shown.with_numbers(listed.numbers), fruitlets=listed)
+    listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, 40, used=(CAPTURE,))
+    return replace(AIM, shown=shown.with_list(listed), fruitlets=listed)
 
 
 def with_step(state: WalkState, step: NextStep) -> WalkState:
@@ -138,37 +130,50 @@ def live_frame(guide: Guide = Guide.NOTHING, tag_id: int = 12) -> Previewed:
     return Previewed(np.full((360, 480), 90, np.uint8), Cue(seen(tag(tag_id)), guide=guide))
 
 
-def _summary(result: AnalysisResult, struck: tuple[int, ...]) -> ResultSummary:
-    fruitlets = tuple(
-        FruitletSummary(f.id, f.in_target, f.id not in struck, f.diameter_mm, (), f.sd_mm)
-        for f in result.fruitlets
-    )
-    living = sum(each.in_target and each.living for each in fruitlets)
-    codes = tuple(reason.code for reason in result.verdict.reasons)
-    tag_id = None if result.tag is None else result.tag.id
-    return ResultSummary("reading", result.verdict.status, codes, tag_id, living, fruitlets, "0.0")
-
-
 class StubWalk:
-    """A stub walk that only records its commands."""
-
-    def __init__(self) -> None:
-        self.asked: list[Command | Literal["close"]] = []
-        self.preview: StartPreview | None = None
-        """The command that started the live preview, if that is running."""
-
-    def submit(self, command: Command) -> None:
-        match command:
-            case StartPreview():
-                self.preview = command
-            case StopPreview():
-                self.preview = None
-            case Refresh():
-                """Nothing was written."""
-            case _:
-                self.asked.append(command)
+    """A stub walk that only records its requests."""
 
     is_responsive = True
 
+    def __init__(self) -> None:
+        self.asked: list[Request] = []
+        self.preview: Literal["automatic", "manual"] | None = None
+        """The kind of live preview that is running."""
+
+    def do(self, command: Command, *args: object, **kwargs: object) -> None:
+        self.asked.append(do(command, *args, *kwargs.values()))
+
+    def shoot(self) -> None:
+        self.asked.append(SHOOT)
+
+    def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
+        self.preview = ("automatic" if is_automatic else "manual") if is_on else None
+
+    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
+        self.asked.append(ask("measure_at", capture, at_px))
+
+    def restart_analysis(self) -> None:
+        self.asked.append(RESTART)
+
+    def start_sync(self, target: str = "") -> None:
+        self.asked.append(ask("start_sync", target))
+
+    def refresh(self) -> None:
+        """Nothing was written."""
+
     def close(self) -> None:
-        self.asked.append("close")
+        self.asked.append(ask("close"))
+
+
+def with_season(state: WalkState, **changes: Any) -> WalkState:  # noqa: ANN401
+    """Return a state whose season has another `folder` or `block`."""
+    return replace(state, season=replace(state.season, **changes))
+
+
+def in_folder(
+    state: WalkState, path: Path | None = None, kind: DataKind | None = None
+) -> WalkState:
+    folder = state.season.folder
+    return with_season(
+        state, folder=replace(folder, path=path or folder.path, kind=kind or folder.kind)
+    )

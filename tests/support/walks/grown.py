@@ -1,13 +1,12 @@
-"""A stored block with two clusters of named, growing fruitlets on two visits."""
+"""A stored block with two clusters of numbered, growing fruitlets on two visits."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.fruit import CaliperIdentity
-from fieldcam.types import Action, TagPose
+from fieldcam.journal.events import Decided, Numbered
+from fieldcam.session.actions.scans import to_pixel
+from fieldcam.types import Action, Position, TagPose
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -18,8 +17,10 @@ LATER_DAYS = 4
 DAYS = (FIRST_DAY, FIRST_DAY.replace(day=FIRST_DAY.day + LATER_DAYS))
 
 
-def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
-    """Create a data folder with block North, whose fruitlets are named 1 to 4 per cluster.
+def grown_field(
+    folder: Path, sd_mm: float | None = None, positions: Mapping[int, Position] = {}
+) -> Path:
+    """Create a data folder with block North, whose fruitlets are numbered 1 to 4 per cluster.
 
     `sd_mm` is the standard deviation of every size, or None if it is unknown.
     """
@@ -28,7 +29,7 @@ def grown_field(folder: Path, sd_mm: float | None = None) -> Path:
         for days_later, sizes in ((0, START), (LATER_DAYS, GROWN)):
             visit = walk.visit(days_later)
             for tag_id, of_tag in sizes.items():
-                photograph(walk, visit, tag_id, of_tag, sd_mm)
+                photograph(walk, visit, tag_id, of_tag, sd_mm, positions.get(tag_id))
     return folder
 
 
@@ -38,14 +39,20 @@ def photograph(
     tag_id: int,
     sizes: Sequence[float | None],
     sd_mm: float | None = None,
-) -> None:
-    capture = walk.take(visit, tag_id).key
+    position: Position | None = None,
+) -> str:
+    """Store an accepted capture whose fruitlets are numbered in this order, and return its ID."""
+    capture = walk.take(visit, tag_id, position=position).key
     result = made_view("", [replace(each, sd_mm=sd_mm) for each in ring(sizes)]).result
     assert isinstance(result.tag, TagPose)
     read = replace(result, tag=replace(result.tag, id=tag_id))
-    (key,) = walk.store.append(build_result_row(capture, encoded(read), 400.0))
-    walk.store.append(Decision(capture, Action.ACCEPT))
-    walk.store.append(*(CaliperIdentity(key, n, str(n + 1)) for n in range(len(sizes))))
+    walk.store.save_result(capture, encoded(read), 400.0)
+    numbers = (
+        Numbered(capture, to_pixel(each.center_px), tag_id, each.id + 1, is_confirmed=True)
+        for each in result.fruitlets
+    )
+    walk.store.append(Decided(capture, Action.ACCEPT), *numbers)
+    return capture
 
 
 OFF_MM = 0.1

@@ -12,7 +12,11 @@ from typing import Self, TypeVar
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.errors import CameraUnpluggedError
+from fieldcam.journal import season
 from fieldcam.session.calibration import LatestCalibration
+from fieldcam.session.messages import Changed, DateChange, Message, Saved, VerdictReady
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import Standpoint, VisitReader
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types import (
     AnalysisResult,
@@ -29,17 +33,16 @@ from fieldcam.types import (
 )
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.commands import Command, Shoot
-from fieldcam.types.events import Changed, DateChange, LiveEvent, Saved, VerdictReady
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.state import AnalysisState, AnalysisStatus, WalkState
+from fieldcam.types.state import AnalysisState, AnalysisStatus
 from support.factories.cues import make_preview, seen
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
+from support.requests import SHOOT, Request
 from support.walks.stored import NEAR_TAG, NEIGHBOR_PX, StoredWalk, raw_pair, small_store
 
 PATIENCE_S = 60.0
-_Event = TypeVar("_Event", bound=LiveEvent)
+_Event = TypeVar("_Event", bound=Message)
 
 
 class ScriptedCamera:
@@ -163,10 +166,10 @@ class EventRecorder:
     """A recorder of all events, in order."""
 
     def __init__(self) -> None:
-        self._queue: Queue[LiveEvent] = Queue()
-        self.events: list[LiveEvent] = []
+        self._queue: Queue[Message] = Queue()
+        self.events: list[Message] = []
 
-    def __call__(self, event: LiveEvent) -> None:
+    def __call__(self, event: Message) -> None:
         self._queue.put(event)
 
     def next(self, kind: type[_Event]) -> _Event:
@@ -176,6 +179,11 @@ class EventRecorder:
             self.events.append(event)
             if isinstance(event, kind):
                 return event
+
+    def drain(self) -> None:
+        """Move the events that have arrived to `events`."""
+        while not self._queue.empty():
+            self.events.append(self._queue.get())
 
     def until(self, right: Callable[[WalkState], bool]) -> WalkState:
         """Return the next state that satisfies the predicate."""
@@ -216,14 +224,25 @@ class WalkHarness:
         )
         return self.listener.next(Changed).state
 
+    @property
+    def now(self) -> Standpoint:
+        return VisitReader(self.store, self.visit).now
+
+    @property
+    def captures(self) -> tuple[season.Capture, ...]:
+        return self.now.visit.captures
+
+    def send(self, request: Request) -> None:
+        request.send(self.live)
+
     def after(
-        self, command: Command | Callable[[], None], kind: type[_Event]
+        self, command: Request | Callable[[], None], kind: type[_Event]
     ) -> tuple[_Event, WalkState]:
         """Send a command; return the first event of the given kind and the state after it."""
         if callable(command):
             command()
         else:
-            self.live.submit(command)
+            self.send(command)
         event = self.listener.next(kind)
         return event, self.listener.next(Changed).state
 
@@ -232,7 +251,7 @@ class WalkHarness:
         if outcome is not None:
             self.analysis.outcomes.append(outcome)
         kind = VerdictReady if isinstance(outcome, AnalysisResult) else Saved
-        return self.after(Shoot(), kind)[1]
+        return self.after(SHOOT, kind)[1]
 
 
 def make_walk_result(

@@ -7,21 +7,24 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.rows.annotations import FruitletMark, Note, TargetCorrection
-from fieldcam.store.rows.fruit import CaliperIdentity, CaliperSize
+from fieldcam.journal.events import Decided, PhotoNoted, TargetChosen
+from fieldcam.session.actions.fruitlets import enter_size, mark_king, strike
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import to_pixel
+from fieldcam.session.visit import OpenVisit
 from fieldcam.types import (
+    Action,
     AnalysisResult,
     DisparityWindow,
     EntryId,
     ImageU8,
-    MarkKind,
     PixelFormat,
     RawPair,
     Region,
 )
-from support.factories.results import CAMERA, TAG, encoded, made_fruitlet, make_analysis_result
-from support.walks.stored import START, StoredWalk, small_store
+from support.factories.results import CAMERA, encoded, made_fruitlet, make_analysis_result
+from support.requests import apply, do, on, one_more
+from support.walks.stored import NEAR_TAG, START, StoredWalk, small_store
 
 TARGET, OTHER = ((100.0, 100.0), (130.0, 100.0), (160.0, 104.5)), ((300.0, 100.0),)
 """The centers of fruitlets 0, 1, 2 and 3, in both clusters."""
@@ -40,7 +43,7 @@ def two_clusters(tag_id: int) -> AnalysisResult:
     other = [made_fruitlet(3, OTHER[0], 8.0, in_target=False, cluster=1)]
     disparity_px = np.full((WINDOW.height, WINDOW.width), 103.6, np.float32)
     disparity_px[:10] = np.nan
-    result = make_analysis_result([*target, *other], tag=replace(TAG, id=tag_id))
+    result = make_analysis_result([*target, *other], tag=replace(NEAR_TAG, id=tag_id))
     return replace(result, window=DisparityWindow(WINDOW, disparity_px))
 
 
@@ -54,8 +57,8 @@ class Photographed:
         self._calibration = self.store.save_calibration(format_rectified_calibration(CAMERA))
         self._taken: datetime = START
 
-    def take(self, tag_id: int, calibrated: bool = True) -> tuple[EntryId, EntryId]:
-        """Store an accepted capture and return its capture and result IDs."""
+    def take(self, tag_id: int, calibrated: bool = True) -> EntryId:
+        """Store an accepted capture and return its ID."""
         self._taken += timedelta(seconds=20)
         level = self._taken.second + self._taken.minute
         left, right = shaded_image(level), shaded_image(level + 100)
@@ -63,26 +66,26 @@ class Photographed:
         raw = RawPair(left, right, format_, self._taken, 5, 7, "L1", "R1", 3)
         calibration = self._calibration if calibrated else None
         saved = self.store.save(raw, visit=self.visit, tag_expected=tag_id, calibration=calibration)
-        row = build_result_row(saved.key, encoded(two_clusters(tag_id)), 400.0)
-        (result,) = self.store.append(row)
-        self.store.append(self.walk.accepted(saved.key))
-        return saved.key, result
+        self.store.save_result(saved.key, encoded(two_clusters(tag_id)), 400.0)
+        self.store.append(Decided(saved.key, Action.ACCEPT))
+        return saved.key
 
 
 def corrected_field(folder: Path) -> Path:
-    """Store tag 11 with a removed fruitlet, names and a note, and tag 12 with a switched target."""
+    """Store tag 11 with a strike, a king, sizes and a note, and tag 12 with a switched target."""
     field = Photographed(folder)
     with field.store as store:
-        (capture, result), (_, other) = field.take(11), field.take(12)
-        store.append(
-            FruitletMark.on_fruitlet(MarkKind.NOT_A_FRUITLET, result, 1),
-            FruitletMark.on_fruitlet(MarkKind.KING, result, 0),
-            FruitletMark(MarkKind.ADDED_BY_HAND, result, diameter_mm=7.5),
-            FruitletMark(MarkKind.HIDDEN, visit=field.visit, tag_id=11, count=2),
-            CaliperIdentity(result, 0, "fl3"),
-            CaliperSize(field.walk.block, 11, START.date(), "fl3", 9.2),
-            Note("=windy", capture),
-            TargetCorrection(other, 1),
-        )
+        capture, other = field.take(11), field.take(12)
+        visit = OpenVisit(store, field.visit)
+        for request in (
+            do(go_to, 11),
+            on(1, strike),
+            on(2, mark_king),
+            one_more(7.5),
+            on(2, enter_size, 5, 9.2),
+        ):
+            apply(visit, request)
+        store.append(PhotoNoted(capture, "=windy"))
+        store.append(TargetChosen(other, to_pixel(OTHER[0])))
         field.walk.take(field.visit, 21)
     return folder

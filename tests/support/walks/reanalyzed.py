@@ -2,19 +2,19 @@
 
 from collections.abc import Callable
 from concurrent.futures import Executor
-from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._version import __version__
 from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.calibration.history import get_next_calibration_path
+from fieldcam.dataset.reprocess import AnalysisConfig
 from fieldcam.errors import AnalysisError, FieldcamError
-from fieldcam.store.captures import fetch_result
-from fieldcam.store.queries.captures import AnalysisConfig
-from fieldcam.store.read_only import open_read_only
+from fieldcam.journal.events import Analyzed
+from fieldcam.store.captures import read_result
+from fieldcam.store.store import open_read_only
 from fieldcam.types import Expectation, SavedCapture, Settings
-from fieldcam.types.serialization import dump_result
+from fieldcam.types.serialization import dump_json
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.batch import Pool
 from support.recorded_pairs import write_calibration
@@ -23,7 +23,7 @@ from support.walks.grown import DAYS, grown_field
 SMALLER_MM = 0.3
 NEW = AnalysisConfig(find_models().hashes, Settings())
 """The analysis configuration of the second results."""
-Read = Callable[[object, SavedCapture, Expectation], str]
+Read = Callable[[object, SavedCapture, Expectation], bytes]
 
 
 def calibrated_field(folder: Path) -> Path:
@@ -33,12 +33,11 @@ def calibrated_field(folder: Path) -> Path:
     return folder
 
 
-def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
+def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> bytes:
     """Return the first result, reordered and without its last fruitlet."""
-    with closing(open_read_only(saved.record.parent)) as opened:
-        sql = "SELECT id FROM result WHERE capture = ? ORDER BY rowid LIMIT 1"
-        (key,) = (row["id"] for row in opened.database.query(sql, [saved.key]))
-        before = fetch_result(opened.database, key)
+    with open_read_only(saved.left.parents[2]) as store:
+        first = store.load_capture(saved.key).facts.all(Analyzed)[0]
+        before = read_result(store.objects.path(first.file.name))
     found = [
         replace(f, id=3 - f.id, diameter_mm=f.diameter_mm - SMALLER_MM)
         for f in before.fruitlets[:-1]
@@ -46,9 +45,7 @@ def smaller(_: object, saved: SavedCapture, expectation: Expectation) -> str:
     ]
     fruitlets = tuple(sorted(found, key=lambda f: f.id))
     models, version = dict(NEW.models), __version__
-    return dump_result(
-        replace(before, fruitlets=fruitlets, models=models, software_version=version)
-    )
+    return dump_json(replace(before, fruitlets=fruitlets, models=models, software_version=version))
 
 
 def threads(executor: Executor, read: Read = smaller) -> Pool:

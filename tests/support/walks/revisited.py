@@ -5,11 +5,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from fieldcam.session.view import VisitView
-from fieldcam.store.captures import build_result_row
-from fieldcam.store.rows.annotations import Decision
+from fieldcam.journal.events import Decided
+from fieldcam.session.state import WalkState
+from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, EntryId
-from fieldcam.types.state import WalkState
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import StoredWalk, small_store
@@ -25,7 +24,7 @@ class Revisited:
 
     made: StoredWalk
     first: EntryId
-    """The result ID of the first visit."""
+    """The capture of the first visit."""
     visit: EntryId
 
     def photograph(
@@ -35,17 +34,16 @@ class Revisited:
         result = made_view("", spheres, pose).result
         assert result.tag is not None
         read = replace(result, tag=replace(result.tag, id=TAG))
-        (key,) = self.made.store.append(build_result_row(capture, encoded(read), 400.0))
+        self.made.store.save_result(capture, encoded(read), 400.0)
         if visit != self.visit:
-            self.made.store.append(Decision(capture, Action.ACCEPT))
-        return key
+            self.made.store.append(Decided(capture, Action.ACCEPT))
+        return capture
 
     @property
     def state(self) -> WalkState:
-        view = VisitView(self.made.store, self.visit)
-        shown, listed = view.get_displayed(TAG, view.get_route()), view.get_list(TAG)
-        state = replace(view.build_state(), tag_id=TAG, free_bytes=72_000_000_000)
-        return replace(state, shown=shown and shown.with_numbers(listed.numbers), fruitlets=listed)
+        visit = OpenVisit(self.made.store, self.visit)
+        visit.move_to(TAG)
+        return replace(visit.build_state(), free_bytes=72_000_000_000)
 
 
 @contextmanager

@@ -5,15 +5,16 @@ from dataclasses import replace
 from unittest.mock import patch
 
 from fieldcam.errors import CameraUnpluggedError, FlashError
+from fieldcam.session import messages
 from fieldcam.session.shutter import Shot, Shutter
-from fieldcam.types import Preview, Reason, ReasonCode, Status, Verdict, events
+from fieldcam.session.state import WalkState
+from fieldcam.types import Preview, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.commands import Command, MeasureAt
-from fieldcam.types.state import WalkState
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import make_preview
 from support.factories.results import encoded
 from support.hand import Frames, Hand
+from support.requests import Request, ask
 from support.walks.live import WalkHarness
 from support.walks.stored import raw_pair
 
@@ -58,35 +59,46 @@ class SteppedWalk:
         self._aims: deque[tuple[int | None, float]] = deque()
         self._analyzed = 0
         self.shutter: SteppedShutter
+        self._start()
 
+    def restart(self) -> None:
+        """Quit, which saves a photo that is being taken, and start again."""
+        self.expose()
+        self.harness.live.close()
+        self.harness.listener.drain()
+        self._analyzed = len(self.harness.analysis.waiting)
+        self._start()
+        self.plug(self.harness.camera.plugged)
+
+    def _start(self) -> None:
         def create(*arguments: object) -> SteppedShutter:
             self.shutter = SteppedShutter(*arguments)  # type: ignore[arg-type]
             self.shutter.close()
             return self.shutter
 
         with patch("fieldcam.session.walk.Shutter", create):
-            harness.start()
+            self.harness.start()
 
     @property
-    def events(self) -> list[events.LiveEvent]:
+    def events(self) -> list[messages.Message]:
         return self.harness.listener.events
 
     @property
     def state(self) -> WalkState:
-        return next(e.state for e in reversed(self.events) if isinstance(e, events.Changed))
+        return next(e.state for e in reversed(self.events) if isinstance(e, messages.Changed))
 
     def settle(self) -> None:
         """Wait until the walk has run all its tasks, by sending one that it must refuse."""
-        self.harness.live.submit(MeasureAt("none", (0.0, 0.0)))
-        while "has not been analyzed" not in self.harness.listener.next(events.Refused).message:
+        self.harness.send(ask("measure_at", "none", (0.0, 0.0)))
+        while "has not been analyzed" not in self.harness.listener.next(messages.Refused).message:
             pass
         self.events.pop()
-        self.harness.listener.next(events.Changed)
+        self.harness.listener.next(messages.Changed)
         new = len(self.shutter.shots) - len(self._aims)
         self._aims += [(self.hand.at, self.hand.yaw_deg)] * new
 
-    def submit(self, command: Command) -> None:
-        self.harness.live.submit(command)
+    def send(self, command: Request) -> None:
+        self.harness.send(command)
         self.settle()
 
     def plug(self, is_plugged: bool) -> None:
@@ -116,7 +128,7 @@ class SteppedWalk:
             else:
                 self.shutter.take()
             self.settle()
-            self.subjects += [aim for e in self.events[known:] if isinstance(e, events.Saved)]
+            self.subjects += [aim for e in self.events[known:] if isinstance(e, messages.Saved)]
 
     def analyze(self, hidden: int | None = None, is_blurred: bool = False) -> bool:
         """Answer the worker's oldest job as the photo deserves, or return False if it has none."""
@@ -124,7 +136,7 @@ class SteppedWalk:
         if self._analyzed == len(analysis.waiting):
             return False
         saved, expected = analysis.asked[self._analyzed]
-        keys = [e.capture.key for e in self.events if isinstance(e, events.Saved)]
+        keys = [e.capture.key for e in self.events if isinstance(e, messages.Saved)]
         at, yaw_deg = self.subjects[keys.index(saved.key)]
         pose = Pose(orbit_deg=min(max(yaw_deg, -60), 60) + self._analyzed / 100)
         result = made_view("", ring(without=hidden), pose).result

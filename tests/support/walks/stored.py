@@ -1,22 +1,33 @@
 """A store with a fake block, for tests of reading and writing."""
 
-import shutil
+import sqlite3
 from collections.abc import Iterable, Iterator
+from contextlib import closing
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
+from typing import Any
 
 import numpy as np
-from sqlite_utils import Database
 
-from fieldcam.store.captures import Sidecar, build_result_row
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.rows.annotations import Decision
-from fieldcam.store.rows.base import Moment
-from fieldcam.store.rows.orchard import Block, Cluster
-from fieldcam.store.rows.walk import Capture
-from fieldcam.store.store import Store, open_store
-from fieldcam.types import Action, DataKind, EntryId, PixelFormat, RawPair, SavedCapture
+from fieldcam.journal.entries import EventT, Moment
+from fieldcam.journal.events import Analyzed, BlockCreated, Decided, TagAssigned, TreeListed
+from fieldcam.journal.season import Season
+from fieldcam.store import seasons
+from fieldcam.store.captures import read_result
+from fieldcam.store.folder import DATABASE_NAME, DiskSpace
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store, StoreReader, open_store
+from fieldcam.types import (
+    Action,
+    DataKind,
+    EntryId,
+    PixelFormat,
+    Position,
+    RawPair,
+    SavedCapture,
+    SideBySideFrame,
+)
 from support.factories.results import TAG, encoded, made_fruitlet, make_analysis_result
 
 START = datetime(2026, 5, 21, 9, 0, 0, tzinfo=UTC)
@@ -31,13 +42,6 @@ NEIGHBOR_PX = (560.0, 100.0)
 """The tag hangs under the target and far from the other cluster, so a scan chooses the target."""
 
 
-def _make_old_sidecar(
-    _database: Database, key: EntryId, capture: Capture, shutter: Moment | None
-) -> Sidecar:
-    """Build the sidecar of a capture in a database with an older schema."""
-    return Sidecar(key, capture, shutter, None, None, None)
-
-
 class SteppingClock:
     """A settable clock that advances ten seconds each time it is read."""
 
@@ -49,7 +53,7 @@ class SteppingClock:
     def __call__(self) -> Moment:
         self._ticks += 1
         self.wall += timedelta(seconds=10)
-        return Moment(self.wall, 120, self.boot, self._ticks * 10_000_000_000)
+        return Moment(self.wall, self.boot, self._ticks * 10_000_000_000)
 
 
 def raw_pair(seed: int = 1, shape: tuple[int, ...] = (6, 8), simulated: bool = False) -> RawPair:
@@ -65,13 +69,6 @@ def small_store(path: Path, clock: SteppingClock | None = None) -> Store:
     return open_store(path, DataKind.FIELD, clock or SteppingClock(), space)
 
 
-def unpack_old_version(folder: Path) -> Path:
-    """Unpack the data that version 0.3.0 upgraded (see test_upgrade.py), and return `folder`."""
-    archive = Path(__file__).parents[2] / "samples" / "upgraded_by_0.3.0.tar.xz"
-    shutil.unpack_archive(archive, folder)
-    return folder
-
-
 class StoredWalk:
     """A block of two trees with two tags each, and shortcuts for walking it."""
 
@@ -80,23 +77,29 @@ class StoredWalk:
     def __init__(self, store: Store, seeds: Iterable[int] = range(10_000)) -> None:
         """Create the block. `seeds` generate its images and must differ between synced stores."""
         self.store = store
-        self.block: EntryId = store.ensure_block(Block("North", "Home", "Gala", 2026))
-        for tag_id in self.tags:
-            tree = store.ensure_tree(self.block, f"tree {tag_id // 10}")
-            store.append(Cluster(self.block, tag_id, tree))
+        self.block: EntryId = store.ensure_block(BlockCreated("North", "Home", "Gala", 2026))
+        for tag_id in (each for each in self.tags if each not in self.season.tree_of):
+            tree = f"tree {tag_id // 10}"
+            store.append(TreeListed(self.block, tree), TagAssigned(self.block, tag_id, tree))
         self._seeds: Iterator[int] = iter(seeds)
+
+    @property
+    def season(self) -> StoredSeason:
+        return self.store.load_season(self.block)
 
     def visit(self, days_later: int = 0) -> EntryId:
         return self.store.ensure_visit(self.block, FIRST_DAY + timedelta(days=days_later))
 
-    def take(self, visit: EntryId, tag_id: int, view: int = 1) -> SavedCapture:
+    def take(
+        self, visit: EntryId, tag_id: int, view: int = 1, position: Position | None = None
+    ) -> SavedCapture:
         """Save a capture without analyzing it."""
         raw = raw_pair(next(self._seeds))
-        return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view)
+        return self.store.save(raw, visit=visit, tag_expected=tag_id, view=view, position=position)
 
     def read(
         self, capture: EntryId, tag_read: int, fruitlets: int = 5, other_mm: float | None = None
-    ) -> EntryId:
+    ) -> Analyzed:
         """Store a result with a target of `fruitlets` fruitlets and another cluster of three."""
         target = [
             made_fruitlet(n, (100.0 + 30 * n, 100.0), 9.0 + n, cluster=0) for n in range(fruitlets)
@@ -106,14 +109,64 @@ class StoredWalk:
             for n in range(3)
         ]
         result = make_analysis_result([*target, *others], tag=replace(NEAR_TAG, id=tag_read))
-        return self.store.append(build_result_row(capture, encoded(result), 400.0))[0]
+        return self.store.save_result(capture, encoded(result), 400.0)
 
-    def accepted(self, capture: EntryId) -> Decision:
-        return Decision(capture, Action.ACCEPT)
-
-    def accept(self, visit: EntryId, tag_id: int, fruitlets: int = 5) -> EntryId:
+    def accept(
+        self, visit: EntryId, tag_id: int, fruitlets: int = 5, position: Position | None = None
+    ) -> EntryId:
         """Save, analyze and accept a capture."""
-        capture = self.take(visit, tag_id).key
+        capture = self.take(visit, tag_id, position=position).key
         self.read(capture, tag_id, fruitlets)
-        self.store.append(self.accepted(capture))
+        self.store.append(Decided(capture, Action.ACCEPT))
         return capture
+
+
+def select(store: StoreReader, sql: str, *parameters: object) -> list[tuple[Any, ...]]:
+    """Return the rows of a query as tuples."""
+    return [tuple(row.values()) for row in store.journal.query(sql, *parameters)]
+
+
+def list_events(season: Season, kind: type[EventT]) -> list[EventT]:
+    """Return a block's events of one kind that were not undone, oldest first."""
+    return [event for entry in season.entries for event in entry.events if isinstance(event, kind)]
+
+
+def save(store: Store, raw: RawPair | SideBySideFrame) -> SavedCapture:
+    """Save a pair on the first visit to the block North."""
+    return store.save(raw, store.ensure_visit(store.ensure_block(BlockCreated("North")), FIRST_DAY))
+
+
+def read_files(folder: Path) -> dict[Path, bytes]:
+    """Return a folder's files, without those that SQLite makes even for reading."""
+    files = (
+        path for path in folder.rglob("*") if path.is_file() and not path.name.endswith("-shm")
+    )
+    return {path: content for path in files if (content := path.read_bytes())}
+
+
+def flip_a_bit(path: Path) -> None:
+    content = bytearray(path.read_bytes())
+    content[len(content) // 2] ^= 1
+    path.write_bytes(content)
+
+
+def tamper(folder: Path, *statements: str) -> None:
+    """Change a database directly, bypassing its triggers, as a bad disk or program would."""
+    with closing(sqlite3.connect(folder / DATABASE_NAME)) as database:
+        for name in ("no_update", "no_delete"):
+            database.execute(f"DROP TRIGGER IF EXISTS {name}")
+        for statement in statements:
+            assert database.execute(statement).rowcount
+        database.commit()
+
+
+def delete_database(folder: Path) -> None:
+    for path in folder.glob(f"{DATABASE_NAME}*"):
+        path.unlink()
+
+
+def forget_caches() -> None:
+    """Forget the results and lists that this process has read, as a restart does."""
+    read_result.cache_clear()
+    vars(seasons)["_load_view"].cache_clear()
+    vars(seasons)["_cached_lists"].clear()

@@ -1,0 +1,60 @@
+"""The season's progress in each stored block and spreadsheet, for the start screen."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import date
+from pathlib import Path
+
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.dataset.spreadsheets import Spreadsheet, forecast_table, read_spreadsheet
+from fieldcam.errors import InputError
+from fieldcam.growth.recommendation import Recommendation
+from fieldcam.store.store import open_read_only
+
+MAX_BLOCKS = 6
+
+
+@dataclass(frozen=True, slots=True)
+class BlockProgress:
+    """The progress of one block."""
+
+    name: str
+    last_visit: date | None = None
+    sprayed_on: date | None = None
+    """The date of the last thinning spray."""
+    advice: Recommendation | None = None
+    """None until there is a forecast."""
+    route: tuple[tuple[str, int], ...] = ()
+    """Each cluster's tree and tag, in walking order. A spreadsheet has none."""
+    problem: str = ""
+    """Why the measurements cannot be read."""
+
+
+def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
+    """Return the progress of a data folder's most recently used blocks."""
+    found = []
+    with open_read_only(data) as store:
+        for block in store.list_recent_blocks()[:MAX_BLOCKS]:
+            season, advice = store.load_season(block.id), None
+            with suppress(InputError):  # A single visit gives no forecast.
+                advice = forecast_block(season).report.recommendation
+            visits = season.visits.values()
+            days = [v.day for v in visits if any(s.caliper_sheet or s.is_finished for s in v.scans)]
+            sprayed_on = season.sprays[-1].sprayed_on if season.sprays else None
+            route = tuple((season.tree_of.get(tag_id) or "", tag_id) for tag_id in season.route)
+            found.append(
+                BlockProgress(block.label, max(days, default=None), sprayed_on, advice, route)
+            )
+    return tuple(found)
+
+
+def load_spreadsheet_progress(sheet: Spreadsheet, today: date) -> BlockProgress:
+    """Read a spreadsheet and return its progress."""
+    try:
+        table = read_spreadsheet(sheet)
+    except InputError as error:
+        return BlockProgress(sheet.name, problem=error.message)
+    with suppress(InputError):  # A single visit gives no forecast.
+        advice = forecast_table(table, sheet, today).report.recommendation
+        return BlockProgress(sheet.name, advice.evidence.visits[1], sheet.sprayed_on, advice)
+    return BlockProgress(sheet.name, max(table.observed.visits, default=None), sheet.sprayed_on)

@@ -1,0 +1,686 @@
+"""Every kind of event. Each class is its stored form, its sync format and its validator.
+
+The journal holds nothing else, and an event is never changed. A folder has blocks, a block has
+visits, and a visit has a scan of each tag and the captures of those scans. The base classes say
+which of these an event is about.
+
+A correction is a later event that states the same `fact`. Events name things by what a person can
+see: a tree by its label, a fruitlet by its number, and a detection by its pixel. They therefore
+stay valid when two crews' work is merged, and when a capture is analyzed again.
+
+To add a kind, subclass one of the bases. Its class name is its stored `kind`, so neither that name
+nor the meaning of a field may ever change. A new field needs a default.
+"""
+
+from collections.abc import Hashable
+from datetime import date
+from enum import Enum, auto
+from typing import Annotated, ClassVar
+
+import msgspec
+from msgspec import Meta
+
+from fieldcam._util.text import format_count, is_valid_name
+from fieldcam.types import Action, Answer, Detection, Exposure, Position, Setting, Status
+from fieldcam.types.accuracy import AccuracyOutcome
+from fieldcam.types.serialization import check_arrays
+
+YEARS = range(1900, 3000)
+"""Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
+
+Id = Annotated[str, Meta(pattern=r"^[0-9a-f]{32}\Z")]
+Text = Annotated[str, Meta(max_length=100_000)]
+Line = Annotated[str, Meta(max_length=1000, pattern=r"^[^\x00-\x1f\x7f-\x9f]*\Z")]
+FileName = Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\.[a-z0-9]{1,8}\Z")]
+Count = Annotated[int, Meta(ge=0, le=10**12)]
+Number = Annotated[int, Meta(ge=1, le=999)]
+Year = Annotated[int, Meta(ge=0, le=9999)]
+Millimeters = Annotated[float, Meta(gt=0, le=10_000)]
+_Coordinate = Annotated[int, Meta(ge=-100_000, le=100_000)]
+Pixel = tuple[_Coordinate, _Coordinate]
+"""The x, y of a detection's center in the rectified left image."""
+
+
+class StoredFile(msgspec.Struct, frozen=True):
+    """An immutable file under `objects/`, which is named by its SHA-256."""
+
+    name: FileName
+    bytes: Count
+
+
+class UndoScope(Enum):
+    """Where an event can be undone."""
+
+    WALK = auto()
+    FRUITLETS = auto()
+    """On the walk, and on the screens that show one cluster."""
+    SETUP = auto()
+    BLOCKS = auto()
+    """With `fieldcam block undo`."""
+
+
+class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", tag=True):
+    """Something that happened, or that somebody stated. This base is about the whole folder."""
+
+    undo: ClassVar[tuple[UndoScope, str] | None] = None
+    """Where the event can be undone, and what the message then calls it."""
+
+    @property
+    def parent(self) -> str | None:
+        """The ID of the block, visit or capture that the event belongs to."""
+        return None
+
+    @property
+    def subject(self) -> Hashable:
+        """What the event is about."""
+        return self.parent
+
+    @property
+    def fact(self) -> str:
+        """What the event states about its subject, or "" if such events add up.
+
+        Of several events that state one fact, the latest counts.
+        """
+        return ""
+
+    @property
+    def files(self) -> tuple[StoredFile, ...]:
+        """The files that must be synced with the event."""
+        return ()
+
+    def describe(self) -> str:
+        """Return the statement for a list of corrections, or "" if it is not worth listing.
+
+        Two crews are in conflict if they state one fact and the descriptions differ.
+        """
+        return ""
+
+
+class Undone(Event, frozen=True):
+    """Another entry no longer counts."""
+
+    entry: Id
+
+    @property
+    def parent(self) -> str:
+        return self.entry
+
+
+# The folder: devices, people and the list of blocks.
+
+
+class DeviceAdded(Event, frozen=True):
+    """A device began to write. It is the device's first event."""
+
+    host: Text
+
+
+class DeviceNamed(Event, frozen=True):
+    """An office named a laptop, which admits the laptop's entries there."""
+
+    device: Line
+    name: Line
+
+    def __post_init__(self) -> None:
+        _check_name(self.name)
+
+
+class SignedIn(Event, frozen=True):
+    """The entry's operator signed in."""
+
+
+class WalkOpened(Event, frozen=True):
+    """The app opened a visit, which it resumes on the next start."""
+
+    block: Id
+    visit: Id
+
+
+class AccuracyChecked(Event, frozen=True):
+    """Balls of a known diameter were measured with a calibration."""
+
+    calibration: FileName
+    outcome: AccuracyOutcome
+    diameter_mm: Millimeters
+    measurements: Count
+    bias_pct: float
+    sd_pct: float | None = None
+
+    @property
+    def label(self) -> str:
+        """A summary such as `pass, bias +0.4% in 12 measurements of 10 mm balls`."""
+        balls = f"{format_count(self.measurements, 'measurement')} of {self.diameter_mm:g} mm balls"
+        return f"{self.outcome}, bias {self.bias_pct:+.1f}% in {balls}"
+
+
+class BlockCreated(Event, frozen=True):
+    """A new block: one variety of one orchard in one season. The entry's ID is the block's."""
+
+    name: Line
+    orchard: Line = ""
+    variety: Line = ""
+    season: Year = 0
+    """The calendar year, or 0 if unknown."""
+
+    def __post_init__(self) -> None:
+        _check_name(self.name)
+
+
+class BlockChange(Event, frozen=True):
+    """A change to a block's identity, which must be known before any block is read."""
+
+    block: Id
+
+    @property
+    def subject(self) -> Hashable:
+        return BlockChange, self.block
+
+
+class BlockDescribed(BlockChange, frozen=True):
+    """A block's details were corrected."""
+
+    undo = UndoScope.SETUP, "the block details"
+    orchard: Line
+    variety: Line
+    season: Year
+
+    @property
+    def fact(self) -> str:
+        return "the block's details"
+
+    def describe(self) -> str:
+        return f"orchard {self.orchard}, variety {self.variety}, season {self.season}"
+
+
+class BlockRenamed(BlockChange, frozen=True):
+    """A block got another name."""
+
+    undo = UndoScope.BLOCKS, "the renaming"
+    name: Line
+
+    def __post_init__(self) -> None:
+        _check_name(self.name)
+
+    @property
+    def fact(self) -> str:
+        return "the block's name"
+
+    def describe(self) -> str:
+        return f"name {self.name}"
+
+
+class BlockMerged(BlockChange, frozen=True):
+    """A block is part of another."""
+
+    undo = UndoScope.BLOCKS, "the merge or split"
+    into: Id | None
+    """None keeps the block apart, even from one with the same details."""
+
+    @property
+    def fact(self) -> str:
+        return "merging the block"
+
+    def describe(self) -> str:
+        return "kept apart" if self.into is None else f"merged into {self.into[:8]}"
+
+
+# A block: its trees, route, settings, sprays and visits.
+
+
+class BlockEvent(Event, frozen=True):
+    """An event about a block."""
+
+    block: Id
+
+    @property
+    def parent(self) -> str:
+        return self.block
+
+    @property
+    def subject(self) -> Hashable:
+        return BlockEvent  # Merged blocks share their facts.
+
+
+class TreeListed(BlockEvent, frozen=True):
+    """A tree is sampled, or is no longer."""
+
+    undo = UndoScope.SETUP, "the trees"
+    label: Line
+    is_removed: bool = False
+    successor: Line | None = None
+    """The label under which a removed tree lives on, with its settings."""
+
+    @property
+    def fact(self) -> str:
+        return f"tree {self.label}"
+
+
+class TagAssigned(BlockEvent, frozen=True):
+    """A tag hangs on a tree, or is no longer used. A usable photo adds a tag by itself."""
+
+    undo = UndoScope.SETUP, "the route position"
+    tag_id: Count
+    tree: Line | None = None
+    is_removed: bool = False
+
+    @property
+    def fact(self) -> str:
+        return f"the tree of tag {self.tag_id}"
+
+    def describe(self) -> str:
+        return "removed" if self.is_removed else f"tree {self.tree or 'unknown'}"
+
+
+class RoutePlanned(BlockEvent, frozen=True):
+    """The walking order was planned. Routes that two crews planned at once are joined."""
+
+    undo = UndoScope.SETUP, "the route"
+    tag_ids: tuple[Count, ...]
+
+    @property
+    def fact(self) -> str:
+        return "the route"
+
+
+class SettingChanged(BlockEvent, frozen=True):
+    """A bloom count, a target or another number was entered for the block or one tree."""
+
+    undo = UndoScope.SETUP, "the setting"
+    name: Setting
+    value: Annotated[float, Meta(gt=0, le=10**9)] | None
+    """None if it is unknown again."""
+    tree: Line | None = None
+
+    @property
+    def fact(self) -> str:
+        return f"the setting {self.name}" + (f" of tree {self.tree}" if self.tree else "")
+
+    def describe(self) -> str:
+        return "unknown" if self.value is None else f"{self.value:g}"
+
+
+class Sprayed(BlockEvent, frozen=True):
+    """A thinner was applied, or its record was a mistake."""
+
+    undo = UndoScope.SETUP, "the spray"
+    day: date
+    product: Text
+    rate: Text = ""
+    """The rate as entered, including its unit."""
+    is_removed: bool = False
+
+    def __post_init__(self) -> None:
+        check_year(self.day)
+
+    @property
+    def fact(self) -> str:
+        return f"{self.product.strip().lower()} on {self.day}"
+
+
+class VisitStarted(BlockEvent, frozen=True):
+    """A day of measuring began. The entry's ID is the visit's. One day's visits count as one."""
+
+    day: date
+
+    def __post_init__(self) -> None:
+        check_year(self.day)
+
+
+# A visit.
+
+
+class VisitEvent(Event, frozen=True):
+    """An event about a visit."""
+
+    visit: Id
+
+    @property
+    def parent(self) -> str:
+        return self.visit
+
+
+class VisitRedated(VisitEvent, frozen=True):
+    """A visit's date was corrected, for example after a wrong system clock."""
+
+    undo = UndoScope.SETUP, "the visit date"
+    day: date
+
+    def __post_init__(self) -> None:
+        check_year(self.day)
+
+    @property
+    def fact(self) -> str:
+        return "the date of a visit"
+
+    def describe(self) -> str:
+        return f"visit dated {self.day}"
+
+
+class Moved(VisitEvent, frozen=True):
+    """The operator went to a cluster, or to a tree whose next tag is not known yet."""
+
+    tag_id: Count | None = None
+    tree: Line | None = None
+
+
+class VisitNoted(VisitEvent, frozen=True):
+    """A note on the visit."""
+
+    undo = UndoScope.WALK, "the note"
+    text: Text
+
+    def describe(self) -> str:
+        return f"note: {self.text}"
+
+
+class Captured(VisitEvent, frozen=True):
+    """A stereo pair was saved. The entry's ID is the capture's, and its time the shutter's."""
+
+    left: StoredFile
+    right: StoredFile
+    exposure: Exposure
+    tag_expected: Count | None = None
+    view: Annotated[int, Meta(ge=1, le=10**6)] = 1
+    """The number of the view in its scan."""
+    retake_of: Id | None = None
+    tree: Line | None = None
+    """The tree that the operator was at, which a new tag joins."""
+    requested_at: Count | None = None
+    """The logical time of the request. A key that was pressed during the exposure is later."""
+    calibration: StoredFile | None = None
+    """None means the calibration that is current when the capture is analyzed."""
+    position: Position | None = None
+    source: Text | None = None
+    """The original path of an imported pair."""
+
+    def __post_init__(self) -> None:
+        check_year(self.exposure.taken_at)
+        at = self.position
+        if at and (abs(at.latitude_deg) > 90 or abs(at.longitude_deg) > 180 or at.accuracy_m <= 0):
+            raise ValueError("the position is impossible")
+
+    @property
+    def files(self) -> tuple[StoredFile, ...]:
+        return tuple(dict.fromkeys(filter(None, (self.left, self.right, self.calibration))))
+
+
+# A scan: one cluster on one visit.
+
+
+class ScanEvent(VisitEvent, frozen=True):
+    """An event about a scan. It counts whichever of the scan's photos are rejected."""
+
+    tag_id: Count
+
+    @property
+    def subject(self) -> Hashable:
+        return self.visit, self.tag_id
+
+
+class Skipped(ScanEvent, frozen=True):
+    """The cluster is left out on this visit."""
+
+    undo = UndoScope.WALK, "the skip"
+
+    def describe(self) -> str:
+        return "skipped"
+
+
+class CalipersFinished(ScanEvent, frozen=True):
+    """All of the cluster's fruitlets were measured with calipers.
+
+    Only then do its caliper sizes count in the forecast, because a few sizes that were taken to
+    check the camera say nothing about the other fruitlets.
+    """
+
+    undo = UndoScope.WALK, "finishing the cluster"
+
+    def describe(self) -> str:
+        return "measured with calipers"
+
+
+class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
+    """A statement about one fruitlet of the scan's list."""
+
+    mark: ClassVar[str] = ""
+    """The word that the statement adds to `ListedFruitlet.marks`, if any."""
+    number: Number
+    seen_at: tuple[Id, Pixel] | None = None
+    """A capture and pixel that show the fruitlet. They identify it if its number changes."""
+
+
+class Added(FruitletEvent, frozen=True, kw_only=True):
+    """The cluster has one more fruitlet than its views have shown."""
+
+    undo = UndoScope.FRUITLETS, "the added fruitlet"
+    diameter_mm: Millimeters | None = None
+    """Its size by calipers. Without one, the scan goes on to look for it."""
+
+    @property
+    def fact(self) -> str:
+        return f"the added fruitlet {self.number}"
+
+    def describe(self) -> str:
+        size = "" if self.diameter_mm is None else f", {self.diameter_mm:.2f} mm"
+        return f"fruitlet {self.number} added by hand{size}"
+
+
+class Missing(FruitletEvent, frozen=True, kw_only=True):
+    """A fruitlet has no size, because it has fallen or is hidden."""
+
+    undo = UndoScope.FRUITLETS, "the answer"
+    answer: Answer
+
+    @property
+    def fact(self) -> str:
+        return f"fruitlet {self.number}"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} {self.answer}"
+
+
+class Calipered(FruitletEvent, frozen=True, kw_only=True):
+    """A fruitlet was measured with calipers. This and `Missing` replace each other."""
+
+    undo = UndoScope.FRUITLETS, "the caliper size"
+    diameter_mm: Millimeters
+
+    @property
+    def fact(self) -> str:
+        return f"fruitlet {self.number}"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
+
+
+class KingChosen(FruitletEvent, frozen=True, kw_only=True):
+    """A fruitlet is the cluster's king (central) fruit."""
+
+    undo = UndoScope.FRUITLETS, "the king fruit"
+    mark = "king"
+
+    @property
+    def fact(self) -> str:
+        return "the king fruit"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number}: king"
+
+
+# A capture: its results, and the operator's corrections to it.
+
+
+class CaptureEvent(Event, frozen=True):
+    """An event about a capture."""
+
+    capture: Id
+
+    @property
+    def parent(self) -> str:
+        return self.capture
+
+
+class Analyzed(CaptureEvent, frozen=True):
+    """The capture has a new result. The other fields repeat the parts that lists need."""
+
+    file: StoredFile
+    """The `AnalysisResult` as JSON."""
+    status: Status
+    reasons: tuple[Line, ...]
+    """`ReasonCode` values, of which a later version may have more."""
+    tag_read: Count | None
+    models: dict[Line, Line]
+    method: Line
+    stereo: Line
+    software_version: Line
+    duration_ms: float
+    """The time from saving the capture to having the result."""
+    is_followed: bool = False
+    """As in `Expectation`."""
+    is_comparison: bool = False
+    """Whether the result counts only once it is chosen."""
+    replaces: FileName | None = None
+    """The capture's earlier result if that was unreadable. Nobody needs that file any longer."""
+
+    @property
+    def files(self) -> tuple[StoredFile, ...]:
+        return (self.file,)
+
+
+class AnalysisFailure(CaptureEvent, frozen=True):
+    """An attempt to analyze the capture failed."""
+
+    cause: Line
+    """The error's class name."""
+    message: Text
+
+
+class ResultChosen(CaptureEvent, frozen=True):
+    """One of the capture's results was made the current one."""
+
+    result: FileName
+
+
+class Decided(CaptureEvent, frozen=True):
+    """The capture counts in a finished scan, or was rejected."""
+
+    undo = UndoScope.WALK, "the decision"
+    action: Action
+
+    @property
+    def fact(self) -> str:
+        return "the decision on a photo"
+
+    def describe(self) -> str:
+        return "accepted" if self.action is Action.ACCEPT else "marked for retake"
+
+
+class TagCorrected(CaptureEvent, frozen=True):
+    """The capture shows this tag, whichever one was read or expected."""
+
+    undo = UndoScope.WALK, "the tag correction"
+    tag_id: Count
+
+    @property
+    def fact(self) -> str:
+        return "the tag of a photo"
+
+    def describe(self) -> str:
+        return f"tag set to {self.tag_id}"
+
+
+class PhotoNoted(CaptureEvent, frozen=True):
+    """A note on the capture."""
+
+    undo = UndoScope.WALK, "the note"
+    text: Text
+
+    def describe(self) -> str:
+        return f"note: {self.text}"
+
+
+class Outlined(CaptureEvent, frozen=True):
+    """The operator pointed at a fruit. Its outline replaces any earlier one at that place."""
+
+    undo = UndoScope.FRUITLETS, "the added fruitlet"
+    detection: Detection
+    is_span: bool = False
+    """Whether its edges were marked. It then replaces any outline that covers its center."""
+
+    def __post_init__(self) -> None:
+        check_arrays(self.detection)
+        if not 0 < (self.detection.diameter_mm or 1) <= 10_000:
+            raise ValueError("the diameter is impossible")
+
+    def describe(self) -> str:
+        size_mm = self.detection.diameter_mm
+        return f"fruitlet added on the photo, {f'{size_mm:.2f} mm' if size_mm else 'no size'}"
+
+
+class DetectionEvent(CaptureEvent, frozen=True):
+    """A statement about the fruit at a pixel, in whichever result is current."""
+
+    at_px: Pixel
+
+
+class TargetChosen(DetectionEvent, frozen=True):
+    """The tag names the cluster that this fruit is in."""
+
+    undo = UndoScope.WALK, "the target choice"
+
+    @property
+    def fact(self) -> str:
+        return "the target cluster of a photo"
+
+    def describe(self) -> str:
+        return f"the cluster at pixel {self.at_px[0]}, {self.at_px[1]} is the target"
+
+
+class Struck(DetectionEvent, frozen=True):
+    """This is not a fruitlet."""
+
+    undo = UndoScope.WALK, "the mark"
+    number: Number
+    """The number that it had on the list."""
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number}: struck out"
+
+
+class Numbered(DetectionEvent, frozen=True):
+    """This is the fruitlet with a number. Equal numbers are how detections are matched.
+
+    The tracker's numbers are stored when a scan is finished, or when the operator first refers to
+    one. From then on, only the operator changes them.
+    """
+
+    undo = UndoScope.FRUITLETS, "the match"
+    tag_id: Count
+    """The cluster whose number it is. The number is void if the capture's tag is corrected."""
+    number: Number
+    is_confirmed: bool = False
+    """Whether the operator gave or checked the number."""
+
+    @property
+    def fact(self) -> str:
+        return f"the fruitlet at pixel {self.at_px[0]}, {self.at_px[1]}" * self.is_confirmed
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} identified by hand" * self.is_confirmed
+
+
+def check_year(day: date) -> None:
+    """Raise ValueError for a date that no clock gives."""
+    if day.year not in YEARS:
+        raise ValueError(f"the year {day.year} is impossible")
+
+
+def _check_name(name: str) -> None:
+    if not is_valid_name(name):
+        raise ValueError(f"{name!r} is not a valid name")
+
+
+def list_kinds(base: type[Event] = Event) -> list[type[Event]]:
+    """Return every kind of event. The classes that have subclasses are only bases."""
+    subclasses = base.__subclasses__()
+    return [kind for each in subclasses for kind in list_kinds(each)] if subclasses else [base]

@@ -1,0 +1,429 @@
+"""What the journal says, as `fold.py` computes it: the list of blocks, and one block's season.
+
+These are immutable values. Whatever is in them counts, because undone and replaced events are gone.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from datetime import date
+from functools import cached_property
+from itertools import combinations
+from typing import TypeVar
+
+from fieldcam._util.text import normalize_name
+from fieldcam.errors import InputError
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry, Moment, Statement
+from fieldcam.journal.events import Analyzed, Captured, Event, Numbered
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    Action,
+    Answer,
+    ClusterState,
+    ClusterTime,
+    EntryId,
+    Presence,
+    Setting,
+    Sighting,
+    SprayRecord,
+    Status,
+    Stop,
+    VisitTimes,
+    WalkRoute,
+    cluster_name,
+    is_pause,
+)
+from fieldcam.types.results import HARMLESS_FLAWS
+
+_EventT = TypeVar("_EventT", bound=Event)
+
+
+@dataclass(frozen=True, slots=True)
+class Conflict:
+    """Statements of one fact by crews who did not know of each other. The last one counts."""
+
+    subject: str
+    """Such as `the decision on a photo, tag 17, 2026-05-21`."""
+    claims: tuple[Statement[Event], ...]
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Facts:
+    """The statements about one subject that count, oldest first."""
+
+    statements: tuple[Statement[Event], ...] = ()
+    conflicts: tuple[Conflict, ...] = ()
+
+    def select(self, kind: type[_EventT]) -> list[Statement[_EventT]]:
+        """Return the statements of one kind."""
+        return [each for each in self.statements if isinstance(each.event, kind)]  # type: ignore[misc]
+
+    def all(self, kind: type[_EventT]) -> list[_EventT]:
+        """Return the events of one kind."""
+        return [each.event for each in self.statements if isinstance(each.event, kind)]
+
+    def last(self, kind: type[_EventT]) -> _EventT | None:
+        """Return the latest event of one kind, or None if there is none."""
+        return next(reversed(self.all(kind)), None)
+
+
+@dataclass(frozen=True, slots=True)
+class Block:
+    """One variety of one orchard in one season."""
+
+    id: EntryId
+    name: str
+    orchard: str = ""
+    variety: str = ""
+    season: int = 0
+    """The calendar year, or 0 if unknown."""
+    members: tuple[EntryId, ...] = ()
+    """The blocks that it stands for, itself included, because each crew may have created one."""
+    label: str = ""
+    """The name, with the details that tell it from other blocks of that name."""
+
+    @property
+    def details(self) -> tuple[str, str, str]:
+        """The orchard, variety and season as text, with placeholders if they are unknown."""
+        season = str(self.season or "unknown season")
+        return self.orchard or "unknown orchard", self.variety or "unknown variety", season
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Catalog:
+    """What is known about a data folder without reading any block."""
+
+    blocks: tuple[Block, ...]
+    """In order of their names."""
+    facts: Facts
+    """The statements about devices, operators and calibrations."""
+    entries: tuple[Entry, ...]
+    """The entries that were not undone, oldest first."""
+    conflicts: Mapping[EntryId, tuple[Conflict, ...]]
+    """The conflicts about each block's name, details and merging."""
+    split: frozenset[EntryId]
+    """The blocks that somebody has declared to be separate."""
+
+    def get_block(self, key: EntryId) -> Block | None:
+        """Return the block that now stands for an ID, which a pull can change at any time."""
+        return next((block for block in self.blocks if key in block.members), None)
+
+    def find_block(self, name: str) -> Block | None:
+        """Find a block by its name, which details may follow, as in "Hollow, Gala, 2026".
+
+        Raises:
+            InputError: If several blocks match.
+        """
+        name = normalize_name(name)
+        found = [block for block in self.blocks if block.name == name]
+        found = found or [block for block in self.blocks if name in _list_qualified_names(block)]
+        if len(found) > 1:
+            which = " or ".join(f'"{block.label}"' for block in found)
+            raise InputError(f'{len(found)} blocks are named "{name}". Specify {which}.')
+        return found[0] if found else None
+
+    @property
+    def operators(self) -> tuple[str, ...]:
+        """The names of everybody who has signed in, in alphabetical order."""
+        return tuple(sorted({each.entry.operator for each in self.facts.select(events.SignedIn)}))
+
+    def find_accuracy_check(self, calibration: str) -> events.AccuracyChecked | None:
+        """Return the latest accuracy check of a calibration file, if there is one."""
+        checks = self.facts.all(events.AccuracyChecked)
+        return {each.calibration: each for each in checks}.get(calibration)
+
+
+def _list_qualified_names(block: Block) -> set[str]:
+    details = (*block.details, block.id)
+    chosen = (some for count in range(1, 5) for some in combinations(details, count))
+    return {", ".join((block.name, *some)) for some in chosen}
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Capture:
+    """One stereo pair, with its results and the operator's corrections."""
+
+    entry: Entry
+    taken: Captured
+    day: date
+    """The date of its visit."""
+    tag_id: int | None
+    """The cluster that it belongs to, or None while that is unknown."""
+    action: Action | None
+    """None while its scan is open."""
+    result: Analyzed | None
+    """The current one of its results."""
+    facts: Facts
+
+    @property
+    def id(self) -> EntryId:
+        """The capture's ID."""
+        return self.entry.id
+
+    @property
+    def name(self) -> str:
+        """A label such as `tag 17 on 19 May 2026, view 1`."""
+        what = "a photo without a tag" if self.tag_id is None else cluster_name(self.tag_id)
+        return f"{what} on {self.day:%d %b %Y}, view {self.taken.view}"
+
+    @property
+    def failure(self) -> str:
+        """The message of the last analysis that failed, or empty if none did."""
+        failure = self.facts.last(events.AnalysisFailure)
+        return "" if failure is None else failure.message
+
+    @property
+    def is_flawed(self) -> bool:
+        """Whether its verdict is RETAKE for a reason that biases its sizes."""
+        result = self.result
+        is_retake = result is not None and result.status is Status.RETAKE
+        return is_retake and not HARMLESS_FLAWS.issuperset(result.reasons if result else ())
+
+    @property
+    def wrong_tag(self) -> int | None:
+        """The tag that was read, if it is not the capture's and nobody has corrected that."""
+        read = None if self.result is None else self.result.tag_read
+        return None if read == self.tag_id or self.facts.last(events.TagCorrected) else read
+
+
+@dataclass(frozen=True, eq=False)
+class Scan:
+    """One cluster on one visit, with the work of all crews."""
+
+    tag_id: int
+    day: date
+    captures: tuple[Capture, ...] = ()
+    """Oldest first, including the rejected ones."""
+    facts: Facts = Facts()
+
+    @cached_property
+    def retaken(self) -> frozenset[EntryId]:
+        """The captures that were rejected, or replaced before anybody accepted them."""
+        replaced = {each.taken.retake_of for each in self.captures}
+        return frozenset(
+            each.id
+            for each in self.captures
+            if each.action is Action.RETAKE or (each.action is None and each.id in replaced)
+        )
+
+    @property
+    def views(self) -> list[Capture]:
+        """The analyzed captures that tracking may use."""
+        return [each for each in self.captures if each.result and each.id not in self.retaken]
+
+    @property
+    def undecided(self) -> list[Capture]:
+        """The captures that were taken since the scan was last finished, and not rejected."""
+        return [each for each in self.captures if each.action is None]
+
+    @property
+    def is_calipered(self) -> bool:
+        """Whether all of its fruitlets were measured with calipers."""
+        return self.facts.last(events.CalipersFinished) is not None
+
+    @property
+    def caliper_sheet(self) -> dict[int, Sighting]:
+        """The caliper size of each fruitlet by number, or the reason why it has none."""
+        sheet = {}
+        for each in self.facts.all(events.FruitletEvent):
+            if isinstance(each, events.Calipered):
+                sheet[each.number] = Sighting(Presence.SIZED, each.diameter_mm)
+            elif isinstance(each, events.Missing):
+                has_fallen = each.answer is Answer.FALLEN
+                sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
+        return dict(sorted(sheet.items()))
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it has views, none of which was accepted yet."""
+        return {each.action for each in self.views} == {None}
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether a view, a full caliper sheet or the operator says anything about its list."""
+        is_stated = self.facts.last(events.Missing) or self.facts.last(events.Added)
+        return bool(self.views or self.is_calipered or is_stated)
+
+    @cached_property
+    def is_finished(self) -> bool:
+        """Whether the scan counts in the forecast. Half a caliper sheet does not."""
+        is_half_done = self.is_open or (not self.views and self.facts.last(events.Calipered))
+        return self.is_calipered or (self.has_begun and not is_half_done)
+
+    @cached_property
+    def state(self) -> ClusterState:
+        """The state on the route, by the captures or else by a later skip or caliper sheet."""
+        taken_at = self.captures[-1].entry.logical_time if self.captures else -1
+        for each in reversed(self.facts.statements):
+            if each.entry.logical_time > taken_at and isinstance(each.event, events.Skipped):
+                return ClusterState.SKIPPED
+            if each.entry.logical_time > taken_at and isinstance(
+                each.event, events.CalipersFinished
+            ):
+                return ClusterState.ACCEPTED
+        accepted = [k for k, each in enumerate(self.captures) if each.action is Action.ACCEPT]
+        since = [each for each in self.captures[max(accepted, default=0) :] if each.action is None]
+        if since and since[-1].result is None:
+            return ClusterState.WAITING
+        if any(each.result and each.result.status is not Status.RETAKE for each in since):
+            return ClusterState.UNDECIDED
+        if accepted:
+            return ClusterState.ACCEPTED
+        return ClusterState.RETAKE if self.captures else ClusterState.TODO
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Cluster:
+    """One tag's scans, and the numbers that link their fruitlets."""
+
+    tag_id: int
+    scans: Mapping[date, Scan]
+    """In date order."""
+    numbers: tuple[Numbered, ...] = ()
+    """Oldest first. Of several for one detection, the last counts, and the others are retired."""
+
+    @property
+    def captures(self) -> list[Capture]:
+        """All of its captures, by date."""
+        return [capture for scan in self.scans.values() for capture in scan.captures]
+
+
+@dataclass(frozen=True, slots=True)
+class Visit:
+    """One day of measuring a block."""
+
+    day: date
+    ids: tuple[EntryId, ...]
+    """The IDs that the crews gave it, oldest first."""
+    scans: tuple[Scan, ...]
+    captures: tuple[Capture, ...]
+    """Oldest first, including those whose tag is unknown."""
+    facts: Facts
+    started_on: date
+    """The date before any correction."""
+
+    @property
+    def accepted(self) -> int:
+        """The number of clusters that have an accepted capture."""
+        return len({each.tag_id for each in self.captures if each.action is Action.ACCEPT} - {None})
+
+    @property
+    def calipered(self) -> int:
+        """The number of clusters that were measured with calipers."""
+        return sum(scan.is_calipered for scan in self.scans)
+
+    @property
+    def retaken(self) -> frozenset[EntryId]:
+        """The captures that were rejected or replaced, also those that showed no tag."""
+        replaced = {each.taken.retake_of for each in self.captures}
+        without_tag = (each for each in self.captures if each.tag_id is None)
+        own = (each.id for each in without_tag if each.action or each.id in replaced)
+        return frozenset(own).union(*(scan.retaken for scan in self.scans))
+
+    def compute_times(self) -> VisitTimes:
+        """Compute the time per cluster, from its first shutter to its first acceptance."""
+        accepted = []
+        for scan in self.scans:
+            decisions = (d for each in scan.captures for d in each.facts.select(events.Decided))
+            if entries := [d.entry for d in decisions if d.event.action is Action.ACCEPT]:
+                accepted.append((min(entries, key=lambda entry: entry.order), scan))
+        accepted.sort(key=lambda each: each[0].order)
+        clusters: list[ClusterTime] = []
+        before: Moment | None = None
+        for entry, scan in accepted:
+            at_cluster_s = entry.moment.seconds_since(scan.captures[0].entry.moment)
+            since_last_s = None if before is None else entry.moment.seconds_since(before)
+            clusters.append(ClusterTime(scan.tag_id, at_cluster_s, since_last_s))
+            before = entry.moment
+        duration_s = before.seconds_since(self.captures[0].entry.moment) if before else None
+        if duration_s is not None:
+            gaps_s = (each.since_last_s or 0.0 for each in clusters)
+            duration_s -= sum(filter(is_pause, gaps_s))
+        return VisitTimes(tuple(clusters), duration_s)
+
+
+@dataclass(frozen=True, slots=True)
+class Correction:
+    """A statement by the operator that was not undone, with what it is about."""
+
+    statement: Statement[Event]
+    day: date
+    tag_id: int | None
+    capture: EntryId | None
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Season:
+    """Everything that the journal says about one block."""
+
+    block: Block
+    catalog: Catalog
+    trees: tuple[str, ...]
+    """The labels, in order of creation."""
+    successors: Mapping[str, str | None]
+    """The tree that stands for each removed one, if any does."""
+    tree_of: Mapping[int, str | None]
+    """The tree of each of the block's tags."""
+    route: tuple[int, ...]
+    """The tags in walking order."""
+    is_planned: bool
+    """Whether the route was imported rather than learned by walking."""
+    settings: Mapping[str | None, Mapping[Setting, float]]
+    """The numbers that were entered for each tree, and under None those for the block."""
+    sprays: tuple[SprayRecord, ...]
+    visits: Mapping[date, Visit]
+    """In date order."""
+    days: Mapping[EntryId, date]
+    """The date of each visit ID."""
+    captures: Mapping[EntryId, Capture]
+    """Oldest first."""
+    clusters: Mapping[int, Cluster]
+    """The clusters about which anything was recorded, by ascending tag."""
+    entries: tuple[Entry, ...]
+    """The block's entries that were not undone, oldest first."""
+    conflicts: tuple[Conflict, ...]
+    unknown: int
+    """The number of events of kinds that only a later version knows."""
+    waiting: int
+    """The number of events whose visit or capture has not arrived."""
+
+    @property
+    def tag_size_mm(self) -> float:
+        """The side length of the black square on the block's tags."""
+        return self.get_settings().get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
+
+    def get_settings(self, tree: str | None = None) -> dict[Setting, float]:
+        """Return the block's settings, overridden by a tree's own."""
+        return {**self.settings.get(None, {}), **self.settings.get(tree, {})}
+
+    def get_cluster(self, tag_id: int) -> Cluster:
+        """Return a cluster, which is empty if nothing was recorded about it."""
+        return self.clusters.get(tag_id) or Cluster(tag_id, {})
+
+    def get_scan(self, tag_id: int, day: date) -> Scan:
+        """Return a scan, which is empty if it has not begun."""
+        return self.get_cluster(tag_id).scans.get(day) or Scan(tag_id, day)
+
+    def build_route(self, day: date) -> WalkRoute:
+        """Return the route with each cluster's state on a day."""
+        stops = []
+        for tag_id in self.route:
+            scan, tree = self.get_scan(tag_id, day), self.tree_of.get(tag_id)
+            stops.append(Stop(tag_id, tree, scan.state, bool(scan.captures), scan.is_calipered))
+        return WalkRoute(tuple(stops), self.is_planned)
+
+    def locate(self, statement: Statement[Event]) -> Correction | None:
+        """Return a statement with its day, tag and capture, or None if it is not about a visit."""
+        event = statement.event
+        if isinstance(event, events.CaptureEvent) and (capture := self.captures.get(event.capture)):
+            return Correction(statement, capture.day, capture.tag_id, capture.id)
+        if isinstance(event, events.VisitEvent) and event.visit in self.days:
+            tag_id = event.tag_id if isinstance(event, events.ScanEvent) else None
+            return Correction(statement, self.days[event.visit], tag_id, None)
+        return None
+
+    def iter_corrections(self) -> Iterator[Correction]:
+        """Yield what the operators stated on visits, oldest first, even if it was replaced."""
+        for entry in self.entries:
+            located = (self.locate(Statement(e, entry)) for e in entry.events if e.describe())
+            yield from filter(None, located)

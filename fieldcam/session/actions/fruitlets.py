@@ -1,0 +1,245 @@
+"""Commands about one fruitlet of a list: answers, marks, matches and caliper sizes.
+
+Each names its fruitlet with a `Pick`, and stores the numbers that the operator was looking at. A
+key that is pressed twice therefore changes nothing more.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import date
+from typing import Any, Self
+
+from fieldcam.journal import events
+from fieldcam.session.actions import Outcome, check_diameter
+from fieldcam.session.actions.scans import finish_if_done, locate_detection, store_numbers
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.seasons import StoredSeason, list_used_numbers
+from fieldcam.types import Answer, DetectionRef, Presence
+from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+
+MAX_DIFFERENCE_MM = 3.0
+MAX_DIFFERENCE_FRACTION = 1 / 3
+"""A caliper size needs confirmation if it differs from the camera's by more than both."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pick:
+    """The fruitlet that the operator means, as a screen showed it."""
+
+    tag_id: int
+    day: date
+    number: int
+    detection: DetectionRef | None = None
+    """One of its detections, which finds it if the list has changed since."""
+
+    @classmethod
+    def of(cls, tag_id: int, day: date, row: ListedFruitlet) -> Self:
+        """Name a row of a cluster's list on a day."""
+        return cls(tag_id, day, row.number, next(iter((*row.refs, *row.earlier_refs)), None))
+
+    @classmethod
+    def of_new(cls, season: StoredSeason, tag_id: int, day: date, listed: FruitletList) -> Self:
+        """Name a fruitlet that a list lacks, by a number that its cluster has never used."""
+        used = list_used_numbers(season.get_cluster(tag_id))
+        return cls(tag_id, day, max([0, *used, *(each.number for each in listed.fruitlets)]) + 1)
+
+
+def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
+    """Return a fruitlet's row on the list as it is now, or raise CommandRefusedError."""
+    if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
+        visit.check_not_exposing()
+    listed = visit.now.season.load_list(pick.tag_id, pick.day)
+    number = listed.numbers.get(pick.detection, pick.number) if pick.detection else pick.number
+    if (row := listed.find(number)) is None:
+        raise CommandRefusedError(f"Fruitlet {pick.number} is no longer on the list.")
+    return row
+
+
+def record_statement(
+    visit: OpenVisit,
+    pick: Pick,
+    kind: Callable[..., events.FruitletEvent],
+    **values: Any,  # noqa: ANN401
+) -> ListedFruitlet:
+    """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
+    season, row = visit.now.season, find_row(visit, pick)
+    ref = next(iter((*row.earlier_refs[-1:], *row.refs)), None)
+    where = visit.get_id_on(pick.day), pick.tag_id
+    seen_at = None if ref is None else locate_detection(season, ref)
+    event = kind(*where, number=row.number, seen_at=seen_at, **values)
+    if event not in season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent):
+        visit.store.append(event, *store_numbers(season, pick.tag_id, pick.day))
+    return row
+
+
+def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
+    """Record that a fruitlet has fallen or is hidden, unless a photo of that day contradicts it."""
+    row = find_row(visit, pick)
+    if row.presence is Presence.SIZED or (row.refs and answer is Answer.FALLEN):
+        raise CommandRefusedError(f"Fruitlet {row.number} is in a photo of this visit.")
+    if row.answer is answer:
+        raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
+    record_statement(visit, pick, events.Missing, answer=answer)
+    finish_if_done(visit)
+    return f"Fruitlet {row.number} was marked as {answer}."
+
+
+def mark_king(visit: OpenVisit, pick: Pick) -> str:
+    """Mark a fruitlet as its cluster's king (central) fruit, replacing an earlier choice."""
+    row = record_statement(visit, pick, events.KingChosen)
+    return f"Fruitlet {row.number} was marked as the king fruit."
+
+
+def strike(visit: OpenVisit, pick: Pick) -> str:
+    """Mark a fruitlet's detections of that day as not a fruitlet."""
+    season, row = visit.now.season, find_row(visit, pick)
+    if not row.refs:
+        raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
+    struck = [events.Struck(*locate_detection(season, ref), row.number) for ref in row.refs]
+    visit.store.append(*struck, *store_numbers(season, pick.tag_id, pick.day))
+    finish_if_done(visit)
+    return "Excluded because it is not a fruitlet."
+
+
+def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> Outcome:
+    """Add a fruitlet that the views missed, under the number from `Pick.of_new`.
+
+    Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
+    """
+    season, (tag_id, day) = visit.now.season, (pick.tag_id, pick.day)
+    scan, listed = season.get_scan(tag_id, day), season.load_list(tag_id, day)
+    if any(each.number == pick.number for each in scan.facts.all(events.Added)):
+        raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
+    if not scan.views:
+        raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
+    if diameter_mm is not None:
+        check_diameter(diameter_mm)
+        warning = FRUITLET_DIAMETER_MM.format_warning(diameter_mm)
+        visit.confirm(f"{warning} Continue?" if warning else "")
+    number = Pick.of_new(season, tag_id, day, listed).number  # A view may have taken the pick's.
+    added = events.Added(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
+    visit.store.append(added, *store_numbers(season, tag_id, day))
+    finish_if_done(visit)
+    message = "Added one more fruitlet, which the next views will look for."
+    if diameter_mm is not None:
+        message = f"Added a fruitlet measured by hand ({diameter_mm:.2f} mm)."
+    return Outcome(message, reopened=tag_id if day == visit.now.day else None)
+
+
+def match(visit: OpenVisit, pick: Pick, number: int) -> str:
+    """Say that a fruitlet is the one with a number. Its own confirms the match, and 0 undoes it."""
+    season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
+    listed = season.load_list(tag_id, day)
+    other = listed.find(number)
+    if number == 0 and row.refs and row.before:
+        fresh = Pick.of_new(season, tag_id, day, listed).number
+        stated = _renumber(season, tag_id, day, row, {row.number: fresh})
+    elif other is not None and (pair := _find_ends(row, other)) is not None:
+        earlier, today = pair
+        swap = {earlier.number: today.number, today.number: earlier.number}
+        stated = _renumber(season, tag_id, day, today, swap)
+        stated += confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
+    elif other is not None and other is not row and _may_be_one(row, other):
+        kept, merged = sorted((row, other), key=lambda each: each.number)
+        stated = _renumber(season, tag_id, day, merged, {merged.number: kept.number})
+    else:
+        raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
+    if not set(stated) <= set(season.get_cluster(tag_id).numbers) or row.number != number:
+        visit.store.append(*stated)
+    finish_if_done(visit)
+    return "Matched by hand." if number else "Unmatched by hand."
+
+
+def _find_ends(
+    one: ListedFruitlet, other: ListedFruitlet
+) -> tuple[ListedFruitlet, ListedFruitlet] | None:
+    """Return which of two rows has the earlier end of a match and which today's, if they have."""
+    return next(((a, b) for a, b in ((other, one), (one, other)) if a.before and b.refs), None)
+
+
+def _may_be_one(one: ListedFruitlet, other: ListedFruitlet) -> bool:
+    """Return whether both rows are in today's views, but never in the same one."""
+    views = [{ref.view for ref in each.refs} for each in (one, other)]
+    return all(views) and views[0].isdisjoint(views[1])
+
+
+def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | None) -> str:
+    """Give a photographed fruitlet the number on its marker, and record its caliper size if any.
+
+    A number that calipers have measured before matches it with that fruitlet. Any other renames it
+    on all visits. A likely mistake needs confirmation.
+    """
+    season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
+    if not row.refs:
+        raise CommandRefusedError("Select a fruitlet that is in this visit's photos first.")
+    if diameter_mm is not None:
+        check_diameter(diameter_mm)
+    listed = season.load_list(tag_id, day)
+    visit.confirm(" ".join(_iter_size_warnings(listed, row, number, diameter_mm)))
+    scans = season.get_cluster(tag_id).scans.values()
+    is_known = any(number in each.caliper_sheet for each in scans if each.day < day)
+    swap = {number: row.number, row.number: number}
+    stated = _renumber(season, tag_id, day, row, swap, since=day if is_known else date.min)
+    if diameter_mm is None:
+        visit.store.append(*stated)
+        return f"This is fruitlet {number}."
+    size = events.Calipered(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
+    visit.store.append(size, *stated)
+    return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
+
+
+def _iter_size_warnings(
+    listed: FruitletList, row: ListedFruitlet, number: int, calipers_mm: float | None
+) -> Iterator[str]:
+    """Yield a question if a number contradicts the operator, or a size contradicts the camera."""
+    if number != row.number and row.is_confirmed:
+        yield f"This fruitlet already has the number {row.number}. Change it to {number}?"
+    if (other := listed.find(number)) and other is not row and other.is_confirmed:
+        yield f"Another fruitlet already has the number {number}. Move it to this one?"
+    if calipers_mm is None:
+        return
+    camera_mm = row.diameter_mm or calipers_mm
+    if abs(calipers_mm - camera_mm) > max(MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm):
+        yield f"The camera measured {camera_mm:.2f} mm."
+        yield f"Is the caliper size really {calipers_mm:.2f} mm?"
+    elif warning := FRUITLET_DIAMETER_MM.format_warning(calipers_mm):
+        yield f"{warning} Continue?"
+
+
+def _renumber(
+    season: StoredSeason,
+    tag_id: int,
+    day: date,
+    row: ListedFruitlet,
+    changes: Mapping[int, int],
+    since: date | None = None,
+) -> list[events.Numbered]:
+    """Return the events that change numbers from a day on, and that confirm one row's new number.
+
+    `row` is of the list on `day`. The changes begin then, or `since` an earlier day.
+    """
+    changed = {
+        ref: changes[each.number]
+        for on, listed in season.load_lists(tag_id, day).by_day.items()
+        for each in listed.fruitlets
+        if on >= (since or day) and each.number in changes
+        for ref in each.refs
+    }
+    confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number])
+    places = {(each.capture, each.at_px) for each in confirmed}
+    others = store_numbers(season, tag_id, day, changed)
+    return [*confirmed, *(each for each in others if (each.capture, each.at_px) not in places)]
+
+
+def confirm_last_photos(
+    season: StoredSeason, tag_id: int, refs: tuple[DetectionRef, ...], number: int
+) -> list[events.Numbered]:
+    """Return the events that confirm a number for those detections that are of the last visit."""
+    last_day = season.captures[refs[-1].view].day if refs else None
+    return [
+        events.Numbered(*locate_detection(season, ref), tag_id, number, is_confirmed=True)
+        for ref in refs
+        if season.captures[ref.view].day == last_day
+    ]

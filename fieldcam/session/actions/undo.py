@@ -1,0 +1,88 @@
+"""Choosing the entry that an undo key means. `fold` decides what follows from that."""
+
+from collections.abc import Collection, Iterable
+
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry, Statement
+from fieldcam.journal.events import UndoScope
+from fieldcam.journal.season import Capture
+from fieldcam.session.actions import Outcome
+from fieldcam.session.actions.scans import SCAN_DONE
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.store import Store
+from fieldcam.types import Action, cluster_name
+
+PHOTO_UNDONE = "the photo was undone"
+
+
+def undo_last(visit: OpenVisit) -> Outcome:
+    """Undo the latest step since the visit began, and move to its cluster.
+
+    A step is a command, or a photo of the current open scan. Such a photo is rejected, and never
+    deleted. A scan that finished by itself is undone together with the step that completed it.
+    """
+    tag_id, steps = visit.now.tag_id, _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
+    label, photo = "", _find_open_photo(visit, tag_id, steps)
+    if photo is None and steps and steps[-1].reason == SCAN_DONE:
+        tag_id, label = _get_tag(visit, steps[-1]), revoke(visit.store, steps.pop())
+        photo = _find_open_photo(visit, tag_id, steps)
+    if photo is not None:
+        visit.store.append(events.Decided(photo.id, Action.RETAKE), why=PHOTO_UNDONE)
+        label = "the photo"
+    elif steps:
+        label = revoke(visit.store, steps[-1])
+        tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.
+    elif not label:
+        raise CommandRefusedError("There is nothing to undo.")
+    if tag_id is None:
+        return Outcome(f"Undone: {label}.")
+    visit.move_to(tag_id)
+    return Outcome(f"Undone: {label} on {cluster_name(tag_id)}.", reopened=tag_id)
+
+
+def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
+    """Undo the latest change to one cluster's fruitlets since the visit began."""
+    steps = _list_steps(visit, [UndoScope.FRUITLETS])
+    if (last := next((e for e in reversed(steps) if _get_tag(visit, e) == tag_id), None)) is None:
+        raise CommandRefusedError(
+            f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
+        )
+    return f"Undone: {revoke(visit.store, last)} on {cluster_name(tag_id)}."
+
+
+def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
+    """Return the entries whose command can be undone in one of these places."""
+    return [e for e in entries if e.events and e.events[0].undo and e.events[0].undo[0] in scopes]
+
+
+def revoke(store: Store, entry: Entry) -> str:
+    """Undo an entry, and return what its command is called."""
+    assert entry.events[0].undo is not None
+    store.append(events.Undone(entry.id))
+    return entry.events[0].undo[1]
+
+
+def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
+    """Return this device's undoable entries since the visit began, oldest first."""
+    entries, device = visit.now.season.entries, visit.store.identity.device
+    began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
+    own = (
+        each for each in entries[began:] if each.device == device and each.reason != PHOTO_UNDONE
+    )
+    return filter_undoable(own, scopes)
+
+
+def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
+    about = visit.now.season.locate(Statement(entry.events[0], entry))
+    return None if about is None else about.tag_id
+
+
+def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -> Capture | None:
+    """Return this device's last undecided photo of a cluster, if it is newer than all steps."""
+    since, device = steps[-1].logical_time if steps else 0, visit.store.identity.device
+    for each in reversed(visit.now.visit.captures):
+        is_own = each.entry.device == device and each.entry.logical_time > since
+        if is_own and each.tag_id == tag_id and each.action is None:
+            return each
+    return None

@@ -1,0 +1,234 @@
+"""Messages that a live walk sends to its listener from background threads."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import date
+from enum import Enum, auto
+
+from fieldcam.errors import FieldcamError
+from fieldcam.session.state import WalkState
+from fieldcam.types import ImageU8, SavedCapture, Verdict
+from fieldcam.types.aiming import Cue
+from fieldcam.types.scans import NextStep
+
+
+class Alternative(Enum):
+    """An alternative to a refused command. Screens supply the wording and the keys."""
+
+    SET_TAG_OR_RETAKE = auto()
+    RETAKE_OR_SET_TAG = auto()
+    MARK_EDGES = auto()
+    """Measure a fruitlet from its two edges on the Photo screen."""
+    ASSIGN_TREES = auto()
+    """Plan a route that assigns each tag to a tree."""
+
+
+@dataclass(frozen=True, slots=True)
+class DateChange:
+    """The date changed during a visit."""
+
+    visit_date: date
+    now: date
+
+
+@dataclass(frozen=True, slots=True)
+class CameraReady:
+    """The camera was opened."""
+
+    missed: str = ""
+    """The reason why a previously requested capture was missed, or empty."""
+    notes: tuple[str, ...] = ()
+    """Warnings reported by the camera."""
+
+
+@dataclass(frozen=True, slots=True)
+class CameraFailed:
+    """A capture failed."""
+
+    error: FieldcamError
+    lost: bool = True
+    """Whether the camera must be reopened. Otherwise only this capture was lost."""
+    is_repeated: bool = False
+    """Whether the camera failed in the same way after it was last opened."""
+
+
+@dataclass(frozen=True, slots=True)
+class PassStarted:
+    """The first view of a pass was saved, and the operator should swing the camera."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class PassEnded:
+    """A pass has all the views that it will get."""
+
+    tag_id: int
+    views: int
+
+
+@dataclass(frozen=True, slots=True)
+class Saved:
+    """A capture was durably saved."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    duration_ms: float
+    """The time from having the pair in memory until it was durable."""
+
+
+@dataclass(frozen=True, slots=True)
+class StorageFailed:
+    """A write failed. A capture is saved only if a `Saved` message was sent for it."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class CorruptionFound:
+    """Previously stored data is corrupted."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class PositionLost:
+    """Further captures will have no GPS position."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class VerdictReady:
+    """A saved capture was analyzed."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    verdict: Verdict
+    duration_ms: float
+    """The time from saving to the result."""
+    next_step: NextStep | None = None
+    """What the capture's scan needs now, if it is the one that the operator is at."""
+
+
+@dataclass(frozen=True, slots=True)
+class AnalysisFailed:
+    """The analysis of a saved capture failed. The capture is kept."""
+
+    capture: SavedCapture
+    tag_id: int | None
+    error: FieldcamError
+
+
+class SyncOutcome(Enum):
+    """How a sync to one remote ended."""
+
+    SENT = auto()
+    NO_NEW_PHOTOS = auto()
+    FAILED = auto()
+    CANCELED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class SyncResult:
+    """The result of a sync to one remote."""
+
+    target: str
+    outcome: SyncOutcome
+    photos: int = 0
+    """The number of photos sent, if the outcome is SENT."""
+    error: str = ""
+    """What went wrong and what to do, if the outcome is FAILED."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncEnded:
+    """A sync started in the app has ended, with one result for each remote."""
+
+    results: tuple[SyncResult, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class TaskFailed:
+    """A background task raised an unexpected exception; the walk continues."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class WalkCrashed:
+    """A thread that the walk needs has ended; the listener must end the program."""
+
+    error: FieldcamError
+
+
+@dataclass(frozen=True, slots=True)
+class Done:
+    """A command was executed."""
+
+    message: str
+
+
+@dataclass(frozen=True, slots=True)
+class Refused:
+    """A command was refused."""
+
+    message: str
+    alternative: Alternative | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ConfirmationRequested:
+    """A command runs only if the operator confirms it."""
+
+    message: str
+    confirm: Callable[[], None]
+
+
+@dataclass(frozen=True, slots=True)
+class DateConfirmationRequested:
+    """A capture is waiting for the operator to decide whether a new visit begins."""
+
+    day: DateChange
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Previewed:
+    """A preview frame taken while the operator aims."""
+
+    image: ImageU8
+    """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
+    cue: Cue
+
+
+@dataclass(frozen=True, slots=True)
+class PreviewStopped:
+    """The live preview has ended."""
+
+
+@dataclass(frozen=True, slots=True)
+class Changed:
+    """The walk's new state, sent after the messages that caused it."""
+
+    state: WalkState
+
+
+ShutterMessage = CameraReady | CameraFailed | Saved | StorageFailed | TaskFailed | WalkCrashed
+Message = (
+    ShutterMessage
+    | CorruptionFound
+    | PositionLost
+    | VerdictReady
+    | AnalysisFailed
+    | SyncEnded
+    | PassStarted
+    | PassEnded
+    | Done
+    | Refused
+    | ConfirmationRequested
+    | DateConfirmationRequested
+    | Previewed
+    | PreviewStopped
+    | Changed
+)
+Listener = Callable[[Message], None]

@@ -1,0 +1,195 @@
+"""The snapshot of a walk that the screens show."""
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import date
+from enum import StrEnum
+from pathlib import Path
+from typing import Self
+
+from fieldcam.calibration.history import find_current_calibration
+from fieldcam.errors import CorruptResultError, StorageError
+from fieldcam.journal.season import Capture
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.tracking.tracks import View
+from fieldcam.types import (
+    AnalysisResult,
+    ClusterState,
+    Detection,
+    EntryId,
+    GpsStatus,
+    Progress,
+    SavedCapture,
+    WalkRoute,
+)
+from fieldcam.types.scans import FruitletList
+from fieldcam.types.state import AnalysisStatus, CameraState
+
+
+class Stage(StrEnum):
+    """The analysis progress of a saved capture."""
+
+    ANALYZING = "analyzing"
+    ANALYZED = "read"
+    FAILED = "failed"
+    """The analysis failed. The capture is kept."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class DisplayedCapture:
+    """A capture as a screen draws it, with the numbers that its scan's list gives."""
+
+    capture: Capture
+    files: SavedCapture
+    """Its calibration is None if the images need no rectifying."""
+    view: View | None = None
+    """None until it has a readable result."""
+    numbers: Mapping[int, int] = field(default_factory=dict)
+    """The fruitlet's number by the detection's ID."""
+    failure: str = ""
+    """Why it has no view, if its analysis failed or its result is unreadable."""
+    reanalyzing: bool = False
+    """Whether the capture is being analyzed again, regardless of the earlier outcome."""
+
+    @classmethod
+    def load(cls, season: StoredSeason, capture: Capture) -> Self:
+        """Load a capture's result and numbers. This may track its cluster, so it can be slow."""
+        files, view, failure = season.locate_files(capture), None, capture.failure
+        if files.calibration is None and not season.is_simulated:
+            with suppress(StorageError):  # The walk reports unreadable calibrations itself.
+                files = replace(files, calibration=find_current_calibration(season.folder.path))
+        try:
+            view = season.load_view(capture) if capture.result else None
+        except CorruptResultError as error:
+            failure = error.message
+        shown = cls(capture, files, view, failure=failure)
+        return shown.with_list(season.load_list(capture.tag_id, capture.day)) if view else shown
+
+    def with_list(self, listed: FruitletList) -> Self:
+        """Return the capture with the numbers of a list of its own or a later day."""
+        own = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == self.id}
+        return replace(self, numbers=own)
+
+    @property
+    def id(self) -> EntryId:
+        """The capture's ID."""
+        return self.capture.id
+
+    @property
+    def result(self) -> AnalysisResult | None:
+        """The result, with the operator's outlines."""
+        return None if self.view is None else self.view.result
+
+    @property
+    def stage(self) -> Stage:
+        """The analysis stage. A failed capture that is being retried counts as analyzing."""
+        if self.view is not None:
+            return Stage.ANALYZED
+        return Stage.FAILED if self.failure and not self.reanalyzing else Stage.ANALYZING
+
+    @property
+    def target(self) -> list[Detection]:
+        """The detections that are on the list or, if none is, those of the photo's own choice."""
+        if self.view is None:
+            return []
+        return [each for each in self.view.fruitlets if each.id in self.numbers] or self.view.target
+
+
+@dataclass(frozen=True, slots=True)
+class WalkSummary:
+    """The totals of one visit."""
+
+    taken: int
+    """The number of clusters captured."""
+    retaken: int
+    """The number of captures retaken."""
+    skipped: int
+    """The number of clusters skipped."""
+    overridden_tags: tuple[int, ...]
+    """The tags of scans that were finished with a photo that is unusable or has no verdict."""
+    visited_before: bool
+    """Whether there is an earlier visit to compare with."""
+
+
+@dataclass(frozen=True, slots=True)
+class SyncProgress:
+    """The progress of a sync started by the operator."""
+
+    running: bool = False
+    done: int = 0
+    """The number of captures sent so far."""
+    total: int = 0
+    target: str = ""
+    error: str = ""
+    """The error message if a remote was unreachable or refused the sync."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class WalkState:
+    """The state of a walk through one block on one day."""
+
+    season: StoredSeason
+    """All that is known about the block. It is the same object until an event is stored."""
+    day: date
+    tag_id: int | None
+    """The current cluster. None if all clusters are done or a new one is to be learned."""
+    next_tag: int | None
+    """The cluster after the current one."""
+    progress: Progress | None
+    shown: DisplayedCapture | None
+    route: WalkRoute
+    fruitlets: FruitletList = field(default_factory=FruitletList)
+    """The current cluster's fruitlet list and the next step of its scan."""
+    tree: str = ""
+    """The label of the current tree, or empty if it is unknown."""
+    learning: bool = False
+    """Whether the next capture's tag is added to this tree's route."""
+    warnings: tuple[str, ...] = ()
+    """Warnings about the capture's tag."""
+    seconds_per_cluster: float | None = None
+    free_bytes: int = 0
+    space_warning: str = ""
+    """A warning if the rest of the route will not fit on the disk."""
+    waiting: int = 0
+    """The number of this visit's captures that are waiting for analysis."""
+    failed: int = 0
+    """The number of captures whose analysis failed. The operator can retry them."""
+    is_reopened: bool = False
+    """Whether the operator has asked for another view of a finished scan."""
+    camera: CameraState = CameraState.READY
+    camera_error: str = ""
+    """The camera's error message if the connection is lost."""
+    summary: WalkSummary | None = None
+    """The totals, once no cluster is left."""
+    camera_notes: tuple[str, ...] = ()
+    """Nonfatal warnings from opening the camera."""
+    uncalibrated: str = ""
+    """The reason why captures are saved but not analyzed. Empty if they are analyzed."""
+    gps: GpsStatus | None = None
+    """The GPS status, or None if there is no receiver."""
+    analysis: AnalysisStatus = field(default_factory=AnalysisStatus)
+    sync: SyncProgress = field(default_factory=SyncProgress)
+    unreadable: tuple[EntryId, ...] = ()
+    """The current cluster's captures whose result is missing or corrupted."""
+
+    @property
+    def block(self) -> str:
+        """The block's name."""
+        return self.season.block.name
+
+    @property
+    def simulated(self) -> bool:
+        """Whether the captures are rendered."""
+        return self.season.is_simulated
+
+    @property
+    def folder(self) -> Path:
+        """The data folder."""
+        return self.season.folder.path
+
+    @property
+    def cluster_state(self) -> ClusterState | None:
+        """The current cluster's state on the route, or None if there is no such cluster."""
+        stop = None if self.tag_id is None else self.route.find_stop(self.tag_id)
+        return None if stop is None else stop.state

@@ -1,1 +1,0 @@
-"""Database queries for the session, screens and reports."""

@@ -1,1 +1,0 @@
-"""The row types of the database, one dataclass per table."""

@@ -1,0 +1,261 @@
+"""Commands about one fruitlet: numbers, caliper sizes, matches, marks, and undoing them."""
+
+import math
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import later, made_view, ring
+from support.factories.results import encoded
+from support.requests import Request, apply, do, on, one_more, pick
+from support.scans import TAG_ID, add_views, finish
+from support.walks.live import make_walk_result
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+
+from fieldcam.dataset.forecast import build_record, load_clusters
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.fruitlets import (
+    Pick,
+    add_by_hand,
+    enter_size,
+    mark_king,
+    mark_missing,
+    match,
+    strike,
+)
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.undo import undo_fruitlets, undo_last
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import Answer, Presence, ReasonCode, Status
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+@pytest.fixture
+def first(made: StoredWalk) -> OpenVisit:
+    """An open scan of fruitlets 1, 2 and 3, which measure 9.0, 8.0 and 7.5 mm."""
+    return add_views(made, 0, ring()[:3], 0)
+
+
+@pytest.fixture
+def second(made: StoredWalk) -> OpenVisit:
+    """An open scan of six fruitlets that were all there on the visit before."""
+    finish(add_views(made, 0, ring()))
+    return add_views(made, 4, later(ring()), 0)
+
+
+def get_sizes(visit: OpenVisit) -> dict[int, float | None]:
+    return {each.number: each.diameter_mm for each in visit.now.load_list(TAG_ID).fruitlets}
+
+
+def get_caliper_sizes(visit: OpenVisit) -> dict[int, float | None]:
+    sheet = visit.now.season.get_scan(TAG_ID, visit.now.day).caliper_sheet
+    return {number: each.diameter_mm for number, each in sheet.items()}
+
+
+def get_forecast_input(visit: OpenVisit) -> list[list[float | str]]:
+    """Return each fruitlet's size, or else its state, on the visits that the forecast uses."""
+    season = visit.now.season
+    return [
+        [seen.diameter_mm or seen.presence for seen in each.sightings.values()]
+        for each in build_record(season, load_clusters(season)).fruitlets
+    ]
+
+
+@pytest.mark.parametrize("diameter_mm", [0.95, 95.0])
+def test_an_implausible_added_diameter_needs_confirmation(
+    first: OpenVisit, diameter_mm: float
+) -> None:
+    with pytest.raises(ConfirmationRequiredError):
+        apply(first, one_more(diameter_mm))
+    assert len(get_sizes(first)) == 3
+    apply(first, one_more(diameter_mm), confirmed=True)
+    assert get_sizes(first)[4] == diameter_mm
+
+
+def test_fruitlets_get_the_numbers_of_their_markers(first: OpenVisit) -> None:
+    assert apply(first, on(1, enter_size, 3, 9.25)) == "This is fruitlet 3, 9.25 mm by caliper."
+    assert apply(first, on(2, enter_size, 7, None)) == "This is fruitlet 7."
+    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 7.5, 3: 9, 7: 8}, {3: 9.25})
+    apply(first, on(3, enter_size, 3, 9.5))
+    assert get_caliper_sizes(first) == {3: 9.5}
+    for _ in range(3):
+        apply(first, do(undo_last))
+    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 9, 2: 8, 3: 7.5}, {})
+
+
+@pytest.mark.parametrize(
+    ("number", "sizes"), [(2, {1: 8, 2: 9, 3: 7.5}), (1, {2: 8, 3: 7.5, 4: 9})]
+)
+def test_changing_a_confirmed_number_needs_confirmation(
+    first: OpenVisit, number: int, sizes: dict[int, float]
+) -> None:
+    apply(first, on(1, enter_size, 1, 9.25))
+    change = on(number, enter_size, 1 if number == 2 else 4, None)
+    with pytest.raises(ConfirmationRequiredError):
+        apply(first, change)
+    assert get_sizes(first) == {1: 9, 2: 8, 3: 7.5}
+    apply(first, change, confirmed=True)
+    assert get_sizes(first) == sizes
+
+
+@pytest.mark.parametrize(("off_mm", "is_suspect"), [(2.9, False), (-2.9, False), (50.0, True)])
+def test_size_far_from_camera_size_is_confirmed_once(
+    first: OpenVisit, off_mm: float, is_suspect: bool
+) -> None:
+    request = on(1, enter_size, 1, 9 + off_mm)
+    if is_suspect:
+        with pytest.raises(ConfirmationRequiredError, match=r"measured 9\.00 mm"):
+            apply(first, request)
+        assert get_caliper_sizes(first) == {}
+    apply(first, request, confirmed=is_suspect)
+    assert get_caliper_sizes(first) == {1: 9 + off_mm}
+
+
+@pytest.mark.parametrize(
+    "request_",
+    [
+        *(on(1, enter_size, 1, size_mm) for size_mm in (0.0, 101.0, math.nan)),
+        *(one_more(size_mm) for size_mm in (0.0, math.nan)),
+        on(9, enter_size, 1, 9.0),
+        on(9, mark_king),
+        on(9, strike),
+        on(1, mark_king, tag_id=12),
+        on(1, match, 9),
+        on(1, match, 2),
+        on(1, match, 0),
+    ],
+)
+def test_invalid_commands_store_nothing(first: OpenVisit, request_: Request) -> None:
+    version = first.store.journal.version
+    with pytest.raises(CommandRefusedError):
+        apply(first, request_)
+    assert first.store.journal.version == version
+
+
+def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None:
+    before = get_sizes(finish(second))
+    apply(second, do(go_to, TAG_ID))
+    assert apply(second, on(1, match, 2)) == "Matched by hand."
+    assert get_sizes(second) == before | {1: before[2], 2: before[1]}
+    assert get_forecast_input(second)[:2] == [[9, before[2]], [8.5, before[1]]]
+    assert apply(second, do(undo_last)) == "Undone: the match on tag 11."
+    assert get_sizes(second) == before
+
+
+def test_unmatched_fruitlet_is_new_and_the_old_one_is_missing(second: OpenVisit) -> None:
+    before = get_sizes(second)
+    assert apply(second, on(1, match, 0)) == "Unmatched by hand."
+    assert get_sizes(second) == before | {1: None, 7: before[1]}
+
+
+def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
+    made: StoredWalk, second: OpenVisit
+) -> None:
+    made.accept(second.id, 12)
+    before = finish(second).now.load_list(TAG_ID)
+    for request in (
+        do(go_to, TAG_ID),
+        on(1, match, 2),
+        on(3, enter_size, 3, 9.5),
+        on(1, mark_king, tag_id=12),
+        on(1, mark_king),
+        one_more(8.0),
+    ):
+        apply(second, request)
+    undone = [apply(second, do(undo_fruitlets, TAG_ID)) for _ in range(4)]
+    labels = "the added fruitlet", "the king fruit", "the caliper size", "the match"
+    assert undone == [f"Undone: {label} on tag 11." for label in labels]
+    with pytest.raises(CommandRefusedError, match="tag 11 have no change to undo"):
+        apply(second, do(undo_fruitlets, TAG_ID))
+    assert second.now.load_list(TAG_ID) == before
+    assert second.now.load_list(12).fruitlets[0].marks == ("king",)
+
+
+def test_a_cluster_has_one_king(first: OpenVisit) -> None:
+    for number in (1, 3):
+        apply(first, on(number, mark_king))
+    assert [each.marks for each in first.now.load_list(TAG_ID).fruitlets] == [(), (), ("king",)]
+
+
+@pytest.mark.parametrize("is_rejected", [False, True])
+def test_fruitlet_added_by_hand_outlives_an_unusable_last_photo(
+    made: StoredWalk, first: OpenVisit, is_rejected: bool
+) -> None:
+    blurred = make_walk_result(TAG_ID, 3, Status.RETAKE, ReasonCode.BLURRED)
+    made.store.save_result(made.take(first.id, TAG_ID).key, encoded(blurred), 1.0)
+    for request in (one_more(8.25), *[do(retake)] * is_rejected):
+        apply(first, request)
+    assert "4 of 4 fruitlets" in apply(first, do(finish_scan))
+    assert get_forecast_input(first) == [[9], [8], [7.5], [8.25]]
+
+
+@pytest.mark.parametrize(("answer", "on_tree"), [(None, 5), (Answer.HIDDEN, 6), (Answer.FALLEN, 5)])
+def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
+    made: StoredWalk, answer: Answer | None, on_tree: int
+) -> None:
+    """Only without an answer is the new fruitlet taken to be the lost one."""
+    finish(add_views(made, 0, ring()[:5]))
+    visit = OpenVisit(made.store, made.visit(4))
+    result = made_view(
+        "", [*later(ring(without=1)[:4]), replace(ring()[5], diameter_mm=7.4)]
+    ).result
+    assert result.tag is not None
+    result = replace(result, tag=replace(result.tag, id=TAG_ID), window=None)
+    made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
+    if answer is not None:
+        apply(visit, on(3, mark_missing, answer))
+    apply(visit, do(finish_scan))
+    present = [each for each in get_forecast_input(visit) if each[-1] is not Presence.FALLEN]
+    listed = visit.now.load_list(TAG_ID)
+    assert listed.on_tree == len(present) == on_tree
+    assert listed.fruitlets[2].found_as == (None if answer else 6)
+
+
+@pytest.mark.parametrize(
+    ("command", "arguments"),
+    [
+        (mark_missing, [Answer.FALLEN]),
+        (mark_missing, [Answer.HIDDEN]),
+        (mark_king, []),
+    ],
+)
+def test_repeated_answer_changes_nothing_more(
+    made: StoredWalk, command: Callable[..., str], arguments: list[object]
+) -> None:
+    finish(add_views(made, 0, ring()))
+    visit = add_views(made, 4, later(ring()[:4]), 0)
+    check_repeat(visit, do(command, pick(visit, 6), *arguments))
+
+
+@pytest.mark.parametrize(
+    ("command", "arguments"), [(strike, []), (match, [2]), (match, [0]), (enter_size, [2, 9.5])]
+)
+def test_repeated_correction_changes_nothing_more(
+    second: OpenVisit, command: Callable[..., str], arguments: list[object]
+) -> None:
+    check_repeat(second, do(command, pick(second, 1), *arguments))
+
+
+def test_repeated_key_on_a_first_visit_changes_nothing_more(first: OpenVisit) -> None:
+    check_repeat(first, do(strike, pick(first, 2)))
+    assert get_sizes(first) == {1: 9, 3: 7.5}
+    new = Pick.of_new(first.now.season, TAG_ID, FIRST_DAY, first.now.load_list(TAG_ID))
+    check_repeat(first, do(add_by_hand, new, 8.0))
+
+
+def check_repeat(visit: OpenVisit, request: Request) -> None:
+    before = visit.now.load_list(TAG_ID)
+    apply(visit, request)
+    once = visit.now.load_list(TAG_ID)
+    with suppress(CommandRefusedError):
+        apply(visit, request)
+    assert visit.now.load_list(TAG_ID) == once != before

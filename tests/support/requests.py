@@ -1,0 +1,84 @@
+"""What a screen asks of a walk, as values that a test can send, parametrize and compare."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from datetime import date
+from typing import Any
+
+from fieldcam.session.actions import Outcome
+from fieldcam.session.actions.fruitlets import Pick, add_by_hand
+from fieldcam.session.interface import Walk
+from fieldcam.session.visit import OpenVisit
+
+Command = Callable[..., str | Outcome]
+
+
+@dataclass(frozen=True)
+class Request:
+    """A call of one method of `Walk`."""
+
+    method: str
+    arguments: tuple[Any, ...] = ()
+
+    def send(self, walk: Walk) -> None:
+        getattr(walk, self.method)(*self.arguments)
+
+
+def ask(method: str, *arguments: object) -> Request:
+    return Request(method, arguments)
+
+
+def do(command: Command, *arguments: object) -> Request:
+    return ask("do", command, *arguments)
+
+
+SHOOT, REFRESH, RESTART = ask("shoot"), ask("refresh"), ask("restart_analysis")
+START_PREVIEW, STOP_PREVIEW = ask("set_preview", True), ask("set_preview", False)
+
+
+def pick(
+    visit: OpenVisit, number: int | None, tag_id: int | None = None, day: date | None = None
+) -> Pick:
+    """Name a fruitlet as a screen would, by default the current cluster's first unsettled one."""
+    tag_id, day = visit.require_tag() if tag_id is None else tag_id, day or visit.now.day
+    listed = visit.now.season.load_list(tag_id, day)
+    row = next(iter(listed.unsettled), None) if number is None else listed.find(number)
+    return Pick.of(tag_id, day, row) if row else Pick(tag_id, day, number or 0)
+
+
+def on(
+    number: int | None,
+    command: Command,
+    *arguments: object,
+    tag_id: int | None = None,
+    day: date | None = None,
+) -> Request:
+    """Request a command about the fruitlet that has a number when the command runs."""
+    return do(lambda visit: command(visit, pick(visit, number, tag_id, day), *arguments))
+
+
+def one_more(diameter_mm: float | None = None) -> Request:
+    """Request that a fruitlet be added by hand to the current scan."""
+
+    def add(visit: OpenVisit) -> Outcome:
+        now, tag_id = visit.now, visit.require_tag()
+        new = Pick.of_new(now.season, tag_id, now.day, now.load_list(tag_id))
+        return add_by_hand(visit, new, diameter_mm)
+
+    return do(add)
+
+
+def apply(visit: OpenVisit, request: Request, confirmed: bool = False) -> str:
+    """Run a command without a walk's threads, and return its message."""
+    command, *arguments = request.arguments
+    visit.is_confirmed = confirmed
+    outcome: str | Outcome = visit.store.transact(command, visit, *arguments)
+    return outcome if isinstance(outcome, str) else outcome.message
+
+
+def by_number(requests: Iterable[Request]) -> list[Request]:
+    """Replace each `Pick` with the number of its fruitlet."""
+    return [
+        ask(each.method, *(a.number if isinstance(a, Pick) else a for a in each.arguments))
+        for each in requests
+    ]

@@ -1,0 +1,56 @@
+"""A block with every kind of event."""
+
+from datetime import date
+
+from fieldcam.journal import events as e
+from fieldcam.types import Answer, Flag, ReasonCode, Setting, Status
+from fieldcam.types.accuracy import AccuracyOutcome
+from support.factories.results import encoded, made_fruitlet
+from support.sync import POSITION
+from support.walks.live import make_walk_result
+from support.walks.stored import FIRST_DAY, StoredWalk
+
+HOSTILE = "'; DROP TABLE journal; --\0\t\\N \N{GREEN APPLE}"
+
+
+def add_every_kind(walk: StoredWalk) -> None:
+    """Store two visits with at least one event of each kind that is still in force."""
+    store, block, first, later = walk.store, walk.block, walk.visit(), walk.visit(4)
+    one, two = walk.accept(first, 11, position=POSITION), walk.accept(later, 11, fruitlets=4)
+    other, failed, blurred = walk.accept(first, 12), walk.take(later, 21), walk.take(first, 22)
+    flawed = make_walk_result(22, 3, Status.RETAKE, ReasonCode.BLURRED)
+    store.save_result(blurred.key, encoded(flawed), 400.0)
+    again = store.save_result(other, encoded(make_walk_result(12, 4)), 400.0, is_comparison=True)
+    calibration = store.save_calibration(b"a calibration")
+    for event in (
+        e.SignedIn(),
+        e.DeviceNamed(store.identity.device, "Crew 1"),
+        e.WalkOpened(block, later),
+        e.AccuracyChecked(calibration.name, AccuracyOutcome.PASS, 20.0, 12, 0.4, 0.9),
+        e.BlockDescribed(block, "'; DROP TABLE journal; --", "Fuji", 2026),
+        e.BlockRenamed(block, "North"),
+        e.BlockMerged(block, None),
+        e.RoutePlanned(block, (21, 11, 12, 22)),
+        e.SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 90.0),
+        e.SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 70.0, "tree 1"),
+        e.Sprayed(block, FIRST_DAY, "NAA", "10 ppm"),
+        e.VisitRedated(later, date(2026, 5, 26)),
+        e.Moved(later, 21),
+        e.VisitNoted(first, "Windy."),
+        e.Skipped(first, 21),
+        e.Added(first, 11, number=9, diameter_mm=8.0),
+        e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
+        e.KingChosen(first, 11, number=2),
+        e.Calipered(later, 12, number=1, diameter_mm=14.0),
+        e.CalipersFinished(later, 12),
+        e.AnalysisFailure(failed.key, "AnalysisError", "The analysis crashed."),
+        e.ResultChosen(other, again.file.name),
+        e.TagCorrected(other, 12),
+        e.PhotoNoted(one, HOSTILE),
+        e.Outlined(one, made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))),
+        e.TargetChosen(two, (100, 100)),
+        e.Struck(other, (100, 100), 4),
+        e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
+    ):
+        store.append(event)
+    store.append(e.Undone(store.append(e.Skipped(later, 22))))
