@@ -133,11 +133,11 @@ def _get_photo(correction: Correction) -> EntryId | None:
 
 def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]:
     for scan in (scan for visit in season.visits.values() for scan in visit.scans):
-        sizes = scan.facts.all(events.Calipered)
+        sizes = {n: each.diameter_mm for n, each in scan.caliper_sheet.items() if each.diameter_mm}
         listed = season.load_list(scan.tag_id, scan.day) if sizes and scan.views else FruitletList()
-        for each in sizes:
-            if (row := listed.find(each.number)) and row.refs and row.diameter_mm:
-                yield row.diameter_mm, each.diameter_mm
+        for number, size_mm in sizes.items():
+            if (row := listed.find(number)) and row.refs and row.diameter_mm:
+                yield row.diameter_mm, size_mm
 
 
 def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:

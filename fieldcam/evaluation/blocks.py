@@ -25,7 +25,6 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
-from fieldcam.journal import events
 from fieldcam.journal.season import Season
 from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.session.caliper_sheet import build_caliper_record
@@ -187,8 +186,10 @@ def _describe_entered_sizes(season: Season, table: BlockRecord) -> str:
     known = {(each.tag_id, each.fruitlet): each.sightings for each in table.fruitlets}
     other = missing = 0
     scans = (scan for visit in season.visits.values() for scan in visit.scans)
-    for scan, size in ((s, each) for s in scans for each in s.facts.all(events.Calipered)):
-        seen = known.get((scan.tag_id, str(size.number)), {}).get(scan.day)
+    for scan, (number, size) in ((s, each) for s in scans for each in s.caliper_sheet.items()):
+        seen = known.get((scan.tag_id, str(number)), {}).get(scan.day)
+        if size.diameter_mm is None:
+            continue
         if seen is None or seen.diameter_mm is None:
             missing += 1
         elif abs(seen.diameter_mm - size.diameter_mm) > SAME_MM:

@@ -480,14 +480,20 @@ class Missing(FruitletEvent, frozen=True, kw_only=True):
 
 
 class Calipered(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet was measured with calipers. This and `Missing` replace each other."""
+    """A fruitlet was measured with calipers.
+
+    A size that was entered by number replaces `Missing`, and the reverse. One that was entered for
+    a fruit in a photo stays with that fruit if its number is corrected.
+    """
 
     undo = UndoScope.FRUITLETS, "the caliper size"
     diameter_mm: Millimeters
 
     @property
     def fact(self) -> str:
-        return f"fruitlet {self.number}"
+        if self.seen_at is None:
+            return f"fruitlet {self.number}"
+        return f"the size at pixel {self.seen_at[1]} of photo {self.seen_at[0][:8]}"
 
     def describe(self) -> str:
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"

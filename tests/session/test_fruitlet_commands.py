@@ -259,3 +259,20 @@ def check_repeat(visit: OpenVisit, request: Request) -> None:
     with suppress(CommandRefusedError):
         apply(visit, request)
     assert visit.now.load_list(TAG_ID) == once != before
+
+
+def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second: OpenVisit) -> None:
+    camera_mm = second.now.load_list(TAG_ID).fruitlets[2].diameter_mm
+    for request in (
+        on(3, mark_king),
+        on(3, enter_size, 3, 9.0),
+        on(3, match, 1),
+        on(3, enter_size, 3, 9.5),
+    ):
+        apply(second, request, confirmed=True)
+    rows, sheet = (
+        second.now.load_list(TAG_ID).fruitlets,
+        second.now.season.get_scan(TAG_ID, second.now.day).caliper_sheet,
+    )
+    assert [(each.number, each.diameter_mm) for each in rows if each.marks] == [(1, camera_mm)]
+    assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}

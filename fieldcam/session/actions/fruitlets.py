@@ -65,7 +65,7 @@ def record_statement(
 ) -> ListedFruitlet:
     """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
     season, row = visit.now.season, find_row(visit, pick)
-    ref = next(iter((*row.earlier_refs[-1:], *row.refs)), None)
+    ref = next(iter((*row.refs, *row.earlier_refs[-1:])), None)
     where = visit.get_id_on(pick.day), pick.tag_id
     seen_at = None if ref is None else locate_detection(season, ref)
     event = kind(*where, number=row.number, seen_at=seen_at, **values)
@@ -78,7 +78,8 @@ def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
     """Record that a fruitlet has fallen or is hidden, unless a photo of that day contradicts it."""
     row = find_row(visit, pick)
     if row.presence is Presence.SIZED or (row.refs and answer is Answer.FALLEN):
-        raise CommandRefusedError(f"Fruitlet {row.number} is in a photo of this visit.")
+        why = "is in a photo of" if row.refs else "has a size on"
+        raise CommandRefusedError(f"Fruitlet {row.number} {why} this visit.")
     if row.answer is answer:
         raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
     record_statement(visit, pick, events.Missing, answer=answer)
@@ -185,7 +186,8 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     if diameter_mm is None:
         visit.store.append(*stated)
         return f"This is fruitlet {number}."
-    size = events.Calipered(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
+    where, seen_at = (visit.get_id_on(day), tag_id), locate_detection(season, row.refs[0])
+    size = events.Calipered(*where, number=number, seen_at=seen_at, diameter_mm=diameter_mm)
     visit.store.append(size, *stated)
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
 
