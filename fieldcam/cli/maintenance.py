@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 VERIFY_SUMMARY = "check all stored files, records and results without changing them"
 REPAIR_HINT = (
-    "Restore the files from a copy of this data folder. Run `fieldcam recover` to repair"
-    " the database."
+    "Run `fieldcam recover` to repair the log and the database. Restore other files from a copy"
+    " of this data folder."
 )
 BACKUP_HINT = "Run `fieldcam backup` to this folder again, on the machine that has the data."
 MAX_SHOWN = 10
@@ -90,7 +90,7 @@ def _format_verification(found: VerifyReport) -> Iterator[str]:
     checked = format_count(found.files, "file")
     if found.entries:
         checked += f" and {format_count(found.entries, 'record')}"
-    yield f"Checked {checked}. {'All are intact.' if found.is_ok else ''}".rstrip()
+    yield f"Checked {checked}." + " All are intact." * (found.is_ok and not found.notes)
 
 
 def _verification_to_dict(found: VerifyReport) -> dict[str, object]:

@@ -108,7 +108,7 @@ def connect_read_only(path: Path, busy_timeout_s: float = BUSY_TIMEOUT_S) -> Dat
         except sqlite3.OperationalError:
             # SQLite cannot share a WAL without write access to the folder. If there is no WAL,
             # there is no writer, and the file can be treated as immutable.
-            if _has_usable_wal(path):
+            if _has_usable_wal(path) or not path.exists():
                 raise
             return _open_read_only(path, "immutable=1", busy_timeout_s)
 
@@ -258,7 +258,7 @@ def _to_storage_error(path: Path, error: sqlite3.DatabaseError) -> StorageError 
         )
     if code in _NO_SHARED_MEMORY or family == sqlite3.SQLITE_PROTOCOL:
         return _make_wal_error(path)
-    if family in _CORRUPT:
+    if family in _CORRUPT or str(error).startswith("no such table"):
         return make_corruption_error(path)
     if family in _UNWRITABLE:
         return StorageError(

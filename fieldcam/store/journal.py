@@ -6,6 +6,7 @@ loss of either one, each gets the entries that only the other has. That is all o
 """
 
 import os
+import re
 import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -402,3 +403,9 @@ def _append(database: Database, log: Path, entries: Sequence[SignedEntry]) -> No
         if is_new:
             system.flush_folder(log.parent)
     database.execute("REPLACE INTO progress VALUES ('log_bytes', ?)", [get_log_bytes(log)])
+
+
+def check_schema(database: Database) -> None:
+    """Raise CorruptDatabaseError if one of the journal's tables is missing."""
+    for name in re.findall(r"CREATE TABLE (\w+)", " ".join(_SCHEMA)):
+        fetch_rows(database, f"SELECT 1 FROM {name} LIMIT 1")

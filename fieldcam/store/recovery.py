@@ -4,7 +4,7 @@ Opening a store already completes the log and the database from each other. All 
 repair is a database with corrupted pages or rows, which is set aside and built again from the log.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -53,6 +53,7 @@ from fieldcam.store.store import (
     now,
     open_read_only,
 )
+from fieldcam.store.tables import mark_tables_stale
 from fieldcam.types import DataKind, EntryId
 
 NEWEST = 10
@@ -61,6 +62,7 @@ MAX_LOST = 2
 """The number of recent captures that may lack their files without stopping the app."""
 CLOCK_TOLERANCE = timedelta(minutes=2)
 MAX_NAMED = 5
+PULL_HINT = "`fieldcam sync --pull` restores those that were synced."
 RESTORE_HINT = "Restore them from a copy of this data folder. The measured sizes are kept."
 
 ProgressWrapper = Callable[[Sequence[Path]], Iterable[Path]]
@@ -163,7 +165,10 @@ def _format_reconciled(found: Reconciled) -> Iterator[str]:
     if found.into_log:
         yield f"Records restored to {LOG_NAME} from the database: {found.into_log:,}."
     if found.damaged_lines:
-        yield f"Lines of {LOG_NAME} that are cut off or damaged: {found.damaged_lines:,}."
+        yield (
+            f"Lines of {LOG_NAME} that are cut off or damaged: {found.damaged_lines:,}. If the"
+            f" database was lost too, so are their records and any later ones. {PULL_HINT}"
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,18 +217,23 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     if lacking := len(ids - logged):
         messages.append(f"{LOG_NAME} lacks {format_count(lacking, 'record')} of the database.")
     if absent:
-        messages.append(
-            f"{format_count(absent, 'record')} of the journal never arrived or were lost."
-        )
-    spare = [e for e in present if e.name not in needed and FileRole.of(e.name) is FileRole.IMAGE]
-    notes = list(_format_reconciled(Reconciled(damaged_lines=damaged)))
-    if spare:
-        notes.append(
-            f"Images that belong to no photo, because saving was interrupted: {len(spare)}."
-        )
+        messages.append(f"Records that never arrived or were lost: {absent:,}. {PULL_HINT}")
+    notes = [
+        *_format_reconciled(Reconciled(damaged_lines=damaged)),
+        *_format_spare(present, needed),
+    ]
     return VerifyReport(
         len(present), len(ids), tuple(filter(None, found)), tuple(messages), tuple(notes)
     )
+
+
+def _format_spare(present: Iterable[Path], needed: Container[str]) -> Iterator[str]:
+    spare = [e for e in present if e.name not in needed and FileRole.of(e.name) is FileRole.IMAGE]
+    if spare:
+        yield (
+            f"Images that belong to no photo: {len(spare)}. An interrupted save leaves one or two."
+            f" If there are more, records were lost. {PULL_HINT}"
+        )
 
 
 def _check_database(file: Path) -> list[str]:
@@ -231,7 +241,8 @@ def _check_database(file: Path) -> list[str]:
     with closing(connect_read_only(file)) as database:
         check_pages(database, is_thorough=True)
         if not journal.has_schema(database):
-            return []
+            return [f"{file.name} is empty."]
+        journal.check_schema(database)
         index = Journal(database)
         corrupt, lost = index.iter_corrupt_ids(), index.count_lost_rows()
         messages = [f"Record {key} in {file.name} does not match its checksum." for key in corrupt]
@@ -265,6 +276,7 @@ def recover(path: Path) -> list[str]:
             raise StorageBusyError(
                 f"Another fieldcam process has {path} open.", "Close it, then recover the folder."
             )
+        had_database = find_database(path).is_file()
         old = _set_aside_if_corrupt(find_database(path))
     with Store(open_data_folder(path, kind), DiskSpace(path)) as store:
         messages = [] if old is None else [f"The old database was saved as {old.name}."]
@@ -277,12 +289,14 @@ def recover(path: Path) -> list[str]:
         if store.reconciled == Reconciled():
             store.reconciled = store.reconcile()
         is_intact = not (messages or store.reconciled.into_database or store.reconciled.into_log)
-        messages += ["The database is intact."] * is_intact + run_startup_check(store)
+        messages += ["The database is intact."] * (is_intact and had_database) + run_startup_check(
+            store
+        )
         if absent := store.journal.count_missing():
-            messages.append(
-                f"Records that are still missing: {absent:,}. `fieldcam sync --pull` restores"
-                " those that were synced."
-            )
+            messages.append(f"Records that are still missing: {absent:,}. {PULL_HINT}")
+        needed = {each.name for each in store.journal.list_files()}
+        messages += _format_spare(store.objects.iter_paths(), needed)
+        mark_tables_stale(store)
         found = (check_file(store, each.name, each.entry) for each in store.journal.list_files())
         for each in dict.fromkeys(filter(None, found)):
             messages.append(f"{each.name} ({each.belongs_to}) is {each.fault}.")
@@ -310,7 +324,7 @@ def _infer_data_kind(path: Path) -> DataKind:
 def _set_aside_if_corrupt(file: Path) -> Path | None:
     """Rename a corrupted database with its write-ahead log, and return its new path."""
     with suppress(CorruptDatabaseError):
-        if not file.is_file() or not _check_database(file):
+        if not journal.get_log_bytes(file) or not _check_database(file):
             return None
     names = (file.with_name(f"{file.name}.old-{number}") for number in count(1))
     old = next(each for each in names if not each.exists())

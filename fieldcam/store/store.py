@@ -454,8 +454,8 @@ def open_read_only(path: Path) -> StoreReader:
     check_journal_exists(folder := open_existing_folder(path))
     file, log, database = find_database(path), path / LOG_NAME, None
     with ExitStack() as opened:
-        # On a read-only disk, SQLite cannot open a file that still has a write-ahead log.
-        with suppress(*([] if os.access(path, os.W_OK) else [StorageError])):
+        # On a full or read-only disk, SQLite cannot open a file that still has a write-ahead log.
+        with suppress(StorageFullError if os.access(path, os.W_OK) else StorageError):
             database = (
                 opened.enter_context(connect_read_only(file, READER_TIMEOUT_S))
                 if file.exists()

@@ -71,6 +71,7 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
         sheet = season.get_scan(tag_id, day).caliper_sheet
         for each in listed.fruitlets:
             source = SizeSource.CAMERA if each.refs else SizeSource.CALIPERS
+            by_hand = sheet.get(each.number) if each.refs else each
             yield _locate(season, day, tag_id) | {
                 "number": each.number,
                 "state": each.presence.value,
@@ -78,7 +79,7 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
                 "sd_mm": each.sd_mm,
                 "rate_mm_per_day": each.rate_mm_per_day,
                 "measured_by": None if each.diameter_mm is None else source.value,
-                "calipers_mm": sheet[each.number].diameter_mm if each.number in sheet else None,
+                "calipers_mm": by_hand and by_hand.diameter_mm,
                 "match_confidence": each.confidence if each.before and each.refs else None,
                 "found_as": each.found_as,
                 "answer": each.answer and each.answer.value,
@@ -303,3 +304,14 @@ def open_with_tables(path: Path, kind: DataKind | None = None) -> Iterator[Store
             update_tables(store)
         except FieldcamError as error:
             logging.getLogger(__name__).warning("The SQL tables were not updated: %s", error)
+
+
+def mark_tables_stale(store: Store) -> None:
+    """Make the next update write every row again, in case another program has changed some."""
+
+    def forget() -> None:
+        _prepare(store.database, [block.id for block in store.load_catalog().blocks])
+        store.database.execute("DELETE FROM progress WHERE name <> 'log_bytes'")
+        store.database.execute("UPDATE lists SET rows_key = ''")
+
+    store.transact(forget)

@@ -18,9 +18,11 @@ from support.walks.stored import (
     FIRST_DAY,
     StoredWalk,
     delete_database,
+    forget_caches,
     raw_pair,
     read_files,
     save,
+    select,
     small_store,
     tamper,
 )
@@ -267,3 +269,39 @@ def test_database_of_other_program_is_unchanged(
     with pytest.raises(StorageError, match="not a fieldcam database"):
         open_folder(folder)
     assert read_files(folder) == before
+
+
+@pytest.mark.parametrize("table", ["progress", "devices", "journal", "files", "ingested_logs"])
+def test_dropped_table_is_corruption_that_recover_repairs(folder: Path, table: str) -> None:
+    before = read_season(folder)
+    tamper(folder, f"DROP TABLE {table}")
+    assert not verify_folder(folder).is_ok
+    recover(folder)
+    assert verify_folder(folder).is_ok and read_season(folder) == before
+
+
+def test_reading_creates_no_database(folder: Path) -> None:
+    delete_database(folder)
+    forget_caches()
+    with open_read_only(folder) as store:
+        store.choose_season(None).load_lists(11)
+    assert not (folder / DATABASE_NAME).exists()
+
+
+def test_recover_writes_edited_tables_again(folder: Path) -> None:
+    counts = []
+    for statements in ((), ("DELETE FROM fruitlets WHERE tag = 11",)):
+        tamper(folder, *statements)
+        recover(folder)
+        with open_store(folder) as store:
+            update_tables(store)
+            counts.append(select(store, "SELECT count(*) FROM fruitlets"))
+    assert counts[0] == counts[1]
+
+
+def test_loss_of_the_newest_records_is_not_called_intact(folder: Path, capsys: Capture) -> None:
+    delete_database(folder)
+    (folder / LOG_NAME).unlink()
+    messages = " ".join(recover(folder))
+    _, out, _ = run(capsys, "verify", folder)
+    assert all("intact" not in each and "--pull" in each for each in (messages, out))

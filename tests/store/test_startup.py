@@ -193,4 +193,4 @@ def test_images_of_an_interrupted_save_are_kept(tmp_path: Path) -> None:
             save(store, raw_pair())
         assert run_startup_check(store) == [] and len(list(store.objects.iter_paths())) == 2
     found = verify_folder(tmp_path)
-    assert found.is_ok and "interrupted: 2" in found.notes[0]
+    assert found.is_ok and "no photo: 2" in found.notes[0]
