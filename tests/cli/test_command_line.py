@@ -205,3 +205,8 @@ def test_the_installed_command_gives_its_exit_status() -> None:
 
 def test_network_notice_says_that_real_fruitlets_are_untested() -> None:
     assert "not yet been checked against calipers" in BUNDLED_NETWORKS_NOTICE
+
+
+def test_doctor_refuses_a_folder_of_an_old_version(tmp_path: Path) -> None:
+    (tmp_path / "fieldcam-data.json").write_text('{"kind": "field"}')
+    assert doctor.check_data_folder(tmp_path).health is doctor.Health.BAD
