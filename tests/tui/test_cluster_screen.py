@@ -11,7 +11,14 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
-from fieldcam.journal.events import Decided, PhotoNoted, Skipped
+from fieldcam.journal.events import (
+    Calipered,
+    CalipersFinished,
+    Decided,
+    KingChosen,
+    PhotoNoted,
+    Skipped,
+)
 from fieldcam.session.actions.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
 from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.actions.undo import undo_fruitlets
@@ -144,8 +151,8 @@ def test_cluster_without_a_photo_and_block_without_a_route(past: Past) -> None:
             await driven.press("escape")
             route = replace(past.state.route, stops=())
             await open_cluster(driven, replace(past.state, season=season, tag_id=None, route=route))
-            await driven.press("n", "n")
-            assert ("Tag 1" in driven.text or "Tag 2" in driven.text) is (season is not SEASON)
+            await driven.press("n")
+            assert ("Tag" in driven.read("TopBar")) is (season is not SEASON)
 
     assert not drive(SMALL, script).walk.asked
 
@@ -167,3 +174,16 @@ def test_cluster_without_a_photo_and_block_without_a_route(past: Past) -> None:
 def test_agreement_line_text(found: list[tuple[float, float]], phrase: str) -> None:
     assert format_agreement(found) == phrase
     assert len(phrase) <= 78
+
+
+def test_mark_is_shown_on_a_cluster_without_photos(past: Past) -> None:
+    at = past.made.visit(2), 22
+    past.made.store.append(
+        Calipered(*at, number=1, diameter_mm=9.0), CalipersFinished(*at), KingChosen(*at, number=1)
+    )
+
+    async def script(driven: AppDriver) -> None:
+        await open_cluster(driven, replace(past.state, season=past.made.season, tag_id=22))
+        assert "king" in driven.read("#fruitlets")
+
+    drive(SMALL, script)

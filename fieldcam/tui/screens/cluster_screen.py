@@ -262,11 +262,13 @@ class ClusterScreen(Page):
 def _list_notes(history: ClusterHistory) -> dict[int, str]:
     """Return by number what was entered about the displayed visit's fruitlets, or is asked."""
     notes = {}
-    for each in history.fruitlets.fruitlets if history.fruitlets.used else ():
+    for each in history.fruitlets.fruitlets:
         size_mm = (
-            history.calipers[each.number].diameter_mm if each.number in history.calipers else None
+            history.calipers[each.number].diameter_mm
+            if each.number in history.calipers and each.refs
+            else None
         )
-        is_asked = not (each.is_settled or each.refs)
+        is_asked = bool(history.fruitlets.used) and not (each.is_settled or each.refs)
         parts = (
             *each.marks,
             size_mm and f"caliper {size_mm:.2f}",
