@@ -6,10 +6,15 @@ import pytest
 from support.factories.states import AIM, verdict
 from support.requests import do
 from support.screens import SMALL, AppDriver, drive, until
+from textual.binding import Binding
 
 from fieldcam.session.actions.navigation import skip_cluster
 from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.actions.undo import undo_last
+from fieldcam.tui.app import FieldcamApp
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.screens.cluster_screen import ClusterScreen
+from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.types import Status
 
 PLAIN = (
@@ -67,3 +72,11 @@ def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) 
 
     drive(SMALL, script)
     assert bool(exits) is ended
+
+
+@pytest.mark.parametrize("screen", [ClusterScreen, WalkScreen], ids=["Cluster", "Walk"])
+def test_no_correction_takes_a_general_key(screen: type[FullScreen]) -> None:
+    general = {each.key for each in Binding.make_bindings(FieldcamApp.BINDINGS)}
+    own = Binding.make_bindings(screen.BINDINGS)
+    changing = {e.key for e in own if e.action.partition("(")[0] in screen.DATA_ACTIONS}
+    assert changing and not changing & general
