@@ -476,7 +476,7 @@ def test_flash_is_off_during_preview(bench: Bench) -> None:
 
 def test_invalid_settings_are_rejected_before_opening(bench: Bench) -> None:
     bench.write("exposure = 3\n")
-    with pytest.raises(CameraSettingsError, match="exposure_us"):
+    with pytest.raises(CameraSettingsError, match="unknown field `exposure`"):
         bench.finder.open_rig()
 
 

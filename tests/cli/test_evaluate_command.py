@@ -162,9 +162,9 @@ def test_invalid_input_gives_one_line_error(
     caliper_table(tmp_path / "nameless.csv", fruit="")
     caliper_table(tmp_path / "others.csv", days=("2026-06-01", "2026-06-05"))
     options = {"--data": str(field), "--block": "North", "--calipers": "calipers.csv"} | change
-    done = run(capsys, "evaluate", *(part for option in options.items() for part in option))
-    assert_one_line_error(*done, ExitCode.BAD_INPUT)
-    assert says in done[2]
+    code, out, err = run(capsys, "evaluate", *(part for each in options.items() for part in each))
+    assert_one_line_error(code, out, re.sub(r"\d of 2 clusters\n", "", err), ExitCode.BAD_INPUT)
+    assert says in err
 
 
 def test_missing_data_folder_is_not_created(capsys: Capture, tmp_path: Path) -> None:

@@ -27,5 +27,5 @@ def run(capsys: Capture, *argv: object) -> tuple[int, str, str]:
 def assert_one_line_error(code: int, out: str, err: str, expected: ExitCode) -> None:
     assert code == expected
     assert out == ""
-    assert err.startswith("fieldcam: ") and err.endswith((".\n", "?\n"))
+    assert err.startswith("fieldcam: ") and err.endswith((".\n", "?\n")), err
     assert len(err.splitlines()) == 1 and "Traceback" not in err
