@@ -5,6 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+import numpy as np
+import numpy.typing as npt
+
 from fieldcam.types.images import Calibration, DisparityWindow, Ellipse, FloatMap, Mask, Points
 
 PointPx = tuple[float, float]
@@ -102,6 +105,15 @@ class TagPose:
     def range_mm(self) -> float | None:
         """The depth of the tag's center, or None without a calibration."""
         return None if self.translation_mm is None else self.translation_mm[2]
+
+    @property
+    def up(self) -> npt.NDArray[np.float64]:
+        """The (3,) camera axis that points most nearly to the card's top, also in portrait."""
+        lower_left, lower_right, upper_right, upper_left = np.array(self.corners_px)
+        x, y = upper_left + upper_right - lower_left - lower_right
+        return np.array(
+            [np.sign(x), 0, 0] if abs(x) > abs(y) else [0, 1 if y > 0 else -1, 0], np.float64
+        )
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -305,11 +305,6 @@ def tag_distance_mm(members: Floats, tag: Floats) -> float:
     return distance_mm * (SINGLE_FACTOR if len(members) == 1 else 1)
 
 
-def get_hanging_point_mm(tag_mm: Sequence[float]) -> tuple[float, float, float]:
-    """Return where a card is tied on, given its tag's center. Its cluster is near that point."""
-    return tag_mm[0], tag_mm[1] - HANGING_MM, tag_mm[2]
-
-
 def _find_communities(
     points: Floats, nodes: Sequence[int], tau_mm: float, seed: int
 ) -> list[list[int]]:

@@ -47,7 +47,7 @@ With this value the stereo network sees fruitlets at the size used in training, 
 range.
 """
 EXTRA_HEIGHT_MM = 22.0
-"""The height that is added above the square, because cards hang below their clusters."""
+"""What is added beyond the card's top edge, because most cards hang below their clusters."""
 STEREO_MARGIN_MM = 30.0
 """The margin around the detections in which depth shows whether a missing fruitlet is occluded."""
 SHIFT_FRACTION = 1 / 3
@@ -70,7 +70,8 @@ def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height
         return whole
     px_per_mm, half_px = calibration.px_per_mm(range_mm), _side_px(range_mm, calibration) / 2
     square, aim_px = Region.around([tag.center_px], half_px), (width_px / 2, height_px / 2)
-    regions = [replace(square, y0=square.y0 - round(EXTRA_HEIGHT_MM * px_per_mm))]
+    x, y, _ = EXTRA_HEIGHT_MM * px_per_mm * tag.up
+    regions = [square, Region.around([(tag.center_px[0] + x, tag.center_px[1] + y)], half_px)]
     if math.dist(aim_px, tag.center_px) < half_px:
         regions.append(Region.around([aim_px], AIM_REACH_MM * px_per_mm))
     x0, y0, x1, y1 = zip(*map(astuple, regions), strict=True)

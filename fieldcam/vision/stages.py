@@ -23,6 +23,7 @@ from fieldcam.types import (
     TagPose,
 )
 from fieldcam.vision.clustering import (
+    HANGING_MM,
     PAPER_CLOUDS,
     PAPER_CLUSTERS,
     CloudParameters,
@@ -32,7 +33,6 @@ from fieldcam.vision.clustering import (
     compute_cloud,
     find_clusters,
     find_target_cluster,
-    get_hanging_point_mm,
     merge_split_clusters,
     reclaim_fruitlets,
 )
@@ -171,7 +171,7 @@ class Stages:
             members = ([instances[placed[n]] for n in group] for group in found)
             best = int(np.argmin([task.distance_from_center_px(each) for each in members]))
         elif tag is not None and (tag_mm := tag.translation_mm) is not None:
-            anchor_mm = tag_mm if is_paper else get_hanging_point_mm(tag_mm)
+            anchor_mm = np.add(tag_mm, 0 if is_paper else HANGING_MM * tag.up).tolist()
             best = find_target_cluster(found, centroids, anchor_mm)
         if best is not None and not is_paper:
             found = reclaim_fruitlets(found, best, centroids, limits.reclaim_mm)

@@ -438,3 +438,14 @@ def test_unusable_span_is_an_input_error(span_px: SpanPx) -> None:
     pipeline, _ = opened(draw(NEAR, wall_mm=900.0))
     with pytest.raises(InputError):
         pipeline.analyze(coordinate_pair(), CAMERA, manual_px=[span_px])
+
+
+@pytest.mark.parametrize("quarters", range(4))
+def test_search_reaches_beyond_the_top_of_the_card_however_the_camera_is_held(
+    quarters: int,
+) -> None:
+    corners_px = np.roll([(700, 560), (740, 560), (740, 520), (700, 520)], -quarters, axis=0)
+    tag = TagPose(1, (720.0, 540.0), tuple(map(tuple, corners_px)), (0.0, 0.0, 600.0), None, 50.0)
+    region = get_tag_region(tag, Calibration(1440, 1080, 1717.0, 720.0, 540.0, 60.0), 1440, 1080)
+    up_left_down_right = 540 - region.y0, 720 - region.x0, region.y1 - 540, region.x1 - 720
+    assert np.argmax(up_left_down_right) == quarters
