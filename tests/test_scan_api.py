@@ -57,7 +57,7 @@ def test_scans_give_growth_rates(scan: fieldcam.Scan, pipeline: FakePipeline, pa
     rates = [each["rate_mm_per_day"] for each in second.to_records()]
     assert rates == pytest.approx([GROWN / 2] * 6)
     located = [bool(each.expectation and each.expectation.cluster_mm) for each in pipeline.asked]
-    assert located == [False, True, True, False]
+    assert located == [False, True, False, False], "the first and the third view are wide"
 
 
 @pytest.mark.parametrize(("orbit_deg", "tag_id"), [(40, 18), (0, 17)], ids=["other tag", "repeat"])

@@ -439,6 +439,19 @@ class CalipersFinished(ScanEvent, frozen=True):
         return "measured with calipers"
 
 
+class ClusterConfirmed(ScanEvent, frozen=True):
+    """The listed fruitlets are the tag's cluster, which the tracker had doubted."""
+
+    undo = UndoScope.FRUITLETS, "the answer"
+
+    @property
+    def fact(self) -> str:
+        return "the cluster"
+
+    def describe(self) -> str:
+        return "cluster confirmed"
+
+
 class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
     """A statement about one fruitlet of the scan's list."""
 

@@ -44,8 +44,8 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Finish or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
-        "Tag {items} has a fruitlet that was not seen, and nobody has said why.",
-        "Say whether it had fallen.",
+        "Tag {items} has an open question about a lost fruitlet or the right cluster.",
+        "Look at its photos, and answer it.",
     ),
     Code.BARE_TREE: (
         "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",

@@ -294,6 +294,7 @@ def _build_input(
         added={each.number: each.diameter_mm for each in scan.facts.all(events.Added)},
         calipers=scan.caliper_sheet if scan.is_calipered and not own else None,
         is_finished=scan.is_finished,
+        is_confirmed=scan.facts.last(events.ClusterConfirmed) is not None,
     )
 
 

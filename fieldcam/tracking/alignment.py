@@ -9,7 +9,9 @@ total weight of the hypotheses that contain it, so it reflects every rival expla
 Arrays have hypotheses (H), points of the first set (N) and points of the second (M) as their axes.
 """
 
+import math
 from dataclasses import dataclass, fields
+from functools import cache
 from typing import Self
 
 import numpy as np
@@ -29,6 +31,8 @@ TAIL_DEGREES = 6.0
 """The degrees of freedom of all errors, which follow Student's t because a few are gross."""
 MANUAL_LOG_ODDS = 200.0
 """The log odds of a match that the operator made, which outweigh any geometry."""
+ORBIT_STEP_DEG = 31.0
+"""The spacing of the rotations from which the search begins."""
 NO_TAG_SD_MM = 30.0
 """The uncertainty of a cluster's position if there is no tag to place it."""
 _CROSS = np.array([[0, 0, 0, 0, 0, 1, 0, -1, 0], [0, 0, -1, 0, 0, 0, 1, 0, 0],
@@ -51,10 +55,10 @@ class PointSet:
 class Motion:
     """How a cluster may have moved relative to the camera. `_sd` is a standard deviation."""
 
-    yaws_deg: tuple[float, ...]
-    """The equally likely turns about the vertical, if the tag's rotation is no guide."""
+    orbits_deg: tuple[float, ...]
+    """How far the camera may have moved around it, in any direction, if the tag is no guide."""
     rotation_sd_rad: float
-    """The rotation about each axis in addition to one of those turns."""
+    """The rotation about each axis in addition to one of those moves."""
     tag_weight: float
     """The probability that the cluster has turned with its tag instead."""
     tag_rotation_sd_rad: float
@@ -154,13 +158,13 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
 
 def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Motion) -> _Hypotheses:
     """Return one hypothesis for each likely rotation, with the cluster placed by its tag."""
-    yaws = np.array(motion.yaws_deg)[:, None]
-    rotations = Rotation.from_euler("y", yaws, degrees=True).as_matrix()
-    weights, sds = np.full(len(yaws), 1 / len(yaws)), np.full(len(yaws), motion.rotation_sd_rad)
+    rotations = _list_orbits(motion.orbits_deg)
+    weights = np.full(len(rotations), 1 / len(rotations))
+    sds = np.full(len(rotations), motion.rotation_sd_rad)
     one, other = first.tag, second.tag
     if one and other and one.rotation and other.rotation:
         with_tag = np.array(other.rotation) @ np.array(one.rotation).T
-        rotations = np.concatenate([rotations, with_tag[None]])
+        rotations = np.concatenate([_find_grip(with_tag) @ rotations, with_tag[None]])
         weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
         sds = np.append(sds, motion.tag_rotation_sd_rad)
     if one and other and one.translation_mm and other.translation_mm:
@@ -183,6 +187,28 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
         np.full(len(weights), motion.log_scale),
         lever * variances[:, None] @ lever.mT,
     )
+
+
+def _find_grip(with_tag: F64) -> F64:
+    """Return the (3, 3) quarter turns about the optical axis that a tag's rotation contains.
+
+    A card swings, but it does not turn on its side, so the camera was held another way.
+    """
+    roll_rad = math.atan2(with_tag[1, 0] - with_tag[0, 1], with_tag[0, 0] + with_tag[1, 1])
+    quarters = round(roll_rad / (math.pi / 2))
+    return np.asarray(Rotation.from_euler("z", 90 * quarters, degrees=True).as_matrix())
+
+
+@cache
+def _list_orbits(angles_deg: tuple[float, ...]) -> F64:
+    """Return (K, 3, 3) rotations that tilt the optical axis by each angle, in all directions."""
+    rings = [(each, round(2 * math.pi * each / ORBIT_STEP_DEG) or 1) for each in angles_deg]
+    turns = [
+        angle_deg * np.array([math.cos(azimuth), math.sin(azimuth), 0])
+        for angle_deg, count in rings
+        for azimuth in np.linspace(0, 2 * math.pi, count, endpoint=False)
+    ]
+    return np.asarray(Rotation.from_rotvec(turns, degrees=True).as_matrix())
 
 
 def _extend(

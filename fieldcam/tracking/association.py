@@ -13,6 +13,7 @@ import numpy as np
 
 from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
+    UNMATCHED,
     Matching,
     Motion,
     PointSet,
@@ -23,10 +24,10 @@ from fieldcam.tracking.fusion import Spot, Survey, compare_appearance, list_size
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import Sighting, TagPose
 
-BENT_SD_MM = 3.3
+BENT_SD_MM = 3.8
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
-BETWEEN_VISITS = Motion((0,), 0.35, 0.25, 0.4, 12.0)
-SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.028, 0.02
+BETWEEN_VISITS = Motion((0,), 0.4, 0.3, 0.42, 15.0)
+SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.034, 0.017
 """The relative daily growth of the distances between fruitlet centers."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
 """The weight, mean and standard deviation of the rates of stalled and of growing fruitlets."""
@@ -34,8 +35,12 @@ SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 SEEN_AGAIN, SEEN_AGAIN_IN_ONE_VIEW = 0.87, 0.7
 """The probability that a scan, or a single view, shows a fruitlet that had not fallen before."""
-NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 2e-6, 3e-5, 1e-7
+NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 1.2e-6, 6e-5, 1e-7
 """The density of unknown fruitlets in the cluster, around it, and where the operator points."""
+APPEARANCE_KEPT = 0.5
+"""The weight of appearance relative to that within a visit, because the approach differs."""
+CHANCE_PER_MM3, MIN_FIT_LOG_ODDS = 9e-6, 1.5
+"""The density of another cluster's fruitlets, and the odds that a visit needs against that one."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -87,7 +92,7 @@ def match_visit(
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(
         np.outer(seen / (1 - seen), 1 / densities)
     )
-    log_odds += compare_appearance(predicted, predicted, spots, survey.chosen)
+    log_odds += APPEARANCE_KEPT * compare_appearance(predicted, predicted, spots, survey.chosen)
     for column, row in confirmed.items():
         log_odds[:, column] = -np.inf
         if row is not None:
@@ -99,10 +104,26 @@ def match_visit(
     return match_points(before, now, log_odds, motion)
 
 
+def is_same_cluster(matching: Matching, expected: int, survey: Survey) -> bool:
+    """Return whether a survey fits the `expected` fruitlets better than another cluster would.
+
+    All clusters look much alike, so this is asked only if at least two fruitlets have no match.
+    """
+    matched = int((matching.partners != UNMATCHED).sum())
+    counts = expected, len(survey.chosen)
+    if min(counts) < 2 or max(counts) - matched < 2:
+        return True
+    # One view cannot show that the missing ones have fallen, so they count against it.
+    compared = max(matched, expected) if len(survey.poses) == 1 else matched
+    by_chance = compared * math.log(CHANCE_PER_MM3 / NEW_PER_MM3)
+    return matching.log_evidence - by_chance >= MIN_FIT_LOG_ODDS
+
+
 def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
     if spot.is_manual:
         return POINTED_PER_MM3
-    return NEW_PER_MM3 if spot in survey.chosen else NEIGHBOR_PER_MM3
+    own = survey.membership.get(spot, 0.0)
+    return 1 / (own / NEW_PER_MM3 + (1 - own) / NEIGHBOR_PER_MM3)
 
 
 def _compute_growth_log_odds(predicted: Sequence[Prediction], spots: Sequence[Spot]) -> F64:

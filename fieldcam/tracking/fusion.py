@@ -1,18 +1,21 @@
 """Fusion of one visit's views into a single 3D survey of a cluster and its neighbors.
 
-Each view is aligned with what the earlier ones showed. Its detections then join the spots that they
-match, or become new spots. The survey's frame is the camera frame of its first view.
+The views are put in an order that depends only on their content, from the middle of the pass
+outward, and each is aligned with those before it. Each is then taken out and matched again with all
+the others, which corrects the early matches. The survey's frame is the mean of the camera frames.
 """
 
 import math
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from itertools import product
+from statistics import median
 from typing import Protocol
 
 import numpy as np
+from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.alignment import (
     IDENTITY,
@@ -24,6 +27,7 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
+from fieldcam.tracking.membership import Cues, weigh_membership
 from fieldcam.tracking.tracks import F64, Sized, StoredNumber, View, combine_views
 from fieldcam.types import (
     Detection,
@@ -44,13 +48,13 @@ TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
 SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.5, 1.3), (1.0, 2.0), (1.5, 20.0)
 """The position errors of a detection across and along its line of sight."""
-NEIGHBOR_SWAY_MM = 4.0
-"""The movement of other spurs relative to the cluster between two views, along each axis."""
-BETWEEN_VIEWS = Motion(tuple(range(-100, 101, 20)), 0.2, 0.8, 0.17, 5.0)
+SWAY_MM = 2.0
+"""The movement of a fruitlet relative to the others between two views, along each axis."""
+BETWEEN_VIEWS = Motion((0, 30, 60), 0.3, 0.9, 0.25, 6.0)
 SEEN_AGAIN = 0.75
 """The probability that a view shows a fruitlet that another view showed."""
-NEW_PER_MM3, CLUSTER_PER_MM3 = 6e-6, 4e-5
-"""The density of fruitlets that a further view reveals, and of those in any cluster."""
+NEW_PER_MM3 = 6e-6
+"""The density of the fruitlets that a further view reveals."""
 SIZE_SPREAD_MM = 4.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
@@ -59,21 +63,16 @@ APPEARANCE_WEIGHT, NEUTRAL_COSINE = 6.0, 0.1
 
 On rendered tuning clusters the slope was 8 to 12. It is lowered because it rests on renders.
 """
-MIN_FIT_LOG_ODDS = 2.0
-"""The evidence that a view without a tag needs to count as one of this cluster."""
+MIN_FIT_LOG_ODDS = 6.0
+"""The evidence that a view without a tag needs. No other cluster reached it in 160 trials."""
+MIN_COMPARABLE = 3
+"""With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
 MIN_FUSED_PROBABILITY = 0.7
 """A detection whose best explanation is less probable is left out rather than misplaced."""
 ON_SIGHT_MM, MAX_DEPTH_ERROR_MM, SAME_WIDTH = 3.0, 70.0, 0.15
 """A detection with a wrong depth is this near its fruitlet across and along its line of sight, and
 its width in the image is right to this fraction.
 """
-REACH_MM = 30.0
-"""A fruitlet this near the center of a cluster belongs to it, even if no view said so."""
-MAX_GAP_MM = 52.0
-"""The widest gap between two fruitlets of one cluster, which is the length of two stalks."""
-HANGING_MM, AIM_WEIGHT = 10.0, 0.7
-"""How far above a tag its cluster tends to be, and the weight of the aim relative to the tag."""
-MAX_TAG_MM = 150.0
 
 
 class Described(Protocol):
@@ -137,7 +136,7 @@ class Spot:
     @property
     def is_fruit(self) -> bool:
         """Whether a view or the operator is sure of it, or two views saw it faintly."""
-        found = [each.fruitlet for each in self.detections if each.fruitlet.range_mm is not None]
+        found = [each.fruitlet for each in self.detections]
         is_clear = any(each.cluster is not None or each.in_target for each in found)
         return self.is_manual or is_clear or sum(each.diameter_mm is not None for each in found) > 1
 
@@ -147,101 +146,75 @@ class Survey:
     """The spots that one visit's usable views show."""
 
     poses: tuple[tuple[View, Pose], ...] = ()
-    """Each usable view, with the transform from the survey's frame to its camera's."""
+    """Each usable view as it was taken, with the transform from the survey's frame to its own."""
     spots: tuple[Spot, ...] = ()
-
-    @property
-    def tag(self) -> TagPose | None:
-        """The tag in the survey's frame."""
-        return self.poses[0][0].result.tag if self.poses else None
+    has_misfit: bool = False
+    """Whether a view was left out because it shows the tag beside other fruit."""
 
     @cached_property
+    def tag(self) -> TagPose | None:
+        """The tag with its mean pose in the survey's frame, because the card swings."""
+        read = [
+            (tag, pose) for view, pose in self.poses if (tag := view.result.tag) and tag.rotation
+        ]
+        if not read:
+            return None
+        centers_mm = [pose.invert(np.array(tag.translation_mm)) for tag, pose in read]
+        turns = Rotation.from_matrix(
+            [pose.rotation.T @ np.array(tag.rotation) for tag, pose in read]
+        )
+        x, y, z = np.mean(centers_mm, axis=0).tolist()
+        rows = tuple((a, b, c) for a, b, c in turns.mean().as_matrix().tolist())
+        return replace(read[0][0], translation_mm=(x, y, z), rotation=rows)
+
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the operator chose the cluster in one of the views."""
+        return any(view.cluster is not None for view, _ in self.poses)
+
+    @property
+    def membership(self) -> dict[Spot, float]:
+        """The probability that each spot that is fruit is the cluster's, by this visit alone."""
+        return self._weighed[0]
+
+    @property
     def chosen(self) -> list[Spot]:
         """The spots of the cluster that the tag, the aim and the operator point to."""
-        cores = [
-            self._get_spots(view, view.target) for view, _ in self.poses if view.cluster is not None
-        ]
-        if cores := list(filter(None, cores)):
-            return self.complete(cores[-1])
-        manual = [spot for spot in self.spots if spot.is_manual]
-        candidates = (self.complete(core) for core in self._iter_photo_clusters())
-        costs = {
-            tuple(each): self._compute_distance_mm(each)
-            for each in candidates
-            if any(spot.is_fruit for spot in each)
-        }
-        best = min(costs, key=costs.__getitem__, default=())
-        return self.complete(best if costs.get(best, math.inf) < MAX_TAG_MM else manual)
+        return self._weighed[1]
 
     def complete(self, core: Collection[Spot]) -> list[Spot]:
-        """Return the cluster that some spots are part of, in order of appearance.
+        """Return the likeliest cluster that some spots are part of."""
+        return self._weigh(core)[1]
 
-        Another spot joins if it is among them, or if most views that show it cluster it with them
-        and the cluster does not become too wide.
-        """
-        if not core:
-            return [spot for spot in self.spots if spot.is_manual]
-        own = Counter(
-            (each.view, each.fruitlet.cluster)
-            for spot in core
-            for each in spot.detections
-            if each.fruitlet.cluster is not None
-        )
-        # Each view's cluster is the one that holds most of the core.
-        best = {view: cluster for (view, cluster), _ in reversed(own.most_common())}
-        voted = [spot for spot in self.spots if spot in core or _count_votes(spot, best) > 0]
-        center_mm = np.median([spot.center_mm for spot in voted], axis=0)
+    @cached_property
+    def _weighed(self) -> tuple[dict[Spot, float], list[Spot]]:
+        corrected = (view for view, _ in reversed(self.poses) if view.cluster is not None)
+        refs = next(({DetectionRef(v.id, each.id) for each in v.target} for v in corrected), set())
+        return self._weigh([spot for spot in self.spots if refs.intersection(spot.refs)])
 
-        members = list(core)
-        for spot in sorted(self.spots, key=lambda spot: math.dist(spot.center_mm, center_mm)):
-            is_near = math.dist(spot.center_mm, center_mm) < REACH_MM
-            is_voted = spot in voted and _measure_excess_mm([spot], members) == 0
-            if spot.is_fruit and (is_near or is_voted):
-                members.append(spot)
-        return [spot for spot in self.spots if spot in members or spot.is_manual]
-
-    def _iter_photo_clusters(self) -> Iterator[list[Spot]]:
-        for view, _ in self.poses:
-            for cluster in sorted({f.cluster for f in view.fruitlets if f.cluster is not None}):
-                yield self._get_spots(view, [f for f in view.fruitlets if f.cluster == cluster])
-
-    def _get_spots(self, view: View, fruitlets: Sequence[Detection]) -> list[Spot]:
-        refs = {DetectionRef(view.id, each.id) for each in fruitlets}
-        return [spot for spot in self.spots if refs.intersection(spot.refs)]
-
-    def _compute_distance_mm(self, cluster: Sequence[Spot]) -> float:
-        """Return how far a cluster is from the tag and from where the views were aimed."""
-        centers_mm = np.array([spot.center_mm for spot in cluster])
-        center_mm, distances_mm = centers_mm.mean(axis=0), []
+    def _weigh(self, core: Collection[Spot]) -> tuple[dict[Spot, float], list[Spot]]:
+        if not (fruit := [spot for spot in self.spots if spot.is_fruit or spot in core]):
+            return {}, []
+        cameras_mm, sights = [], []
         for view, pose in self.poses:
-            camera, seen_mm = view.result.calibration, pose.apply(center_mm)
-            aside_px = camera.project(seen_mm) - np.array(camera.size_px) / 2
-            distances_mm.append(np.linalg.norm(aside_px) / camera.px_per_mm(float(seen_mm[2])))
-        from_tag_mm = 0.0
-        if self.tag is not None and self.tag.translation_mm is not None:
-            anchor_mm = np.array(self.tag.translation_mm) - (0, HANGING_MM, 0)
-            nearest_mm = np.linalg.norm(centers_mm - anchor_mm, axis=1).min()
-            from_tag_mm = (nearest_mm + math.dist(center_mm, anchor_mm)) / 2
-        distance_mm = (from_tag_mm + AIM_WEIGHT * np.mean(distances_mm)) / (1 + AIM_WEIGHT)
-        # A lone fruitlet is more often a stray than a whole cluster.
-        distance_mm *= 1 + 0.4 / len(cluster) ** 2
-        return float(distance_mm + _measure_excess_mm(cluster, cluster))
-
-
-def _measure_excess_mm(some: Sequence[Spot], others: Sequence[Spot]) -> float:
-    """Return by how much two spots are farther apart than fruitlets of one cluster can be."""
-    apart_mm = max(math.dist(a.center_mm, b.center_mm) for a, b in product(some, others))
-    diameter_mm = max(spot.sighting.diameter_mm or 0.0 for spot in (*some, *others))
-    return max(apart_mm - MAX_GAP_MM - diameter_mm, 0.0)
-
-
-def _count_votes(spot: Spot, clusters: dict[View, int]) -> float:
-    """Count the views that put a spot in their cluster, less half of those that do not."""
-    return sum(
-        1 if each.fruitlet.cluster == clusters.get(each.view) else -0.5
-        for each in spot.detections
-        if each.fruitlet.cluster is not None
-    )
+            camera = view.result.calibration
+            ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
+            cameras_mm.append(pose.invert(np.zeros(3)))
+            sights.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
+        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
+        found = weigh_membership(
+            np.array([each.center_mm for each in fruit]),
+            median(each.sighting.diameter_mm or TYPICAL_DIAMETER_MM for each in fruit),
+            Cues(tag_mm, np.array(cameras_mm), np.array(sights)),
+            np.array([each in core for each in fruit]),
+        )
+        # A fruit that the operator pointed at is a member, but says nothing about the others.
+        manual = [spot for spot in fruit if spot.is_manual]
+        members = [
+            s for s, is_in in zip(fruit, found.is_member, strict=True) if is_in or s in manual
+        ]
+        probabilities = dict(zip(fruit, found.probabilities.tolist(), strict=True))
+        return probabilities | dict.fromkeys(manual, 1.0), members
 
 
 def is_sound(view: View) -> bool:
@@ -272,39 +245,142 @@ def list_distinct(views: Sequence[View]) -> list[View]:
 def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
-    Views without a tag come last, because they count only if they clearly fit the others.
+    Their order changes no spot. If they show two clusters, the one with more views counts, or else
+    the one that was seen first.
     """
-    usable = list_distinct([view for view in views if is_sound(view)])
-    return _fuse(tuple(sorted(usable, key=lambda view: view.result.tag is None)))
+    return _fuse_larger_group(tuple(list_distinct([view for view in views if is_sound(view)])))
 
 
 @lru_cache(maxsize=32)
-def _fuse(views: tuple[View, ...]) -> Survey:
-    """Add the last view to the cached survey of the others, so that a new view costs one match."""
-    if not views:
-        return Survey()
-    survey, view = _fuse(views[:-1]), views[-1]
-    found = locate_detections(view)
+def _fuse_larger_group(views: tuple[View, ...]) -> Survey:
+    def rank(survey: Survey) -> tuple[int, int]:
+        return len(survey.poses), -min((views.index(view) for view, _ in survey.poses), default=0)
+
+    survey = _fuse(views)
+    rest = [view for view in views if view not in dict(survey.poses)]
+    if any(view.result.tag for view in rest):
+        survey = max(survey, _fuse(rest), key=rank)
+    poses, spots = dict(survey.poses), []
+    for spot in survey.spots:
+        as_taken = sorted(spot.detections, key=lambda each: views.index(each.view))
+        spots.append(replace(spot, detections=tuple(as_taken)))
+    has_misfit = any(view.result.tag and view not in poses for view in views)
+    return Survey(tuple((v, poses[v]) for v in views if v in poses), tuple(spots), has_misfit)
+
+
+def _fuse(views: Sequence[View]) -> Survey:
+    found, survey = {view: locate_detections(view) for view in _sort_from_middle(views)}, Survey()
+    for view, detections in found.items():
+        survey = _add_view(survey, view, detections)
+    for view, detections in found.items() if len(found) > 2 else ():
+        survey = _add_view(_remove_view(survey, view), view, detections)
+    return _center_frame(Survey(survey.poses, _repair_depths(survey.spots, dict(survey.poses))))
+
+
+def _sort_from_middle(views: Sequence[View]) -> list[View]:
+    """Sort views by their angle from the others around the tag. Those without one come last."""
+    sights = {}
+    for view in views:
+        if (tag := view.result.tag) is not None and tag.rotation is not None:
+            sight_mm = np.array(tag.translation_mm) @ np.array(tag.rotation)
+            sights[view] = sight_mm / np.linalg.norm(sight_mm)
+
+    def rank(view: View) -> tuple[bool, float, int, list[tuple[float, float]]]:
+        apart = (
+            sum(math.dist(sights[view], e) for e in sights.values()) if view in sights else math.inf
+        )
+        centers_px = sorted(each.center_px for each in view.fruitlets)
+        return not centers_px, round(apart, 6), -len(centers_px), centers_px
+
+    return sorted(views, key=rank)
+
+
+def _add_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> Survey:
+    """Return a survey with one more view, or unchanged if the view shows another cluster."""
     is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
     if not survey.spots:
-        return _start_survey(survey, view, found) if is_identified else survey
-    if not is_identified and not _fits(survey, view, found):
+        poses = {**dict(survey.poses), view: _align_tags(survey.tag, view.result.tag)}
+        first = tuple(_make_spot([each], poses) for each in found)
+        return Survey(tuple(poses.items()), first) if is_identified else survey
+    matching = _match_view(survey, view, found)
+    clear = sum(each.fruitlet.cluster is not None for each in found)
+    comparable = min(clear, sum(spot.is_fruit for spot in survey.spots))
+    fit = matching.log_evidence + comparable * math.log(1 - SEEN_AGAIN)
+    if (fit < 0 and comparable >= MIN_COMPARABLE) if is_identified else fit < MIN_FIT_LOG_ODDS:
         return survey
-    matching = _match_view(survey.spots, survey, view, found, NEW_PER_MM3)
-    spots = list(survey.spots)
+    spots, poses = list(survey.spots), {**dict(survey.poses), view: matching.pose}
     for detection, partner, chances in zip(
         found, matching.partners, matching.probabilities.T, strict=True
     ):
         probability = 1 - chances.sum() if partner == UNMATCHED else chances[partner]
         if probability < MIN_FUSED_PROBABILITY and Flag.MANUAL not in detection.fruitlet.flags:
             continue
-        spot = _to_spot(detection, matching.pose)
         if partner == UNMATCHED:
-            spots.append(spot)
+            spots.append(_make_spot([detection], poses))
         else:
-            spots[partner] = _merge_spots(spots[partner], spot)
-    poses = (*survey.poses, (view, matching.pose))
-    return Survey(poses, _repair_depths(spots, dict(poses)))
+            spots[partner] = _make_spot([*spots[partner].detections, detection], poses)
+    return Survey(tuple(poses.items()), tuple(spots))
+
+
+def _remove_view(survey: Survey, view: View) -> Survey:
+    poses = {other: pose for other, pose in survey.poses if other is not view}
+    kept = ([each for each in spot.detections if each.view is not view] for spot in survey.spots)
+    return Survey(tuple(poses.items()), tuple(_make_spot(each, poses) for each in kept if each))
+
+
+def _make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]) -> Spot:
+    placed = [_place_in_survey(each, poses[each.view]) for each in detections]
+    covariance = np.linalg.inv(np.sum([precision for _, precision in placed], axis=0))
+    weighted = np.sum([precision @ center_mm for center_mm, precision in placed], axis=0)
+    return Spot(tuple(detections), covariance @ weighted, covariance)
+
+
+@lru_cache(maxsize=128)
+def _place_in_survey(detection: PlacedDetection, pose: Pose) -> tuple[F64, F64]:
+    """Return a detection's (3,) center and (3, 3) precision in the survey's frame."""
+    center_mm = pose.invert(detection.center_mm)
+    covariance = detection.covariance_mm2 + pose.compute_error_mm2(center_mm)
+    precision = np.linalg.inv(pose.rotation.T @ covariance @ pose.rotation)
+    return center_mm, np.asarray(precision, np.float64)
+
+
+def _center_frame(survey: Survey) -> Survey:
+    """Turn a survey's frame to the mean of its cameras' orientations."""
+    if len(survey.poses) < 2:
+        return survey
+    turn = Rotation.from_matrix([pose.rotation for _, pose in survey.poses]).mean().as_matrix()
+    poses = (
+        (view, replace(pose, origin_mm=turn @ pose.origin_mm, rotation=pose.rotation @ turn.T))
+        for view, pose in survey.poses
+    )
+    spots = (
+        Spot(s.detections, turn @ s.center_mm, turn @ s.covariance_mm2 @ turn.T)
+        for s in survey.spots
+    )
+    return Survey(tuple(poses), tuple(spots))
+
+
+def _match_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> Matching:
+    """Match a view's detections to a survey's spots, by arrangement, size and look."""
+    spots = survey.spots
+    known = PointSet(
+        np.array([spot.center_mm for spot in spots]),
+        np.array([spot.covariance_mm2 for spot in spots]) + SWAY_MM**2 * np.eye(3),
+        survey.tag,
+    )
+    seen = PointSet(
+        np.reshape([each.center_mm for each in found], (-1, 3)),
+        np.reshape([each.covariance_mm2 for each in found], (-1, 3, 3)),
+        view.result.tag,
+    )
+    before, before_sd = list_sizes_mm([spot.sighting for spot in spots])
+    now, now_sd = list_sizes_mm([each.fruitlet for each in found])
+    variance = np.add.outer(before_sd**2, now_sd**2)
+    by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
+    log_odds = np.nan_to_num(by_size + math.log(SIZE_SPREAD_MM))
+    log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / NEW_PER_MM3)
+    log_odds += compare_appearance(spots, spots, found, found)
+    return match_points(known, seen, log_odds, BETWEEN_VIEWS)
 
 
 def apply_numbers(
@@ -327,7 +403,7 @@ def apply_numbers(
             spots[spots.index(first)], numbered[number.value] = joined, (joined, number)
             spots.remove(spot)
     is_same = len(spots) == len(survey.spots)
-    return survey if is_same else Survey(survey.poses, tuple(spots)), dict(numbered.values())
+    return survey if is_same else replace(survey, spots=tuple(spots)), dict(numbered.values())
 
 
 def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[Spot, ...]:
@@ -348,9 +424,7 @@ def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[S
         best = min(misses_mm, key=misses_mm.__getitem__, default=None)
         if best is not None and misses_mm[best] < ON_SIGHT_MM:
             unsized = replace(seen, fruitlet=replace(seen.fruitlet, diameter_mm=None, sd_mm=None))
-            order = list(poses).index
-            detections = tuple(sorted((*best.detections, unsized), key=lambda d: order(d.view)))
-            repaired[repaired.index(best)] = replace(best, detections=detections)
+            repaired[repaired.index(best)] = replace(best, detections=(*best.detections, unsized))
             repaired.remove(lone)
     return tuple(repaired)
 
@@ -364,12 +438,6 @@ def _measure_miss_mm(seen: PlacedDetection, spot: Spot, pose: Pose) -> float:
     if is_other_size or abs(center_mm[2] - seen.center_mm[2]) > MAX_DEPTH_ERROR_MM:
         return math.inf
     return math.dist(ratio * seen.center_mm, center_mm)
-
-
-def _start_survey(empty: Survey, view: View, found: Sequence[PlacedDetection]) -> Survey:
-    """Begin in a view's frame. Earlier views, which showed no fruit, are placed by their tags."""
-    poses = [(each, _align_tags(view.result.tag, each.result.tag)) for each, _ in empty.poses]
-    return Survey(((view, IDENTITY), *poses), tuple(_to_spot(each, IDENTITY) for each in found))
 
 
 def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:
@@ -397,60 +465,6 @@ def locate_detections(view: View) -> list[PlacedDetection]:
         covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
         found.append(PlacedDetection(view, each, np.asarray(center_mm, np.float64), covariance))
     return found
-
-
-def _to_spot(detection: PlacedDetection, pose: Pose) -> Spot:
-    center_mm = pose.invert(detection.center_mm)
-    covariance = detection.covariance_mm2 + pose.compute_error_mm2(center_mm)
-    return Spot((detection,), center_mm, pose.rotation.T @ covariance @ pose.rotation)
-
-
-def _merge_spots(one: Spot, other: Spot) -> Spot:
-    gain = one.covariance_mm2 @ np.linalg.inv(one.covariance_mm2 + other.covariance_mm2)
-    return Spot(
-        one.detections + other.detections,
-        one.center_mm + gain @ (other.center_mm - one.center_mm),
-        one.covariance_mm2 - gain @ one.covariance_mm2,
-    )
-
-
-def _match_view(
-    spots: Sequence[Spot],
-    survey: Survey,
-    view: View,
-    found: Sequence[PlacedDetection],
-    unrelated_per_mm3: float,
-) -> Matching:
-    """Match a view's detections to some of a survey's spots, by arrangement, size and look."""
-    sway = [0.0 if spot in survey.chosen else NEIGHBOR_SWAY_MM**2 for spot in spots]
-    known = PointSet(
-        np.array([spot.center_mm for spot in spots]),
-        np.array([s.covariance_mm2 + v * np.eye(3) for s, v in zip(spots, sway, strict=True)]),
-        survey.tag,
-    )
-    seen = PointSet(
-        np.reshape([each.center_mm for each in found], (-1, 3)),
-        np.reshape([each.covariance_mm2 for each in found], (-1, 3, 3)),
-        view.result.tag,
-    )
-    (before, before_sd), (now, now_sd) = (
-        list_sizes_mm(each) for each in ([s.sighting for s in spots], [d.fruitlet for d in found])
-    )
-    variance = np.add.outer(before_sd**2, now_sd**2)
-    by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
-    log_odds = np.nan_to_num(by_size + math.log(SIZE_SPREAD_MM))
-    log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / unrelated_per_mm3)
-    own = [each for each in found if each.fruitlet in view.target] or found
-    log_odds += compare_appearance(spots, survey.chosen, found, own)
-    return match_points(known, seen, log_odds, BETWEEN_VIEWS)
-
-
-def _fits(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> bool:
-    """Return whether a view is much more likely to show the survey's cluster than any other."""
-    if not (cluster := survey.chosen):
-        return False
-    matching = _match_view(cluster, survey, view, found, CLUSTER_PER_MM3)
-    return matching.log_evidence + len(cluster) * math.log(1 - SEEN_AGAIN) > MIN_FIT_LOG_ODDS
 
 
 def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:

@@ -23,7 +23,7 @@ ALWAYS_MISSED = 0.01
 """The probability that the detector misses a fruitlet in every view, however open."""
 FALL_PER_VISIT = 0.12
 """The prior probability that a fruitlet falls between two visits."""
-MIN_FALLEN_PROBABILITY = 0.7
+MIN_FALLEN_PROBABILITY = 0.65
 """The probability at which a fruitlet has clearly fallen."""
 _SUNFLOWER = np.sqrt(np.linspace(0.02, 0.98, 24)) * np.exp(2.4j * np.arange(24))
 _DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag], axis=1)

@@ -12,7 +12,7 @@ from itertools import takewhile
 import numpy as np
 
 from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth, is_uncertain_match
-from fieldcam.tracking.fusion import REACH_MM, Survey, list_distinct
+from fieldcam.tracking.fusion import Survey, list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
@@ -41,6 +41,10 @@ OPEN_SIDE_DEG = 15.0
 """The separation that is worth giving up to look from the open side of a missing fruitlet."""
 MAX_UNCERTAIN_VIEWS = 4
 """An uncertain spot or match prolongs a scan up to this many views, but leads to no question."""
+REACH_MM = 30.0
+"""A doubtful detection this near the cluster's center may be one of its fruitlets."""
+WIDE_VIEW = 3
+"""This view, in the middle of a pass, is searched in full in case the first ones misled."""
 GLIMPSE_MM, SAME_SPOT_MM = 25.0, 7.0
 """A faint detection this near the cluster's center, but not near a spot, is often hidden fruit."""
 ROUGH_SD_MM = 0.3
@@ -67,7 +71,10 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         if min(track.visits) <= day
     )
     used = [view for view in views if view in dict(survey.poses)]
-    final_step = _choose_final_step(rows, survey, list(places.values()))
+    doubt = tracking.doubts.get(day)
+    final_step = (
+        NextStep.CONFIRM if doubt else _choose_final_step(rows, survey, list(places.values()))
+    )
     step = _choose_step(rows, views, survey, places, final_step)
     turn_deg = 0
     if step is None:
@@ -75,7 +82,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
         step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
     ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
-    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source)
+    cluster_mm = None if doubt or len(used) + 1 == WIDE_VIEW else cluster_mm
+    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source, doubt)
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:

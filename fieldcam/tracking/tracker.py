@@ -16,12 +16,13 @@ from itertools import count
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
+from scipy.special import expit, logit
 
+from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
-from fieldcam.tracking.association import BENT_SD_MM, Prediction, match_visit
+from fieldcam.tracking.association import BENT_SD_MM, Prediction, is_same_cluster, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import (
-    MAX_GAP_MM,
     TYPICAL_DIAMETER_MM,
     Spot,
     Survey,
@@ -45,10 +46,14 @@ from fieldcam.tracking.tracks import (
     combine_views,
 )
 from fieldcam.types import Answer, DetectionRef, Presence, Sighting
+from fieldcam.types.scans import Doubt
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
 DOUBTED_FALL = 0.5
+"""The highest probability of a fall while the cluster may have been matched wrongly."""
+MAX_VISIT_LOG_ODDS = 5.0
+"""The most that one visit can say about whether a fruitlet is the cluster's."""
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
@@ -64,6 +69,7 @@ class Tracking:
     surveys: Mapping[date, Survey] = field(default_factory=dict)
     whereabouts: Mapping[date, Mapping[int, Whereabouts]] = field(default_factory=dict)
     """By day and number, the position in that day's survey of each fruitlet ever photographed."""
+    doubts: Mapping[date, Doubt | None] = field(default_factory=dict)
 
 
 def track_fruitlets(
@@ -85,9 +91,9 @@ def track_fruitlets(
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         return Tracking(by_day, settle_absences(tracks, scans))
     tracker = _Tracker(rule, {*used, *(n.value for s in scans for n in s.numbers.values())})
-    surveys, places = {}, {}
+    surveys, places, doubts = {}, {}, {}
     for scan in scans:
-        surveys[scan.day] = tracker.add(scan)
+        doubts[scan.day], surveys[scan.day] = tracker.add(scan), tracker.survey
         places[scan.day] = [(each, each.where) for each in tracker.tracks]
     tracker.number_tracks()
     built = (Track(each.number or 0, each.visits) for each in tracker.tracks)
@@ -96,7 +102,7 @@ def track_fruitlets(
         for day, own in places.items()
     }
     settled = settle_absences(sorted(built, key=lambda track: track.number), scans)
-    return Tracking(by_day, settled, surveys, whereabouts)
+    return Tracking(by_day, settled, surveys, whereabouts, doubts)
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
@@ -122,6 +128,8 @@ class _OpenTrack:
     """Its position in the latest survey, or None if no view has shown it."""
     fall_probability: float = 0.0
     appearance: F64 | None = None
+    membership_log_odds: float = 0.0
+    """The evidence of all visits so far that it is the cluster's, and not a neighbor's."""
 
     @property
     def refs(self) -> list[DetectionRef]:
@@ -159,15 +167,14 @@ class _Tracker:
     placed: tuple[date, Survey] | None = None
     """The latest survey that has a usable view, in whose frame the tracks are."""
 
-    @property
-    def is_corrected(self) -> bool:
-        """Whether the operator chose the cluster in one of today's views."""
-        return any(view.cluster is not None for view, _ in self.survey.poses)
+    is_confirmed: bool = False
+    """Whether the operator chose or confirmed today's cluster."""
 
-    def add(self, scan: ScanInput) -> Survey:
-        """Extend the tracks by one scan, and return its survey."""
+    def add(self, scan: ScanInput) -> Doubt | None:
+        """Extend the tracks by one scan, and return why it may be of the wrong cluster."""
         self.survey, self.numbers = apply_numbers(fuse_views(scan.views), scan.numbers)
-        if self.is_corrected:
+        self.is_confirmed, fits = scan.is_confirmed or self.survey.is_corrected, True
+        if self.survey.is_corrected:
             self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}
         for number, size_mm in scan.added.items():
             presence = Presence.SEEN if size_mm is None else Presence.SIZED
@@ -175,14 +182,22 @@ class _Tracker:
         if scan.calipers is not None:
             self._add_calipers(scan.day, scan.calipers)
         if self.survey.poses:
-            self._add_survey(scan.day)
+            fits = self._add_survey(scan.day)
             self.placed = scan.day, self.survey
         fallen = {each.detection for each in scan.answers if each.answer is Answer.FALLEN}
         for track in self.tracks:
             track.visits.setdefault(scan.day, _NOT_SEEN)
             if not fallen.isdisjoint(track.refs):
                 track.fall_probability = 1.0
-        return self.survey
+        return self._find_doubt(scan.day) if fits else Doubt.UNLIKE_LAST_VISIT
+
+    def _find_doubt(self, day: date) -> Doubt | None:
+        if self.is_confirmed:
+            return None
+        odds = [track.membership_log_odds for track in self.tracks if track.visits[day].refs]
+        if odds and expit(odds).mean() < MIN_MATCH_CONFIDENCE:
+            return Doubt.WHICH_CLUSTER
+        return Doubt.MIXED_VIEWS if self.survey.has_misfit else None
 
     def number_tracks(self) -> None:
         """Give a number to each track that has none."""
@@ -204,27 +219,26 @@ class _Tracker:
             if sighting.presence is not Presence.NOT_SEEN:
                 track.fall_probability = float(sighting.presence is Presence.FALLEN)
 
-    def _add_survey(self, day: date) -> None:
+    def _add_survey(self, day: date) -> bool:
+        """Extend the tracks by today's survey, and return whether it fits the earlier ones."""
         survey, located = self.survey, [track for track in self.tracks if track.where]
-        matched = self._follow(located, day, *self.placed) if located and self.placed else {}
-        if self.is_corrected:
-            cluster = survey.chosen
-        elif core := [*matched, *self.numbers]:
-            cluster = survey.complete(core)
-        elif located:
-            center_mm = np.mean([track.where.center_mm for track in located if track.where], axis=0)
-            near = (s for s in survey.chosen if math.dist(s.center_mm, center_mm) < MAX_GAP_MM)
-            cluster = survey.complete(list(near))
-        else:
-            cluster = survey.chosen
-        if new := sorted((spot for spot in cluster if spot not in matched), key=self._rank):
+        matched, fits = (
+            self._follow(located, day, *self.placed) if located and self.placed else ([], True)
+        )
+        core = [*matched, *self.numbers]
+        cluster = survey.complete(core) if core and not survey.is_corrected else survey.chosen
+        new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
+        if new or not fits:
             self._doubt_falls(located, day)
-            self._place_new(new, day)
+        self._place_new(
+            [spot for spot in new if fits or spot in self.numbers or spot.is_manual], day
+        )
+        return fits
 
     def _follow(
         self, tracks: Sequence[_OpenTrack], day: date, since: date, last: Survey
-    ) -> list[Spot]:
-        """Extend the tracks with their spots in today's survey or their absence; return those."""
+    ) -> tuple[list[Spot], bool]:
+        """Extend the tracks with their spots or their absence; return those, and if they fit."""
         spots, rows = self.survey.spots, {track.number: row for row, track in enumerate(tracks)}
         stored = {spots.index(spot): number for spot, number in self.numbers.items()}
         # A match is the operator's if the operator has checked both of its ends.
@@ -237,6 +251,10 @@ class _Tracker:
         }
         predicted = [track.predict(day) for track in tracks]
         matching = match_visit(predicted, last.tag, self.survey, (day - since).days, confirmed)
+        expected = sum(track.was_present(day) for track in tracks)
+        fits = (
+            self.is_confirmed or bool(confirmed) or is_same_cluster(matching, expected, self.survey)
+        )
         probabilities = matching.probabilities
         partners = {rows[n.value]: column for column, n in stored.items() if n.value in rows}
         partners |= self._assign_by_geometry(tracks, probabilities, partners)
@@ -245,8 +263,8 @@ class _Tracker:
                 self._miss(track, day, matching.pose, probabilities[row].sum())
             else:
                 confidence = 1.0 if column in confirmed else float(probabilities[row, column])
-                self._see(track, day, spots[column], min(confidence, 1.0))
-        return [spots[column] for column in partners.values()]
+                self._see(track, day, spots[column], min(confidence, 1.0) * fits)
+        return [spots[column] for column in partners.values()], fits
 
     def _assign_by_geometry(
         self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
@@ -258,7 +276,7 @@ class _Tracker:
         for column, spot in enumerate(spots):
             number = self.numbers.get(spot)
             if (number and number.value in taken) or (
-                self.is_corrected and spot not in self.survey.chosen
+                self.survey.is_corrected and spot not in self.survey.chosen
             ):
                 scores[:, column] = 0
             elif number:  # An earlier day that was imported late has no numbers yet.
@@ -293,6 +311,12 @@ class _Tracker:
         sighting = combine_views((each.fruitlet for each in spot.detections), self.rule)
         size_mm = sighting.diameter_mm or (track.where and track.where.diameter_mm)
         number, by_hand = self.numbers.get(spot, (track.number, False))
+        own = logit(self.survey.membership.get(spot, 0.5))
+        track.membership_log_odds += float(np.clip(own, -MAX_VISIT_LOG_ODDS, MAX_VISIT_LOG_ODDS))
+        if by_hand or self.is_confirmed:
+            track.membership_log_odds = math.inf
+        if track.refs:  # The rate of a neighbor's fruitlet would be wrong, however well it matches.
+            confidence = min(confidence, float(expit(track.membership_log_odds)))
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence), spot.refs, by_hand
         )

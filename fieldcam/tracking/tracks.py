@@ -161,6 +161,8 @@ class ScanInput:
     calipers: Mapping[int, Sighting] | None = None
     """The caliper sheet by number, if the whole cluster was measured that way instead."""
     is_finished: bool = False
+    is_confirmed: bool = False
+    """Whether the operator said that the list is of the right cluster."""
 
     @property
     def source(self) -> SizeSource:

@@ -30,6 +30,17 @@ class NextStep(StrEnum):
     """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
 
 
+class Doubt(StrEnum):
+    """Why a scan may not be of the tag's cluster. The operator settles it."""
+
+    WHICH_CLUSTER = "which_cluster"
+    """Another cluster is about as likely to be the tag's. There are no rates meanwhile."""
+    UNLIKE_LAST_VISIT = "unlike_last_visit"
+    """The fruitlets do not fit those of the visit before. There are no rates meanwhile."""
+    MIXED_VIEWS = "mixed_views"
+    """A view shows the tag beside other fruitlets, and was left out."""
+
+
 @dataclass(frozen=True, slots=True, order=True)
 class DetectionRef:
     """One detection in a view's current result. It is never stored, because results change."""
@@ -106,10 +117,11 @@ class FruitletList:
     used: tuple[EntryId, ...] = ()
     """Today's views that count, in the order in which they were taken."""
     cluster_mm: tuple[float, float, float] | None = None
-    """The cluster's center in its tag's frame, once a view of today has located it."""
+    """The cluster's center in its tag's frame, if the next view need search only there."""
     final_step: NextStep = NextStep.RETAKE
     """The next step if no more views are taken: DONE, CONFIRM, or RETAKE if no view counts."""
     source: SizeSource = SizeSource.CAMERA
+    doubt: Doubt | None = None
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
@@ -129,9 +141,9 @@ class FruitletList:
 
     @property
     def has_question(self) -> bool:
-        """Whether the camera lost sight of a fruitlet, and nobody has said what became of it."""
+        """Whether the cluster is in doubt, or nobody has said what became of a lost fruitlet."""
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
-        return is_lost and self.source is SizeSource.CAMERA
+        return self.doubt is not None or (is_lost and self.source is SizeSource.CAMERA)
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""

@@ -6,8 +6,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
-from support.factories.clusters import later, made_view, ring
+from support.factories.clusters import Sphere, later, made_view, ring
 from support.factories.results import encoded
 from support.requests import Request, apply, do, on, one_more, pick
 from support.scans import TAG_ID, add_views, finish
@@ -26,11 +27,12 @@ from fieldcam.session.actions.fruitlets import (
     strike,
 )
 from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.scans import confirm_cluster, finish_scan
 from fieldcam.session.actions.undo import undo_fruitlets, undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Presence, ReasonCode, Status
+from fieldcam.types.scans import Doubt
 
 
 @pytest.fixture
@@ -206,7 +208,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     finish(add_views(made, 0, ring()[:5]))
     visit = OpenVisit(made.store, made.visit(4))
     result = made_view(
-        "", [*later(ring(without=1)[:4]), replace(ring()[5], diameter_mm=7.4)]
+        "", [*later(ring(without=1)[:4]), replace(ring()[5], diameter_mm=5.0)]
     ).result
     assert result.tag is not None
     result = replace(result, tag=replace(result.tag, id=TAG_ID), window=None)
@@ -276,3 +278,19 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
     )
     assert [(each.number, each.diameter_mm) for each in rows if each.marks] == [(1, camera_mm)]
     assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}
+
+
+def test_doubted_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
+    made: StoredWalk,
+) -> None:
+    finish(add_views(made, 0, ring()))
+    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
+    visit = finish(add_views(made, 4, other))
+    confirm = do(confirm_cluster, TAG_ID, visit.now.day)
+    assert visit.now.load_list(TAG_ID).doubt is Doubt.UNLIKE_LAST_VISIT
+    apply(visit, confirm)
+    assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 4
+    with pytest.raises(CommandRefusedError):
+        apply(visit, confirm)
+    apply(visit, do(undo_fruitlets, TAG_ID))
+    assert visit.now.load_list(TAG_ID).has_question

@@ -17,9 +17,11 @@ from support.factories.clusters import (
 )
 
 from fieldcam.tracking.fusion import fuse_views
+from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, SizeRule, View, combine_views
 from fieldcam.types import Presence, Reason, ReasonCode, Sighting, Status, Verdict
+from fieldcam.types.scans import Doubt, NextStep
 
 FRONT = made_view("front", ring())
 OTHER_CLUSTER = [Sphere(k, np.array([28.0 * k - 42, 0, 0]), 13.0 + k) for k in range(4)]
@@ -53,7 +55,7 @@ def test_view_without_a_tag_or_target_counts_only_if_it_fits(
     fruitlets = tuple(replace(each, in_target=False) for each in result.fruitlets)
     side = with_flaw(View("side", replace(result, fruitlets=fruitlets)), ReasonCode.NO_TAG)
     views = (side, FRONT) if is_first else (FRONT, side)
-    assert list_used(*views) == ["front"] + ["side"] * is_used
+    assert sorted(list_used(*views)) == ["front"] + ["side"] * is_used
     assert len(track(made_visit(0, *views))) == 6
     assert list_used(side) == []
 
@@ -163,3 +165,18 @@ def test_appearance_tells_apart_twins_that_the_arrangement_cannot(kinds: list[in
     before = made_visit(0, with_appearance(view("before", (4, 0), 0), [0, 1, 2, 3]))
     after = made_visit(4, with_appearance(view("after", (0, 4), 2), kinds))
     assert sorted(list_track_ids(track(before, after))) == [(k, kinds.index(k)) for k in range(4)]
+
+
+@pytest.mark.parametrize(
+    ("names", "used"), [("ax", "a"), ("xa", "x"), ("xab", "ab"), ("axyb", "ab"), ("axy", "xy")]
+)
+def test_two_clusters_under_one_tag_keep_the_one_seen_more_often_or_first(
+    names: str, used: str
+) -> None:
+    views = [
+        made_view(name, ring() if name in "ab" else OTHER_CLUSTER, Pose(orbit_deg=15 * k))
+        for k, name in enumerate(names)
+    ]
+    listed = list_fruitlets(track_fruitlets([made_visit(0, *views)]), FIRST_DAY)
+    assert ("".join(listed.used), listed.doubt) == (used, Doubt.MIXED_VIEWS)
+    assert listed.conclude().next_step is NextStep.CONFIRM

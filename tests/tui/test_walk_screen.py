@@ -19,7 +19,7 @@ from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.session.actions.captures import correct_tag, retake, switch_target, write_note
 from fieldcam.session.actions.fruitlets import add_by_hand, mark_missing, strike
 from fieldcam.session.actions.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.session.actions.scans import finish_if_done, finish_scan
+from fieldcam.session.actions.scans import confirm_cluster, finish_if_done, finish_scan
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import (
@@ -52,7 +52,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import NextStep
+from fieldcam.types.scans import Doubt, NextStep
 from fieldcam.types.state import CameraState
 
 pytestmark = pytest.mark.integration
@@ -453,3 +453,17 @@ def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> Non
         listed = cluster.state.fruitlets
     assert format_tally(replace(listed, next_step=NextStep.LEFT)) == "6 of 6 so far"
     assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"
+
+
+@pytest.mark.parametrize("doubt", Doubt)
+def test_doubt_about_the_cluster_is_asked_before_any_fruitlet(tmp_path: Path, doubt: Doubt) -> None:
+    state = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(replace(state, fruitlets=replace(state.fruitlets, doubt=doubt)))
+        assert "the right ones?" in driven.read("#sentence")
+        assert driven.read("#answers") == "F Another cluster H The right ones"
+        await driven.press("f", "h")
+
+    asked = drive(SMALL, script).walk.asked
+    assert asked == [do(switch_target), do(confirm_cluster, 12, state.day)]

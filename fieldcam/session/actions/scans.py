@@ -49,6 +49,17 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
     return Outcome(message, finished=tag_id if is_today else None)
 
 
+def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
+    """Say that a scan's fruitlets are the tag's cluster, and keep their numbers."""
+    season = visit.now.season
+    if season.load_list(tag_id, day).doubt is None:
+        raise CommandRefusedError("There is no doubt about this cluster.")
+    confirmed = events.ClusterConfirmed(visit.get_id_on(day), tag_id)
+    visit.store.append(confirmed, *store_numbers(season, tag_id, day))
+    finish_if_done(visit)
+    return f"These are the fruitlets of {cluster_name(tag_id)}."
+
+
 def finish_if_done(visit: OpenVisit) -> None:
     """Finish the current scan if it needs nothing more, and stay so that it can be checked."""
     now = visit.now

@@ -15,7 +15,7 @@ from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.actions import fruitlets
 from fieldcam.session.actions.fruitlets import Pick
-from fieldcam.session.actions.scans import finish_scan
+from fieldcam.session.actions.scans import confirm_cluster, finish_scan
 from fieldcam.session.actions.undo import undo_fruitlets
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import WalkState
@@ -27,6 +27,7 @@ from fieldcam.tui.screens.base import Page, format_place
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text import history as text
 from fieldcam.tui.text.notices import Notice
+from fieldcam.tui.text.walk import format_question
 from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
@@ -130,6 +131,8 @@ class ClusterScreen(Page):
         caption = shown and text.format_caption(shown.capture, numbers[shown.id], len(numbers))
         self.query_one("#now-panel").border_title = caption or "Photo"
         self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
+        if listed.doubt is not None:
+            self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
         self._draw_photos()
 
     def _draw_photos(self) -> None:
@@ -198,8 +201,14 @@ class ClusterScreen(Page):
             self.walk.do(fruitlets.match, pick, number)
 
     def action_answer(self, answer: str) -> None:
-        """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit."""
-        if (pick := self._require_selection()) is not None:
+        """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit.
+
+        While the cluster is in doubt, the key for hidden confirms the cluster instead.
+        """
+        history = self._history
+        if history.fruitlets.doubt and history.tag_id is not None and answer == Answer.HIDDEN:
+            self.walk.do(confirm_cluster, history.tag_id, history.day)
+        elif (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.mark_missing, pick, Answer(answer))
 
     def action_finish(self) -> None:

@@ -31,12 +31,12 @@ from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import build_band, format_tally, has_question
+from fieldcam.tui.text.walk import build_band, format_tally, get_answer_labels, has_question
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
 from fieldcam.types import Answer
-from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types.scans import FruitletList, ListedFruitlet
 from fieldcam.types.state import CameraState
 
 REMOTE_ANSWERS = {
@@ -176,20 +176,19 @@ class WalkScreen(RoutePage):
         self.query_one(BandPanel).show(band, format_tally(state.fruitlets, self.size.width >= 100))
         self.query_one(ScanPanel).show(state, band, self._frame, self.last)
         is_asking = has_question(state)
-        is_seen = is_asking and bool(state.fruitlets.unsettled[0].refs)
-        offered = is_asking, is_seen, state.shown is None, _has_photos(state)
+        labels = get_answer_labels(state.fruitlets if is_asking else FruitletList())
+        offered = is_asking, labels, state.shown is None, _has_photos(state)
         if offered != self._offered:  # Rebuilding the footer takes longer than all the rest.
             self._offered = offered
-            self._show_answers(is_asking, is_seen)
+            self._show_answers(is_asking, labels)
             self.refresh_bindings()
         heard = band.tune, band.speech, state.tag_id, state.shown and state.shown.id
         if band.tune is not None and heard != self._heard and self.is_active:
             self._heard = heard
             self._play(band.tune, band.speech)
 
-    def _show_answers(self, is_asking: bool, is_seen: bool) -> None:
+    def _show_answers(self, is_asking: bool, labels: tuple[str, str]) -> None:
         self.set_class(is_asking, "-asking")
-        labels = ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")
         for action, label in zip(("fallen", "hidden"), labels, strict=True):
             key = find_action_key(self, action)
             self.query_one(f"#do-{action}", BigButton).label = f"{key}  {label}"
@@ -246,12 +245,16 @@ class WalkScreen(RoutePage):
         self._answer(Answer.HIDDEN)
 
     def _answer(self, answer: Answer) -> None:
-        """Answer about the selected fruitlet if it has no size, or else the first unsettled one."""
+        """Answer about the cluster, a selected fruitlet without a size, or the first such."""
         if (state := self.state) is None or self._is_repeat(answer):
             return
         picked, first = self.query_one(ScanPanel).table.picked, state.fruitlets.unsettled[:1]
         row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
-        if row is None:
+        if has_question(state) and state.fruitlets.doubt and answer is Answer.FALLEN:
+            self.walk.do(captures.switch_target)
+        elif has_question(state) and state.fruitlets.doubt and state.tag_id is not None:
+            self.walk.do(scans.confirm_cluster, state.tag_id, state.day)
+        elif row is None:
             hint = f"If the list lacks one, press {get_key_label('+')}."
             self.show_notice(Notice(f"No fruitlet is missing. {hint}", bad=True))
         elif answer is Answer.FALLEN and row.refs and has_question(state) and row in first:

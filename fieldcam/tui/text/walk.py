@@ -10,9 +10,14 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, ClusterState, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, Doubt, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 
+DOUBTS = {
+    Doubt.WHICH_CLUSTER: "Two clusters are near this tag.",
+    Doubt.UNLIKE_LAST_VISIT: "This cluster looks unlike the last visit's.",
+    Doubt.MIXED_VIEWS: "A photo shows this tag on another cluster.",
+}
 PRESENCE_LABELS = {
     Presence.SEEN: "no size",
     Presence.FALLEN: "fallen",
@@ -66,12 +71,15 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
 
 
 def has_question(state: WalkState) -> bool:
-    """Return whether the scan asks about a fruitlet."""
-    return state.fruitlets.next_step is NextStep.CONFIRM and bool(state.fruitlets.unsettled)
+    """Return whether the scan asks about its cluster or a fruitlet."""
+    listed = state.fruitlets
+    return listed.next_step is NextStep.CONFIRM and bool(listed.doubt or listed.unsettled)
 
 
 def format_question(listed: FruitletList) -> str:
-    """Ask about the first fruitlet that the views have not settled."""
+    """Ask about the cluster, or else the first fruitlet that the views have not settled."""
+    if listed.doubt is not None:
+        return f"{DOUBTS[listed.doubt]} Are the numbered fruitlets the right ones?"
     asked = listed.unsettled[0]
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
@@ -242,3 +250,11 @@ def _name_unsettled(listed: FruitletList) -> str:
     """Begin a sentence about the unsettled fruitlets, as in "Numbers 3 and 5 have"."""
     *others, last = (str(each.number) for each in listed.unsettled)
     return f"Numbers {', '.join(others)} and {last} have" if others else f"Number {last} has"
+
+
+def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
+    """Return what the keys for fallen and hidden mean in answer to a list's question."""
+    if listed.doubt is not None:
+        return "Another cluster", "The right ones"
+    is_seen = any(each.refs for each in listed.unsettled[:1])
+    return ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")

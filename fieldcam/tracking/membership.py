@@ -1,0 +1,150 @@
+"""Deciding which of a survey's fruitlets belong to the tagged cluster.
+
+Fruitlets hang in groups, one to a spur. Every way to divide them into the tagged cluster and its
+neighbors is weighed by how compact the groups are, and by how near the tagged one is to the tag and
+to the point that the camera circled. No direction is special: the tag may hang on any side.
+
+A set of fruitlets is written as an integer whose bits are its members.
+"""
+
+import math
+from dataclasses import dataclass
+from functools import cache
+
+import numpy as np
+import numpy.typing as npt
+
+from fieldcam.tracking.alignment import Ints, compute_t_log_density
+from fieldcam.tracking.tracks import F64
+
+MAX_CANDIDATES = 11
+"""Only this many fruitlets, the nearest, are considered. The work triples with each one."""
+STALK_SD_MM, SD_PER_DIAMETER = 10.0, 0.7
+"""The spread of a cluster's fruitlets along each axis, which grows once they touch."""
+FRUITLETS_PER_CLUSTER = 4.0
+NEIGHBORS_PER_MM3 = 3e-7
+"""The density of other clusters."""
+MAX_NEIGHBORS = 4
+TAG_SD_MM = 35.0
+"""The offset of a cluster's center from its tag, along each axis."""
+UNAIMED = 0.2
+"""The probability that the camera was not aimed at the cluster, as in the paper's photos."""
+AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
+"""The errors of the aim which all views share, and which each one adds."""
+OPEN_RANGE_MM = 1000.0
+KNOWN_LOG_ODDS = 100.0
+NONE_LOG_ODDS = -3.0
+"""The odds that no view shows any fruitlet of the tagged cluster."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Cues:
+    """What says where the tagged cluster is, in a survey's frame."""
+
+    tag_mm: F64 | None
+    """The (3,) center of the tag."""
+    cameras_mm: F64
+    """The (V, 3) position of each view's camera."""
+    sights: F64
+    """The (V, 3) unit vector through the center of each view's image."""
+
+    def compute_log_density(self, centers_mm: F64, variances_mm2: F64) -> F64:
+        """Return the (K,) log density per mm³ of (K, 3) cluster centers, each with a variance."""
+        # The lines of sight meet where the camera was aimed. One view leaves its range open.
+        across = np.eye(3) - self.sights[:, :, None] * self.sights[:, None]
+        precision = across.sum(axis=0) / VIEW_AIM_SD_MM**2 + np.eye(3) / OPEN_RANGE_MM**2
+        pull = np.einsum("vij,vj->i", across, self.cameras_mm) / VIEW_AIM_SD_MM**2
+        prior_mm = centers_mm.mean(axis=0) if self.tag_mm is None else self.tag_mm
+        mean_mm = np.linalg.solve(precision, pull + prior_mm / OPEN_RANGE_MM**2)
+        covariance = np.linalg.inv(precision) + AIM_SD_MM**2 * np.eye(3)
+        if self.tag_mm is None:
+            return _compute_log_density(centers_mm - mean_mm, covariance, variances_mm2)
+        by_tag = TAG_SD_MM**2 * np.eye(3)
+        gain = by_tag @ np.linalg.inv(covariance + by_tag)
+        mean_mm = self.tag_mm + gain @ (mean_mm - self.tag_mm)
+        aimed = _compute_log_density(centers_mm - mean_mm, gain @ covariance, variances_mm2)
+        unaimed = _compute_log_density(centers_mm - self.tag_mm, by_tag, variances_mm2)
+        return np.logaddexp(aimed + math.log(1 - UNAIMED), unaimed + math.log(UNAIMED))
+
+
+def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F64) -> F64:
+    along_axes, axes = np.linalg.eigh(covariance_mm2)
+    spread = along_axes + variances_mm2[:, None]
+    squared = ((offsets_mm @ axes) ** 2 / spread).sum(axis=1)
+    return compute_t_log_density(squared, spread.prod(axis=1), 3)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Membership:
+    """The probability that each fruitlet is the tagged cluster's."""
+
+    probabilities: F64
+    """(N,)"""
+    is_member: npt.NDArray[np.bool_]
+    """(N,) Those that are probably in one cluster with the likeliest one."""
+
+
+def weigh_membership(
+    centers_mm: F64, diameter_mm: float, cues: Cues, is_known: npt.NDArray[np.bool_]
+) -> Membership:
+    """Weigh every division of some fruitlets into the tagged cluster and its neighbors.
+
+    Args:
+        centers_mm: The (N, 3) centers of at least one fruitlet.
+        diameter_mm: Their typical diameter.
+        cues: Where the tagged cluster should be.
+        is_known: (N,) Which of them are the cluster's wherever they are.
+    """
+    log_odds = KNOWN_LOG_ODDS * is_known
+    variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
+    alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
+    chosen = np.argsort(-(alone + log_odds), kind="stable")[:MAX_CANDIDATES]
+    members = _list_members(len(chosen))[1:]
+    counts, points_mm = members.sum(axis=1), centers_mm[chosen]
+    means_mm = members @ points_mm / counts[:, None]
+    scatter_mm2 = members @ (points_mm**2).sum(axis=1) - counts * (means_mm**2).sum(axis=1)
+    # The likelihood of a set as one group, whose center is integrated out.
+    as_group = (
+        counts * math.log(FRUITLETS_PER_CLUSTER)
+        - FRUITLETS_PER_CLUSTER
+        - scatter_mm2 / (2 * variance_mm2)
+        - 1.5 * ((counts - 1) * math.log(2 * math.pi * variance_mm2) + np.log(counts))
+    )
+    as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / counts)
+    as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[chosen])
+    as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
+    # The sets are in order, so the reverse order has the complement of each.
+    others = _sum_divisions(as_neighbor)[::-1]
+    log_weights = as_tagged + np.log(others.clip(min=np.finfo(float).tiny))
+    weights = np.exp(log_weights - log_weights.max())
+    probabilities, is_member = np.zeros(len(centers_mm)), np.zeros(len(centers_mm), np.bool_)
+    probabilities[chosen] = weights[1:] @ members / weights.sum()
+    # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
+    with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
+    is_member[chosen] = with_best @ members > max(with_best.sum(), weights[0]) / 2
+    return Membership(probabilities.clip(max=1), is_member | is_known)
+
+
+def _sum_divisions(as_group: F64) -> F64:
+    """Return for each set the sum, over its divisions into groups, of their weights' product."""
+    part, rest = _list_splits(len(as_group).bit_length() - 1)
+    total = into_k = np.eye(1, len(as_group))[0]
+    for _ in range(MAX_NEIGHBORS):
+        into_k = np.bincount(part | rest, as_group[part] * into_k[rest], len(as_group))
+        total = total + into_k
+    return np.asarray(total, np.float64)
+
+
+@cache
+def _list_members(count: int) -> Ints:
+    """Return (2^count, count) whether each set has each member."""
+    return np.arange(2**count)[:, None] >> np.arange(count) & 1
+
+
+@cache
+def _list_splits(count: int) -> tuple[Ints, Ints]:
+    """Return all pairs of disjoint sets in which the first has the highest member of the two."""
+    part = rest = np.zeros(1, np.intp)
+    for bit in 2 ** np.arange(count):
+        part, rest = np.r_[part, part | bit, part], np.r_[rest, rest, rest | bit]
+    return part[part > rest], rest[part > rest]

@@ -1,0 +1,95 @@
+"""The tagged cluster is told from its neighbors, or the scan asks."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+from support.factories.clusters import Pose, Sphere, later, made_scan, made_view, made_visit, ring
+
+from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import Presence
+from fieldcam.types.scans import Doubt, FruitletList, NextStep
+
+
+def list_last(*scans: ScanInput) -> FruitletList:
+    return list_fruitlets(track_fruitlets(scans), scans[-1].day)
+
+
+def list_rates(listed: FruitletList) -> list[float]:
+    return [each.rate_mm_per_day for each in listed.fruitlets if each.rate_mm_per_day is not None]
+
+
+def shift(spheres: list[Sphere], by_mm: object, first_id: int = 0) -> list[Sphere]:
+    return [
+        replace(e, id=first_id + e.id, center_mm=e.center_mm + np.array(by_mm)) for e in spheres
+    ]
+
+
+def pass_around(day: int, spheres: list[Sphere], tag_mm: tuple[float, float, float]) -> ScanInput:
+    poses = (Pose(tag_from_center_mm=tag_mm, orbit_deg=each) for each in (-30, 0, 30))
+    return made_visit(day, *(made_view(f"{day}/{p.orbit_deg}", spheres, p) for p in poses))
+
+
+@pytest.mark.parametrize("tag_mm", [(0, 50, 0), (0, -50, 0), (50, 0, 0), (-35, -35, 0)])
+def test_cluster_that_the_camera_circles_wins_on_any_side_of_the_tag(
+    tag_mm: tuple[float, float, float],
+) -> None:
+    """The neighbor is on the other side of the tag, and as near to it."""
+    listed = list_last(
+        pass_around(0, [*ring(), *shift(ring()[:4], np.multiply(tag_mm, 2), 10)], tag_mm)
+    )
+    assert sorted(each.refs[0].detection for each in listed.fruitlets) == list(range(6))
+    assert (listed.doubt, listed.next_step) == (None, NextStep.DONE)
+
+
+def scan_twins(day: int, spheres: list[Sphere]) -> ScanInput:
+    return pass_around(
+        day, [*shift(spheres, (-48, 0, 0)), *shift(spheres, (48, 0, 0), 10)], (0, 30, 0)
+    )
+
+
+def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
+    first, second = scan_twins(0, ring()), scan_twins(2, later(ring()))
+    for listed in (list_last(first), list_last(first, second)):
+        assert (listed.doubt, listed.final_step) == (Doubt.WHICH_CLUSTER, NextStep.CONFIRM)
+        assert listed.has_question and listed.cluster_mm is None and not list_rates(listed)
+
+
+@pytest.mark.parametrize("answered", [0, 1])
+def test_answer_on_either_visit_releases_the_rates(answered: int) -> None:
+    scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
+    scans[answered] = replace(scans[answered], is_confirmed=True)
+    assert list_last(*scans).doubt is None and list_rates(list_last(*scans))
+
+
+def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_count() -> None:
+    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
+    first, second = made_scan(0, ring()), made_scan(2, other)
+    listed = list_last(first, second)
+    assert (listed.doubt, list_rates(listed)) == (Doubt.UNLIKE_LAST_VISIT, [])
+    assert (len(listed.fruitlets), listed.count(Presence.FALLEN)) == (6, 0)
+    assert list_last(first, replace(second, is_confirmed=True)).count(Presence.SIZED) == 4
+
+
+@pytest.mark.parametrize("roll_deg", [90, -90, 180])
+def test_camera_may_be_held_on_its_side(roll_deg: float) -> None:
+    roll = Rotation.from_euler("z", roll_deg, degrees=True)
+    spheres = [replace(each, center_mm=roll.apply(each.center_mm)) for each in later(ring())]
+    x, y, z = roll.apply(Pose().tag_from_center_mm).tolist()
+    result = made_view("", spheres, Pose(tag_from_center_mm=(x, y, z))).result
+    assert result.tag is not None
+    swung = (roll * Rotation.from_euler("y", 50, degrees=True)).as_matrix().tolist()
+    tag = replace(result.tag, rotation=tuple((a, b, c) for a, b, c in swung))
+    listed = list_last(
+        made_scan(0, ring()), made_visit(2, View("rolled", replace(result, tag=tag)))
+    )
+    assert list_rates(listed) == pytest.approx([0.45] * 6)
+
+
+def test_middle_of_a_pass_is_searched_in_full() -> None:
+    orbits_deg = (-40, -20, 0, 20)
+    known = (list_last(made_scan(0, ring(), *orbits_deg[:n])).cluster_mm for n in range(1, 5))
+    assert [each is None for each in known] == [False, True, False, False]
