@@ -94,7 +94,7 @@ measure-accuracy: $(VENV)/.render-ready ## Rewrite the accuracy page from the ph
 compare-cameras: $(VENV)/.render-ready ## Compare the supported cameras on rendered pairs
 	$(BIN)/python -m export evaluate-cameras
 
-run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (10 hours)
+run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (6 hours)
 	$(BIN)/python -m export capture-study $(STUDY_ARGS)
 	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 

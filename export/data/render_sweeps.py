@@ -1,26 +1,50 @@
-"""Render clusters of young fruit from five angles on two days, to evaluate scans.
+"""Render passes around clusters of young fruit on two days, as a person would take them.
 
-`python -m export render-sweeps FOLDER --seed N` writes `camera.yml` and, for each view,
-`CLUSTER_dayDAY_YAW` with the endings `_left.png`, `_right.png` and `.json`. The JSON file is the
-ground truth. Between views, the spur sways, leaves move and the card swings. An interrupted run
-resumes where it stopped.
+Each view is `CLUSTER_dayDAY_YAW` with the endings `_left.png`, `_right.png` and `.json`, which is
+its ground truth. The operator's height, approach and roll vary, and every other cluster is crowded.
+Between views, the spur sways, leaves move and the card swings.
 """
 
-import argparse
-import json
 from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
-from export.common import run_command
-from export.simulator import BlockPlan, Variety, get_calibration, render_capture
-from export.simulator.cameras import SCAN_YAWS_DEG, CameraPreset
+import msgspec
+
+from export.simulator import BlockPlan, Variety, render_capture
+from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
+from export.simulator.capture import Stance
 from fieldcam._util.atomic import write_durably
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.io.images import encode_png
+from fieldcam.types.serialization import dump_json
 
 DAYS = (0, 4)
+MAX_CLUSTERS = 100
 YOUNG_FRUIT = Variety(7.2, 0.4, 1.08)
+SHARP_MM = 105.0
+"""A distance from the aiming point that includes the close neighbors."""
+
+
+class ShownFruitlet(msgspec.Struct, frozen=True):
+    """The truth about a fruitlet in one view."""
+
+    id: int
+    in_target: bool
+    diameter_mm: float
+    center_px: tuple[float, float]
+    width_px: float
+    visible_fraction: float
+
+
+class ViewTruth(msgspec.Struct, frozen=True):
+    """The truth about a view, which may not show all of the cluster."""
+
+    fruitlets: list[ShownFruitlet]
+
+
+def plan_block(seed: int, camera: CameraPreset) -> BlockPlan:
+    """Return the block of a seed. Its first clusters do not depend on how many are used."""
+    return replace(BlockPlan.plan(seed, MAX_CLUSTERS, YOUNG_FRUIT).crowd(every=2), camera=camera)
 
 
 def get_stem(folder: Path, cluster: int, day: int, yaw_deg: int) -> Path:
@@ -28,59 +52,26 @@ def get_stem(folder: Path, cluster: int, day: int, yaw_deg: int) -> Path:
     return folder / f"{cluster:02d}_day{day}_{yaw_deg:+03d}"
 
 
-def write_view(
-    stem: Path, block: BlockPlan, cluster: int, day: int, yaw_deg: int, sharp_mm: float | None
-) -> None:
-    """Render one view and write its images, and then its ground truth."""
-    view = SCAN_YAWS_DEG.index(yaw_deg)
-    shot = render_capture(block, cluster, day, view, yaw_deg=yaw_deg, sharp_mm=sharp_mm)
-    write_durably(Path(f"{stem}_left.png"), encode_png(shot.raw.left))
-    write_durably(Path(f"{stem}_right.png"), encode_png(shot.raw.right))
-    fruitlets = [
-        {
-            "id": each.id,
-            "in_target": each.in_target,
-            "diameter_mm": each.diameter_mm,
-            "center_px": each.center_px,
-            "width_px": each.diameter_mm * shot.calibration.px_per_mm(each.range_mm),
-        }
-        for each in shot.truth.fruitlets
-    ]
-    present = [each.id for each in block.clusters[cluster].fruitlets if each.is_present(day)]
-    truth = json.dumps({"present": present, "fruitlets": fruitlets})
-    write_durably(stem.with_suffix(".json"), truth.encode())
-
-
-def render_sweeps(folder: Path, block: BlockPlan, sharp_mm: float | None = None) -> None:
-    """Write the calibration and all views of a block that the folder does not have yet."""
-    write_durably(folder / "camera.yml", format_rectified_calibration(get_calibration(block)))
-    for cluster, day, yaw_deg in product(range(len(block.clusters)), DAYS, SCAN_YAWS_DEG):
-        stem = get_stem(folder, cluster, day, yaw_deg)
-        if not stem.with_suffix(".json").exists():
-            write_view(stem, block, cluster, day, yaw_deg, sharp_mm)
-            print(stem.name, flush=True)
-
-
-def main() -> int:
-    """Render the sweeps that the command line describes."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("folder", type=Path)
-    parser.add_argument("--seed", type=int, required=True)
-    parser.add_argument("--clusters", type=int, default=40)
-    parser.add_argument(
-        "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.FLASH_RIG
-    )
-    parser.add_argument(
-        "--crowded",
-        action="store_true",
-        help="put neighboring spurs 60 to 90 mm away, and the tag on any side",
-    )
-    parser.add_argument(
-        "--sharp-mm",
-        type=float,
-        help="save time by rendering at full resolution only this near the cluster, such as 85",
-    )
-    arguments = parser.parse_args()
-    block = BlockPlan.plan(arguments.seed, arguments.clusters, YOUNG_FRUIT)
-    block = replace(block.crowd() if arguments.crowded else block, camera=arguments.camera)
-    return run_command(lambda: render_sweeps(arguments.folder, block, arguments.sharp_mm))
+def render_cluster(folder: Path, block: BlockPlan, cluster: int) -> None:
+    """Write the views of a cluster that the folder does not have yet, each before its truth."""
+    for day, (view, yaw_deg) in product(DAYS, enumerate(PASS_YAWS_DEG)):
+        if (stem := get_stem(folder, cluster, day, yaw_deg)).with_suffix(".json").exists():
+            continue
+        stance = Stance.draw(block, cluster, day)
+        shot = render_capture(
+            block, cluster, day, view, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
+        )
+        write_durably(Path(f"{stem}_left.png"), encode_png(shot.raw.left))
+        write_durably(Path(f"{stem}_right.png"), encode_png(shot.raw.right))
+        shown = [
+            ShownFruitlet(
+                each.id,
+                each.in_target,
+                each.diameter_mm,
+                each.center_px,
+                each.diameter_mm * shot.calibration.px_per_mm(each.range_mm),
+                each.visible_fraction,
+            )
+            for each in shot.truth.fruitlets
+        ]
+        write_durably(stem.with_suffix(".json"), dump_json(ViewTruth(shown)))

@@ -1,6 +1,6 @@
 """Reproduce the paper's tables on the simulated sets from `capture-study`.
 
-`python -m export evaluate-study [--clusters N] [--views N] [--report HTML]` evaluates the available
+`python -m export evaluate-study [--clusters N] [--report HTML]` evaluates the available
 captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper measurements are
 simulated by adding the paper's errors to the true sizes.
 """
@@ -66,9 +66,9 @@ def predict_set_pct(block: BlockRecord) -> float | None:
         return None
 
 
-def evaluate(study_set: StudySet, clusters: int, views: int) -> SetResult:
+def evaluate(study_set: StudySet, clusters: int) -> SetResult:
     """Evaluate the scanned clusters of one study set with both stereo matchers."""
-    jobs = [job for k in range(clusters) if (job := Job(study_set, k, views)).path.exists()]
+    jobs = [job for k in range(clusters) if (job := Job(study_set, k)).path.exists()]
     found, sgbm = (
         list(load_study_clusters(jobs, Matcher.RAFT)),
         load_study_clusters(jobs, Matcher.SGBM),
@@ -235,9 +235,7 @@ def main() -> None:
     parser.add_argument("--report", type=Path)
     arguments = parser.parse_args()
     with ProcessPoolExecutor(arguments.processes) as pool:
-        found = pool.map(
-            evaluate, STUDY[: arguments.sets], repeat(arguments.clusters), repeat(arguments.views)
-        )
+        found = pool.map(evaluate, STUDY[: arguments.sets], repeat(arguments.clusters))
         results = list(found)
     print("\n".join([*format_forecast_table(results), "", *format_sizing_table(results)]))
     if arguments.report is not None:

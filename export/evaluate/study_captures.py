@@ -1,6 +1,6 @@
-"""Scan the clusters of the simulated growth study, moving the camera as the app asks.
+"""Scan the clusters of the simulated growth study, with one pass around each.
 
-`nice make run-study`, or `python -m export capture-study [--clusters N] [--views N]`, saves each
+`nice make run-study`, or `python -m export capture-study [--clusters N]`, saves each
 cluster's results and ground truth as one file under export/.cache/study. Images are not saved,
 because the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are
 interleaved across the sets, so a partial run holds the first clusters of every set.
@@ -11,7 +11,7 @@ import gzip
 import json
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, timedelta
 from functools import cache
 from pathlib import Path
@@ -19,7 +19,8 @@ from pathlib import Path
 import cv2
 
 from export.simulator import BlockPlan, SimulatedCapture, Variety, render_capture
-from export.simulator.capture import SHARP_MM
+from export.simulator.cameras import PASS_YAWS_DEG
+from export.simulator.capture import SHARP_MM, Stance
 from export.simulator.scoring import match_to_truth
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
@@ -27,7 +28,6 @@ from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Expectation, Matcher, Settings
-from fieldcam.types.scans import MAX_VIEWS, NextStep
 from fieldcam.types.serialization import dump_json
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
@@ -76,37 +76,22 @@ class ScannedView:
     view: View
 
 
-def scan_cluster(
-    block: BlockPlan,
-    index: int,
-    days: Sequence[int],
-    max_views: int = MAX_VIEWS,
-    sharp_mm: float = SHARP_MM,
-) -> Iterator[ScannedView]:
-    """Yield the views of an operator who moves as the app asks, but answers no question.
-
-    After an unusable view, the operator goes halfway back to the last usable one.
-    """
-    earlier: tuple[ScanInput, ...] = ()
+def scan_cluster(block: BlockPlan, index: int, days: Sequence[int]) -> Iterator[ScannedView]:
+    """Yield the views of an operator who makes one pass on each day, and answers no question."""
+    scans: list[ScanInput] = []
     for day in days:
-        today, yaw_deg, used_deg = to_study_date(day), 0.0, 0.0
-        visit, expected = ScanInput(today, ()), Expectation(block.clusters[index].tag_id)
-        for number in range(max_views):
-            shot = render_capture(block, index, day, number, yaw_deg=yaw_deg, sharp_mm=sharp_mm)
-            result = _load_pipeline().analyze(shot.pair, shot.calibration, expected)
-            view = View(f"{day}/{number}", result)
+        scans.append(ScanInput(to_study_date(day), ()))
+        stance, direction = Stance.draw(block, index, day), (-1) ** (index + len(scans))
+        for number, yaw_deg in enumerate(PASS_YAWS_DEG[::direction]):
+            shot = render_capture(
+                block, index, day, number, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
+            )
+            expected = expect_view(block.clusters[index].tag_id, scans)
+            view = View(
+                f"{day}/{number}", load_pipeline().analyze(shot.pair, shot.calibration, expected)
+            )
+            scans[-1] = replace(scans[-1], views=(*scans[-1].views, view))
             yield ScannedView(day, shot, expected, view)
-            visit = ScanInput(today, (*visit.views, view))
-            listed = list_fruitlets(track_fruitlets((*earlier, visit)), today)
-            if listed.next_step in (NextStep.DONE, NextStep.CONFIRM):
-                break
-            expected = Expectation(expected.tag_id, cluster_mm=listed.cluster_mm)
-            if listed.next_step is NextStep.RETAKE:
-                yaw_deg = (yaw_deg + used_deg) / 2
-            else:
-                used_deg = yaw_deg
-                yaw_deg += listed.turn_deg * (1 if listed.next_step is NextStep.RIGHT else -1)
-        earlier = (*earlier, visit)
 
 
 def identify_detections(result: AnalysisResult, shot: SimulatedCapture) -> dict[int, int]:
@@ -121,29 +106,25 @@ class Job:
 
     study_set: StudySet
     cluster: int
-    max_views: int
 
     @property
     def path(self) -> Path:
         """The cache file, which another version or other networks do not reuse."""
-        name = f"{self.cluster:02d}_{self.max_views}_views.json.gz"
-        return _get_folder() / self.study_set.name.replace(" ", "_") / name
-
-
-@cache
-def _get_folder() -> Path:
-    digests = (digest[:12] for digest in find_models().hashes.values())
-    return FOLDER / "-".join([__version__, *digests])
+        name = f"{self.cluster:02d}.json.gz"
+        return FOLDER / get_cache_name() / self.study_set.name.replace(" ", "_") / name
 
 
 def run_job(job: Job) -> None:
     """Scan a cluster, analyze its views with both matchers, and save the results and true IDs."""
     views = []
-    for each in scan_cluster(job.study_set.plan_block(), job.cluster, DAYS, job.max_views):
+    for each in scan_cluster(job.study_set.plan_block(), job.cluster, DAYS):
         shot, sgbm = each.shot, Settings(stereo=Matcher.SGBM)
-        other = _load_pipeline().analyze(shot.pair, shot.calibration, each.expectation, sgbm)
+        other = load_pipeline().analyze(shot.pair, shot.calibration, each.expectation, sgbm)
         results = {
-            str(matcher): {"result": dump_json(found), "ids": identify_detections(found, shot)}
+            str(matcher): {
+                "result": dump_json(found).decode(),
+                "ids": identify_detections(found, shot),
+            }
             for matcher, found in ((Matcher.RAFT, each.view.result), (Matcher.SGBM, other))
         }
         views.append({"id": each.view.id, "day": each.day, **results})
@@ -151,7 +132,8 @@ def run_job(job: Job) -> None:
 
 
 @cache
-def _load_pipeline() -> Pipeline:
+def load_pipeline() -> Pipeline:
+    """Return this process's pipeline."""
     cv2.setNumThreads(1)
     return Pipeline.from_models(find_models())
 
@@ -161,7 +143,6 @@ def make_parser(description: str | None) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=(description or "").splitlines()[0])
     parser.add_argument("--sets", type=int, default=len(STUDY), help="use the first N sets")
     parser.add_argument("--clusters", type=int, default=CLUSTERS, help="clusters per set")
-    parser.add_argument("--views", type=int, default=MAX_VIEWS, help="the most views per scan")
     parser.add_argument("--processes", type=int, default=2)
     return parser
 
@@ -170,7 +151,7 @@ def main() -> None:
     """Scan all clusters that are not cached yet."""
     arguments = make_parser(__doc__).parse_args()
     wanted = (
-        Job(study_set, cluster, arguments.views)
+        Job(study_set, cluster)
         for cluster in range(arguments.clusters)
         for study_set in STUDY[: arguments.sets]
     )
@@ -183,3 +164,14 @@ def main() -> None:
 
 if __name__ == "__main__":
     main()
+
+
+def get_cache_name() -> str:
+    """Return a folder name that changes with the version and the networks."""
+    return "-".join([__version__, *(digest[:12] for digest in find_models().hashes.values())])
+
+
+def expect_view(tag_id: int, scans: Sequence[ScanInput]) -> Expectation:
+    """Return what a walk knows before the next view of the last of these scans."""
+    listed = list_fruitlets(track_fruitlets(scans), scans[-1].day)
+    return Expectation(tag_id, cluster_mm=listed.cluster_mm)

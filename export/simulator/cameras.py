@@ -4,8 +4,8 @@ from enum import StrEnum
 
 from fieldcam.types.images import Calibration
 
-SCAN_YAWS_DEG = (0, -40, 40, -20, 20)
-"""The angles from which a simulated cluster is photographed. Positive is to the right."""
+PASS_YAWS_DEG = (-40, -20, 0, 20, 40)
+"""The views of a pass, to the right of the direction of approach."""
 
 
 class CameraPreset(StrEnum):

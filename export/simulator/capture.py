@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
+from typing import Self
 
 import cv2
 import numpy as np
@@ -57,6 +58,29 @@ class SimulatedCapture:
         return StereoPair(self.raw.left, self.raw.right)
 
 
+@dataclass(frozen=True, slots=True)
+class Stance:
+    """How the operator faces a cluster on one day. The default is level and from the front."""
+
+    approach_deg: float = 0.0
+    pitch_deg: float = 0.0
+    roll_deg: float = 0.0
+
+    @classmethod
+    def draw(cls, block: BlockPlan, cluster_index: int, day: int) -> Self:
+        """Draw the stance for a cluster between hip height and above the head.
+
+        The spreads are guesses, except for the roll: real frames of a cluster differ by up to 21°.
+        """
+        height_deg = np.random.default_rng([block.seed, cluster_index]).normal(0, 20.0)
+        rng = np.random.default_rng([block.seed, cluster_index, day + 1])
+        approach_deg, stoop_deg, roll_deg = rng.normal(0, (15.0, 8.0, 7.0)).tolist()
+        return cls(approach_deg, float(np.clip(height_deg + stoop_deg, -40, 40)), roll_deg)
+
+
+LEVEL = Stance()
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class RandomExposure:
     """The random parameters of one exposure of one scene."""
@@ -103,6 +127,7 @@ def render_capture(
     faults: Faults | None = None,
     *,
     yaw_deg: float = 0.0,
+    stance: Stance = LEVEL,
     sharp_mm: float | None = None,
 ) -> SimulatedCapture:
     """Render a cluster of a block on a day. Equal arguments give identical pixels.
@@ -114,11 +139,12 @@ def render_capture(
         view: The number of the view, which decides the aim, the light and the sway.
         faults: A way to degrade the capture.
         yaw_deg: How far the camera has moved to the right around the cluster.
+        stance: The direction from which that angle is counted.
         sharp_mm: If given, whatever is farther from the cluster is rendered at a quarter of the
             resolution. With `SHARP_MM`, a capture takes less than half of the time.
     """
     faults = faults or Faults()
-    framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg)
+    framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg, stance)
     return develop_capture(render_both_sides(framed, sharp_mm), faults)
 
 
@@ -154,7 +180,13 @@ def _render_side(renderer: Renderer, camera_x_mm: float, sharp_mm: float | None)
 
 
 def frame_cluster(
-    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults, yaw_deg: float = 0
+    block: BlockPlan,
+    cluster_index: int,
+    day: float,
+    view: int,
+    faults: Faults,
+    yaw_deg: float = 0,
+    stance: Stance = LEVEL,
 ) -> FramedCluster:
     """Build a cluster's scene, choose the camera pose and clear the view of its tag.
 
@@ -165,7 +197,7 @@ def frame_cluster(
     scene = build_scene(plan, day, view=view)
     framing = faults if faults.kind in FRAMING else Faults()
     shot = draw_shot(plan, scene, day, view, calibration, framing)
-    shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg))
+    shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg, stance))
     if block.camera is not CameraPreset.FLASH_RIG:
         shot = switch_to_daylight(shot, _make_shot_rng(plan, day, view).spawn(1)[0])
         sensor = replace(shot.sensor, focus_mm=_adapt_range_mm(shot.sensor.focus_mm, calibration))
@@ -261,12 +293,15 @@ def compute_camera_pose(
     return _draw_pose(_make_shot_rng(plan, day, view), tag_center_mm, calibration, Faults())
 
 
-def orbit(pose: CameraPose, tag_center_mm: F32, yaw_deg: float) -> CameraPose:
+def orbit(
+    pose: CameraPose, tag_center_mm: F32, yaw_deg: float, stance: Stance = LEVEL
+) -> CameraPose:
     """Move a camera to the right around the point that it aims at, given the tag's (3,) center."""
-    if not yaw_deg:
+    if not yaw_deg and stance == LEVEL:
         return pose
     aim_mm = AIM_FRACTION * tag_center_mm
-    turn = Rotation.from_euler("y", yaw_deg, degrees=True).as_matrix().astype(np.float32)
+    angles_deg = yaw_deg + stance.approach_deg, stance.pitch_deg, stance.roll_deg
+    turn = Rotation.from_euler("yxz", angles_deg, degrees=True).as_matrix().astype(np.float32)
     rotation = turn @ pose.rotation
     return CameraPose(rotation, pose.apply(aim_mm) - rotation @ aim_mm)
 

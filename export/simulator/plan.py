@@ -84,9 +84,11 @@ class BlockPlan:
             ),
         )
 
-    def crowd(self) -> BlockPlan:
-        """Return the block with close neighbors around every cluster, and tags on any side."""
-        crowded = (replace(each, is_crowded=True) for each in self.clusters)
+    def crowd(self, every: int = 1) -> BlockPlan:
+        """Return the block with close neighbors and tags on any side, at every nth cluster."""
+        crowded = (
+            replace(each, is_crowded=n % every == 0) for n, each in enumerate(self.clusters, 1)
+        )
         return replace(self, clusters=tuple(crowded))
 
 

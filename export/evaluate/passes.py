@@ -1,0 +1,188 @@
+"""Count the right and wrong growth rates of rendered passes in an untidy orchard.
+
+`python -m export evaluate-passes --seed N` renders one pass of five views around each cluster on
+two days, analyzes each view, and scores the tracker. Images and results are cached, so that a
+change to the tracker is judged in seconds. An interrupted run resumes where it stopped.
+
+Each cached view was searched in full. A walk searches most views only around the cluster, so
+confirm a figure with `--uncached`, which analyzes the views as a walk does.
+"""
+
+import argparse
+import gzip
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+import msgspec
+import numpy as np
+
+from export.data.render_sweeps import (
+    DAYS,
+    MAX_CLUSTERS,
+    ViewTruth,
+    get_stem,
+    plan_block,
+    render_cluster,
+)
+from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster, takes_stray
+from export.evaluate.study_captures import expect_view, get_cache_name, load_pipeline, to_study_date
+from export.simulator import BlockPlan, get_calibration
+from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
+from fieldcam._util.atomic import write_durably
+from fieldcam.cli.console import show_progress
+from fieldcam.errors import InputError
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.io.images import read_pair
+from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ScanInput, View, build_block_record
+from fieldcam.types import (
+    AnalysisResult,
+    Expectation,
+    FruitletRecord,
+    Presence,
+    Sighting,
+    StereoPair,
+)
+from fieldcam.types.serialization import dump_json, unpack_array
+
+FOLDER = Path("export/.cache/passes")
+DISPARITY_CELL_PX = 6
+"""A cached disparity map only has to show what hides a fruitlet, so it is coarse."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class CachedView:
+    """One analyzed view, with its truth."""
+
+    day: int
+    result: AnalysisResult
+    truth: ViewTruth
+
+
+def analyze_cluster(folder: Path, block: BlockPlan, is_walked: bool, index: int) -> Path:
+    """Render and analyze a cluster unless that is cached, and return the file of its results."""
+    path = folder / ("walked" if is_walked else get_cache_name()) / f"{index:02d}.json.gz"
+    if path.exists() and not is_walked:
+        return path
+    render_cluster(folder, block, index)
+    scans: list[ScanInput] = []
+    cached, tag_id = [], block.clusters[index].tag_id
+    for day in DAYS:
+        scans.append(ScanInput(to_study_date(day), ()))
+        # Both directions occur, and half of the clusters are passed the other way later.
+        for yaw_deg in sorted(PASS_YAWS_DEG, reverse=not index & (2 if day else 4)):
+            stem = get_stem(folder, index, day, yaw_deg)
+            pair = StereoPair(*read_pair(Path(f"{stem}_left.png"), Path(f"{stem}_right.png")))
+            expected = expect_view(tag_id, scans) if is_walked else Expectation(tag_id)
+            result = load_pipeline().analyze(pair, get_calibration(block), expected)
+            scans[-1] = replace(scans[-1], views=(*scans[-1].views, View(stem.name, result)))
+            truth = msgspec.json.decode(stem.with_suffix(".json").read_bytes(), type=ViewTruth)
+            cached.append(CachedView(day, _shrink(result), truth))
+    write_durably(path, gzip.compress(dump_json(cached), mtime=0))
+    return path
+
+
+def _shrink(result: AnalysisResult) -> AnalysisResult:
+    """Return a result without the point clouds and the detail that the tracker does not use."""
+    if (window := result.window) is not None:
+        rows, columns = (
+            np.arange(n) // DISPARITY_CELL_PX * DISPARITY_CELL_PX for n in window.disparity_px.shape
+        )
+        window = replace(window, disparity_px=window.disparity_px[np.ix_(rows, columns)].round())
+    fruitlets = tuple(replace(each, cloud_mm=each.cloud_mm[:0]) for each in result.fruitlets)
+    return replace(result, fruitlets=fruitlets, window=window, timing_ms={})
+
+
+def load_cluster(path: Path, block: BlockPlan) -> PassedCluster:
+    """Load a file of `analyze_cluster`, whose name is its cluster's index in the block."""
+    content = gzip.decompress(path.read_bytes())
+    cached = msgspec.json.decode(content, type=list[CachedView], dec_hook=unpack_array)
+    views = {View(str(k), each.result): each for k, each in enumerate(cached)}
+    scans = (
+        ScanInput(to_study_date(day), tuple(v for v, each in views.items() if each.day == day))
+        for day in DAYS
+    )
+    truths = {view.id: each.truth for view, each in views.items()}
+    return PassedCluster(block.clusters[int(path.name[:2])], tuple(scans), truths)
+
+
+def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
+    """Describe the predicted fruit set and crop load, against those from the exact sizes."""
+    days, lists, exact = (to_study_date(DAYS[0]), to_study_date(DAYS[1])), {}, []
+    for tag_id, cluster in enumerate(clusters):
+        lists[tag_id] = list_visits(
+            track_fruitlets([replace(e, is_finished=True) for e in cluster.scans])
+        )
+        before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
+        for key, size_mm in before_mm.items():
+            after = Sighting(
+                Presence.SIZED if key in after_mm else Presence.FALLEN, after_mm.get(key)
+            )
+            sightings = dict(zip(days, (Sighting(Presence.SIZED, size_mm), after), strict=True))
+            exact.append(FruitletRecord(tag_id, str(key), sightings))
+    record = build_block_record("Passes", lists)
+    try:
+        found, true = (
+            compute_forecast(e, *days) for e in (record, replace(record, fruitlets=tuple(exact)))
+        )
+    except InputError as error:
+        return f"No forecast: {error}"
+    if found.persisting is None or not true.persisting:
+        return "No forecast: too few fruitlets have a rate."
+    return (
+        f"Predicted fruit set: {found.set_pct:.1f}%, and {true.set_pct:.1f}% from the exact sizes."
+        f" Error of the crop load: {found.persisting / true.persisting - 1:+.1%}."
+    )
+
+
+def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
+    """Yield the lines of a Markdown table of the figures, and then the losses and the forecast."""
+    counts = list(map(score_cluster, clusters))
+    totals = {key: sum(each.get(key, 0) for each in counts) for key in sorted(set().union(*counts))}
+    yield f"{len(clusters)} clusters, in which {totals['stayed']:.0f} fruitlets stay on the tree.\n"
+    yield "| figure | value | 90% interval |\n| --- | ---: | ---: |"
+    for name, (value, low, high) in compute_figures(counts).items():
+        digits = 1 if name.endswith("pct") else 3
+        yield f"| {name} | {value:.{digits}f} | {low:.{digits}f} to {high:.{digits}f} |"
+    yield f"| wrongly_fallen | {totals.get('wrongly_fallen', 0):.0f} | |"
+    yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |\n"
+    yield from (f"- {key}: {count:.0f}" for key, count in totals.items() if ": " in key)
+    for index, each in enumerate(counts):
+        yield from (
+            [f"- cluster {index} has wrong rates: {each['wrong']:.0f}"] if each["wrong"] else []
+        )
+    yield f"\n{compare_forecasts(clusters)}"
+
+
+def main() -> None:
+    """Print the figures of the passes that the command line describes."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--seed", type=int, required=True, help="the tracker was tuned on 101")
+    parser.add_argument(
+        "--clusters", type=int, default=40, choices=range(1, MAX_CLUSTERS + 1), metavar="N"
+    )
+    parser.add_argument(
+        "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.FLASH_RIG
+    )
+    parser.add_argument("--uncached", action="store_true", help="analyze the views as a walk does")
+    parser.add_argument("--processes", type=int, default=2)
+    arguments = parser.parse_args()
+    block = plan_block(arguments.seed, arguments.camera)
+    folder = FOLDER / f"{arguments.camera}-{arguments.seed}"
+    with ProcessPoolExecutor(arguments.processes) as pool:
+        paths = pool.map(
+            partial(analyze_cluster, folder, block, arguments.uncached), range(arguments.clusters)
+        )
+        clusters = [
+            load_cluster(each, block)
+            for each in show_progress(paths, arguments.clusters, "clusters")
+        ]
+    print(*format_report(clusters), sep="\n")
+
+
+if __name__ == "__main__":
+    main()

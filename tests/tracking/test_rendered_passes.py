@@ -1,0 +1,51 @@
+"""The tracker on the cached results of rendered passes, which were made by the real networks.
+
+The files are the first clusters of `python -m export evaluate-passes --seed 101`. The tracker was
+tuned on that seed, so these limits catch regressions and say nothing about accuracy.
+"""
+
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from export.data.render_sweeps import plan_block
+from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster, takes_stray
+from export.evaluate.passes import format_report, load_cluster
+from export.simulator.cameras import CameraPreset
+
+FILES = sorted((Path(__file__).parents[1] / "samples/passes").glob("*.json.gz"))
+
+
+@pytest.fixture(scope="module")
+def clusters() -> list[PassedCluster]:
+    block = plan_block(101, CameraPreset.FLASH_RIG)
+    return [load_cluster(each, block) for each in FILES]
+
+
+def test_enough_rates_are_right_and_few_are_wrong(clusters: list[PassedCluster]) -> None:
+    figures = compute_figures(list(map(score_cluster, clusters)))
+    assert figures["right_rate_pct"][0] >= 60 and figures["wrong_rate_pct"][0] <= 3
+    assert not any(map(takes_stray, clusters, clusters[1:]))
+
+
+def test_order_of_the_views_changes_no_fruitlet(clusters: list[PassedCluster]) -> None:
+    def describe(cluster: PassedCluster) -> object:
+        rows = (each for listed in cluster.lists.values() for each in listed.fruitlets if each.refs)
+        return sorted(
+            (sorted(e.refs), round(e.diameter_mm or 0, 6), round(e.rate_mm_per_day or 0, 6))
+            for e in rows
+        )
+
+    rng = Random(1)
+    for cluster in clusters:
+        scans = (replace(e, views=tuple(rng.sample(e.views, len(e.views)))) for e in cluster.scans)
+        assert describe(replace(cluster, scans=tuple(scans))) == describe(cluster)
+
+
+def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> None:
+    counts, lines = list(map(score_cluster, clusters)), list(format_report(clusters))
+    lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))
+    assert lost == sum(each["stayed"] - each["right"] for each in counts) > 0
+    assert "from the exact sizes" in lines[-1]
