@@ -23,11 +23,14 @@ from export.data.randomization import (
     randomize_light,
     sample_cluster_plan,
 )
+from export.simulator.cameras import PASS_YAWS_DEG
 from export.simulator.capture import (
     RandomExposure,
+    Stance,
     draw_shot,
     expose,
     get_calibration,
+    orbit,
     switch_to_daylight,
 )
 from export.simulator.meshes import F32
@@ -40,12 +43,18 @@ from fieldcam.types import Calibration, Floats, Region
 SIDE_PX, CLOSE_SIDE_PX = 448, 352
 DAYS = (0.0, 1.0, 2.0, 4.0, 6.0, 8.0)
 POSES_PER_SCENE = 3
+PORTRAIT_FRACTION = 0.1
 Arrays = dict[str, Any]
 Framing = Callable[[np.random.Generator, Renderer, RandomExposure], Arrays]
 
 
 def render_scene_windows(
-    seed: int, randomize: bool, framing: Framing, daylight: bool = False, young: bool = False
+    seed: int,
+    randomize: bool,
+    framing: Framing,
+    daylight: bool = False,
+    young: bool = False,
+    untidy: bool = False,
 ) -> Iterator[Arrays]:
     """Yield the shard arrays for every window of one random scene."""
     rng = np.random.default_rng([seed, 77])
@@ -59,6 +68,11 @@ def render_scene_windows(
     )
     for pose_index in range(POSES_PER_SCENE):
         shot = draw_shot(plan, scene, 0, pose_index, calibration, Faults())
+        if untidy:
+            stance, yaw_deg = Stance.draw(block, 0, pose_index), float(rng.choice(PASS_YAWS_DEG))
+            if rng.random() < PORTRAIT_FRACTION:
+                stance = replace(stance, roll_deg=stance.roll_deg + float(rng.choice([-90, 90])))
+            shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg, stance))
         if daylight:
             shot = switch_to_daylight(shot, rng)
         elif randomize:
@@ -164,6 +178,11 @@ def main() -> None:
     parser.add_argument(
         "--young", action="store_true", help="with --randomize, render only small fruitlets"
     )
+    parser.add_argument(
+        "--untidy",
+        action="store_true",
+        help="look from all angles of a pass, also steeply or rolled",
+    )
     arguments = parser.parse_args()
     framing = render_close_up if arguments.close else render_stereo_window
     cv2.setNumThreads(1)
@@ -174,7 +193,12 @@ def main() -> None:
         if last.exists():
             continue
         windows = render_scene_windows(
-            seed, arguments.randomize, framing, arguments.daylight, arguments.young
+            seed,
+            arguments.randomize,
+            framing,
+            arguments.daylight,
+            arguments.young,
+            arguments.untidy,
         )
         for index, window in enumerate(windows):
             path = arguments.out / f"{seed}_{index}.npz"
