@@ -256,7 +256,7 @@ class TreeListed(BlockEvent, frozen=True):
 
 
 class TagAssigned(BlockEvent, frozen=True):
-    """A tag hangs on a tree, or is no longer used. A usable photo adds a tag by itself."""
+    """A tag hangs on a tree, or is no longer used. A usable photo also adds a tag."""
 
     undo = UndoScope.SETUP, "the route position"
     tag_id: Count
@@ -440,7 +440,7 @@ class CalipersFinished(ScanEvent, frozen=True):
 
 
 class ClusterConfirmed(ScanEvent, frozen=True):
-    """The listed fruitlets are the tag's cluster, which the tracker had doubted."""
+    """The listed fruitlets are the tag's cluster, of which the tracker was uncertain."""
 
     undo = UndoScope.FRUITLETS, "the answer"
 

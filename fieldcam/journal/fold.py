@@ -216,7 +216,7 @@ def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
 
     Two crews who number a cluster without knowing of each other mean different fruitlets by one
     number. The tracker's numbers therefore give way to any that are concurrent with them and that
-    an operator has relied on, or that are of an earlier visit. Those detections are tracked anew.
+    an operator has relied on, or that are of an earlier visit. Those detections are tracked again.
     """
     tag_id = scans[0].tag_id
     captures = [capture for scan in scans for capture in scan.captures]

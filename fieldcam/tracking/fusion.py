@@ -269,7 +269,7 @@ def _fuse_larger_group(views: tuple[View, ...]) -> Survey:
 
 
 def _fuse(views: Sequence[View]) -> Survey:
-    found, survey = {view: locate_detections(view) for view in _sort_from_middle(views)}, Survey()
+    found, survey = {view: locate_detections(view) for view in _sort_from_center(views)}, Survey()
     for view, detections in found.items():
         survey = _add_view(survey, view, detections)
     for view, detections in found.items() if len(found) > 2 else ():
@@ -277,7 +277,7 @@ def _fuse(views: Sequence[View]) -> Survey:
     return _center_frame(Survey(survey.poses, _repair_depths(survey.spots, dict(survey.poses))))
 
 
-def _sort_from_middle(views: Sequence[View]) -> list[View]:
+def _sort_from_center(views: Sequence[View]) -> list[View]:
     """Sort views by their angle from the others around the tag. Those without one come last."""
     sights = {}
     for view in views:

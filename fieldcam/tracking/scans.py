@@ -42,7 +42,7 @@ OPEN_SIDE_DEG = 15.0
 MAX_UNCERTAIN_VIEWS = 4
 """An uncertain spot or match prolongs a scan up to this many views, but leads to no question."""
 REACH_MM = 30.0
-"""A doubtful detection this near the cluster's center may be one of its fruitlets."""
+"""An uncertain detection this near the cluster's center may be one of its fruitlets."""
 WIDE_VIEW = 3
 """This view, in the middle of a pass, is searched in full in case the first ones misled."""
 GLIMPSE_MM, SAME_SPOT_MM = 25.0, 7.0
@@ -71,9 +71,9 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         if min(track.visits) <= day
     )
     used = [view for view in views if view in dict(survey.poses)]
-    doubt = tracking.doubts.get(day)
+    ambiguity = tracking.ambiguities.get(day)
     final_step = (
-        NextStep.CONFIRM if doubt else _choose_final_step(rows, survey, list(places.values()))
+        NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, list(places.values()))
     )
     step = _choose_step(rows, views, survey, places, final_step)
     turn_deg = 0
@@ -82,8 +82,10 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
         step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
     ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
-    cluster_mm = None if doubt or len(used) + 1 == WIDE_VIEW else cluster_mm
-    return FruitletList(rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source, doubt)
+    cluster_mm = None if ambiguity or len(used) + 1 == WIDE_VIEW else cluster_mm
+    return FruitletList(
+        rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source, ambiguity
+    )
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:

@@ -46,11 +46,11 @@ from fieldcam.tracking.tracks import (
     combine_views,
 )
 from fieldcam.types import Answer, DetectionRef, Presence, Sighting
-from fieldcam.types.scans import Doubt
+from fieldcam.types.scans import Ambiguity
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
-DOUBTED_FALL = 0.5
+UNCERTAIN_FALL = 0.5
 """The highest probability of a fall while the cluster may have been matched wrongly."""
 MAX_VISIT_LOG_ODDS = 5.0
 """The most that one visit can say about whether a fruitlet is the cluster's."""
@@ -69,7 +69,7 @@ class Tracking:
     surveys: Mapping[date, Survey] = field(default_factory=dict)
     whereabouts: Mapping[date, Mapping[int, Whereabouts]] = field(default_factory=dict)
     """By day and number, the position in that day's survey of each fruitlet ever photographed."""
-    doubts: Mapping[date, Doubt | None] = field(default_factory=dict)
+    ambiguities: Mapping[date, Ambiguity | None] = field(default_factory=dict)
 
 
 def track_fruitlets(
@@ -91,9 +91,9 @@ def track_fruitlets(
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         return Tracking(by_day, settle_absences(tracks, scans))
     tracker = _Tracker(rule, {*used, *(n.value for s in scans for n in s.numbers.values())})
-    surveys, places, doubts = {}, {}, {}
+    surveys, places, ambiguities = {}, {}, {}
     for scan in scans:
-        doubts[scan.day], surveys[scan.day] = tracker.add(scan), tracker.survey
+        ambiguities[scan.day], surveys[scan.day] = tracker.add(scan), tracker.survey
         places[scan.day] = [(each, each.where) for each in tracker.tracks]
     tracker.number_tracks()
     built = (Track(each.number or 0, each.visits) for each in tracker.tracks)
@@ -102,7 +102,7 @@ def track_fruitlets(
         for day, own in places.items()
     }
     settled = settle_absences(sorted(built, key=lambda track: track.number), scans)
-    return Tracking(by_day, settled, surveys, whereabouts, doubts)
+    return Tracking(by_day, settled, surveys, whereabouts, ambiguities)
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
@@ -170,7 +170,7 @@ class _Tracker:
     is_confirmed: bool = False
     """Whether the operator chose or confirmed today's cluster."""
 
-    def add(self, scan: ScanInput) -> Doubt | None:
+    def add(self, scan: ScanInput) -> Ambiguity | None:
         """Extend the tracks by one scan, and return why it may be of the wrong cluster."""
         self.survey, self.numbers = apply_numbers(fuse_views(scan.views), scan.numbers)
         self.is_confirmed, fits = scan.is_confirmed or self.survey.is_corrected, True
@@ -189,15 +189,15 @@ class _Tracker:
             track.visits.setdefault(scan.day, _NOT_SEEN)
             if not fallen.isdisjoint(track.refs):
                 track.fall_probability = 1.0
-        return self._find_doubt(scan.day) if fits else Doubt.UNLIKE_LAST_VISIT
+        return self._find_ambiguity(scan.day) if fits else Ambiguity.UNLIKE_LAST_VISIT
 
-    def _find_doubt(self, day: date) -> Doubt | None:
+    def _find_ambiguity(self, day: date) -> Ambiguity | None:
         if self.is_confirmed:
             return None
         odds = [track.membership_log_odds for track in self.tracks if track.visits[day].refs]
         if odds and expit(odds).mean() < MIN_MATCH_CONFIDENCE:
-            return Doubt.WHICH_CLUSTER
-        return Doubt.MIXED_VIEWS if self.survey.has_misfit else None
+            return Ambiguity.WHICH_CLUSTER
+        return Ambiguity.MIXED_VIEWS if self.survey.has_misfit else None
 
     def number_tracks(self) -> None:
         """Give a number to each track that has none."""
@@ -229,7 +229,7 @@ class _Tracker:
         cluster = survey.complete(core) if core and not survey.is_corrected else survey.chosen
         new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
         if new or not fits:
-            self._doubt_falls(located, day)
+            self._limit_falls(located, day)
         self._place_new(
             [spot for spot in new if fits or spot in self.numbers or spot.is_manual], day
         )
@@ -337,7 +337,7 @@ class _Tracker:
         track.fall_probability = fallen * max(1 - float(match_probability), 0.0)
         track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
 
-    def _doubt_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
+    def _limit_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
         """Keep today's missing fruitlets from counting as fallen, because a new one has appeared.
 
         That may be one of them, or a sign that the whole cluster was matched in a wrong pose.
@@ -345,7 +345,7 @@ class _Tracker:
         for track in tracks:
             today = track.visits[day]
             if not today.refs and track.was_present(day):
-                track.fall_probability = min(track.fall_probability, DOUBTED_FALL)
+                track.fall_probability = min(track.fall_probability, UNCERTAIN_FALL)
                 track.visits[day] = replace(today, fall_probability=track.fall_probability)
 
     def _rank(self, spot: Spot) -> tuple[int, bool, float]:

@@ -30,7 +30,7 @@ class NextStep(StrEnum):
     """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
 
 
-class Doubt(StrEnum):
+class Ambiguity(StrEnum):
     """Why a scan may not be of the tag's cluster. The operator settles it."""
 
     WHICH_CLUSTER = "which_cluster"
@@ -121,7 +121,7 @@ class FruitletList:
     final_step: NextStep = NextStep.RETAKE
     """The next step if no more views are taken: DONE, CONFIRM, or RETAKE if no view counts."""
     source: SizeSource = SizeSource.CAMERA
-    doubt: Doubt | None = None
+    ambiguity: Ambiguity | None = None
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
@@ -141,9 +141,9 @@ class FruitletList:
 
     @property
     def has_question(self) -> bool:
-        """Whether the cluster is in doubt, or nobody has said what became of a lost fruitlet."""
+        """Whether the cluster is ambiguous, or nobody has said what became of a lost fruitlet."""
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
-        return self.doubt is not None or (is_lost and self.source is SizeSource.CAMERA)
+        return self.ambiguity is not None or (is_lost and self.source is SizeSource.CAMERA)
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""

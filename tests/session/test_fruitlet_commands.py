@@ -32,7 +32,7 @@ from fieldcam.session.actions.undo import undo_fruitlets, undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Presence, ReasonCode, Status
-from fieldcam.types.scans import Doubt
+from fieldcam.types.scans import Ambiguity
 
 
 @pytest.fixture
@@ -280,14 +280,14 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
     assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}
 
 
-def test_doubted_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
+def test_ambiguous_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
     made: StoredWalk,
 ) -> None:
     finish(add_views(made, 0, ring()))
     other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
     visit = finish(add_views(made, 4, other))
     confirm = do(confirm_cluster, TAG_ID, visit.now.day)
-    assert visit.now.load_list(TAG_ID).doubt is Doubt.UNLIKE_LAST_VISIT
+    assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     apply(visit, confirm)
     assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 4
     with pytest.raises(CommandRefusedError):

@@ -21,7 +21,7 @@ from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, SizeRule, View, combine_views
 from fieldcam.types import Presence, Reason, ReasonCode, Sighting, Status, Verdict
-from fieldcam.types.scans import Doubt, NextStep
+from fieldcam.types.scans import Ambiguity, NextStep
 
 FRONT = made_view("front", ring())
 OTHER_CLUSTER = [Sphere(k, np.array([28.0 * k - 42, 0, 0]), 13.0 + k) for k in range(4)]
@@ -178,5 +178,5 @@ def test_two_clusters_under_one_tag_keep_the_one_seen_more_often_or_first(
         for k, name in enumerate(names)
     ]
     listed = list_fruitlets(track_fruitlets([made_visit(0, *views)]), FIRST_DAY)
-    assert ("".join(listed.used), listed.doubt) == (used, Doubt.MIXED_VIEWS)
+    assert ("".join(listed.used), listed.ambiguity) == (used, Ambiguity.MIXED_VIEWS)
     assert listed.conclude().next_step is NextStep.CONFIRM

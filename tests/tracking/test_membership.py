@@ -11,7 +11,7 @@ from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Presence
-from fieldcam.types.scans import Doubt, FruitletList, NextStep
+from fieldcam.types.scans import Ambiguity, FruitletList, NextStep
 
 
 def list_last(*scans: ScanInput) -> FruitletList:
@@ -42,7 +42,7 @@ def test_cluster_that_the_camera_circles_wins_on_any_side_of_the_tag(
         pass_around(0, [*ring(), *shift(ring()[:4], np.multiply(tag_mm, 2), 10)], tag_mm)
     )
     assert sorted(each.refs[0].detection for each in listed.fruitlets) == list(range(6))
-    assert (listed.doubt, listed.next_step) == (None, NextStep.DONE)
+    assert (listed.ambiguity, listed.next_step) == (None, NextStep.DONE)
 
 
 def scan_twins(day: int, spheres: list[Sphere]) -> ScanInput:
@@ -54,7 +54,7 @@ def scan_twins(day: int, spheres: list[Sphere]) -> ScanInput:
 def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
     first, second = scan_twins(0, ring()), scan_twins(2, later(ring()))
     for listed in (list_last(first), list_last(first, second)):
-        assert (listed.doubt, listed.final_step) == (Doubt.WHICH_CLUSTER, NextStep.CONFIRM)
+        assert (listed.ambiguity, listed.final_step) == (Ambiguity.WHICH_CLUSTER, NextStep.CONFIRM)
         assert listed.has_question and listed.cluster_mm is None and not list_rates(listed)
 
 
@@ -62,14 +62,14 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
 def test_answer_on_either_visit_releases_the_rates(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
     scans[answered] = replace(scans[answered], is_confirmed=True)
-    assert list_last(*scans).doubt is None and list_rates(list_last(*scans))
+    assert list_last(*scans).ambiguity is None and list_rates(list_last(*scans))
 
 
 def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_count() -> None:
     other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
     first, second = made_scan(0, ring()), made_scan(2, other)
     listed = list_last(first, second)
-    assert (listed.doubt, list_rates(listed)) == (Doubt.UNLIKE_LAST_VISIT, [])
+    assert (listed.ambiguity, list_rates(listed)) == (Ambiguity.UNLIKE_LAST_VISIT, [])
     assert (len(listed.fruitlets), listed.count(Presence.FALLEN)) == (6, 0)
     assert list_last(first, replace(second, is_confirmed=True)).count(Presence.SIZED) == 4
 

@@ -54,7 +54,7 @@ class Grown:
         )
 
     def track(self, scans: Sequence[ScanInput], *options: Any) -> Tracking:  # noqa: ANN401
-        """Track a cluster, but doubt every match of fruitlet 3."""
+        """Track a cluster, but make every match of fruitlet 3 uncertain."""
         tag = scans[0].views[0].result.tag
         assert tag is not None
         self.tracked.append(tag.id)

@@ -52,7 +52,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import Doubt, NextStep
+from fieldcam.types.scans import Ambiguity, NextStep
 from fieldcam.types.state import CameraState
 
 pytestmark = pytest.mark.integration
@@ -455,12 +455,14 @@ def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> Non
     assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"
 
 
-@pytest.mark.parametrize("doubt", Doubt)
-def test_doubt_about_the_cluster_is_asked_before_any_fruitlet(tmp_path: Path, doubt: Doubt) -> None:
+@pytest.mark.parametrize("ambiguity", Ambiguity)
+def test_question_about_the_cluster_is_asked_before_any_fruitlet(
+    tmp_path: Path, ambiguity: Ambiguity
+) -> None:
     state = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(replace(state, fruitlets=replace(state.fruitlets, doubt=doubt)))
+        await driven.send(replace(state, fruitlets=replace(state.fruitlets, ambiguity=ambiguity)))
         assert "the right ones?" in driven.read("#sentence")
         assert driven.read("#answers") == "F Another cluster H The right ones"
         await driven.press("f", "h")

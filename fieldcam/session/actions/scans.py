@@ -15,7 +15,7 @@ from fieldcam.types.results import PointPx
 from fieldcam.types.scans import NextStep
 
 SCAN_DONE = "the last step completed the scan"
-"""The reason of an entry that finished a scan by itself. It is undone with that step."""
+"""The reason of an entry that finished a scan automatically. It is undone with that step."""
 
 
 def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outcome:
@@ -52,8 +52,8 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
 def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
     """Say that a scan's fruitlets are the tag's cluster, and keep their numbers."""
     season = visit.now.season
-    if season.load_list(tag_id, day).doubt is None:
-        raise CommandRefusedError("There is no doubt about this cluster.")
+    if season.load_list(tag_id, day).ambiguity is None:
+        raise CommandRefusedError("This cluster needs no confirmation.")
     confirmed = events.ClusterConfirmed(visit.get_id_on(day), tag_id)
     visit.store.append(confirmed, *store_numbers(season, tag_id, day))
     finish_if_done(visit)

@@ -20,7 +20,7 @@ def undo_last(visit: OpenVisit) -> Outcome:
     """Undo the latest step since the visit began, and move to its cluster.
 
     A step is a command, or a photo of the current open scan. Such a photo is rejected, and never
-    deleted. A scan that finished by itself is undone together with the step that completed it.
+    deleted. A scan that finished automatically is undone together with the step that completed it.
     """
     tag_id, steps = visit.now.tag_id, _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
     label, photo = "", _find_open_photo(visit, tag_id, steps)

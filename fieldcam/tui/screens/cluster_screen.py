@@ -131,7 +131,7 @@ class ClusterScreen(Page):
         caption = shown and text.format_caption(shown.capture, numbers[shown.id], len(numbers))
         self.query_one("#now-panel").border_title = caption or "Photo"
         self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
-        if listed.doubt is not None:
+        if listed.ambiguity is not None:
             self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
         self._draw_photos()
 
@@ -203,10 +203,10 @@ class ClusterScreen(Page):
     def action_answer(self, answer: str) -> None:
         """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit.
 
-        While the cluster is in doubt, the key for hidden confirms the cluster instead.
+        While the cluster is ambiguous, the key for hidden confirms the cluster instead.
         """
         history = self._history
-        if history.fruitlets.doubt and history.tag_id is not None and answer == Answer.HIDDEN:
+        if history.fruitlets.ambiguity and history.tag_id is not None and answer == Answer.HIDDEN:
             self.walk.do(confirm_cluster, history.tag_id, history.day)
         elif (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.mark_missing, pick, Answer(answer))

@@ -250,9 +250,9 @@ class WalkScreen(RoutePage):
             return
         picked, first = self.query_one(ScanPanel).table.picked, state.fruitlets.unsettled[:1]
         row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
-        if has_question(state) and state.fruitlets.doubt and answer is Answer.FALLEN:
+        if has_question(state) and state.fruitlets.ambiguity and answer is Answer.FALLEN:
             self.walk.do(captures.switch_target)
-        elif has_question(state) and state.fruitlets.doubt and state.tag_id is not None:
+        elif has_question(state) and state.fruitlets.ambiguity and state.tag_id is not None:
             self.walk.do(scans.confirm_cluster, state.tag_id, state.day)
         elif row is None:
             hint = f"If the list lacks one, press {get_key_label('+')}."

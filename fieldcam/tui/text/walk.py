@@ -10,13 +10,13 @@ from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, ClusterState, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FIRST_VISIT_VIEWS, Doubt, FruitletList, NextStep
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 
-DOUBTS = {
-    Doubt.WHICH_CLUSTER: "Two clusters are near this tag.",
-    Doubt.UNLIKE_LAST_VISIT: "This cluster looks unlike the last visit's.",
-    Doubt.MIXED_VIEWS: "A photo shows this tag on another cluster.",
+AMBIGUITIES = {
+    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster.",
+    Ambiguity.UNLIKE_LAST_VISIT: "This cluster looks unlike the last visit's.",
+    Ambiguity.MIXED_VIEWS: "A photo shows this tag on another cluster.",
 }
 PRESENCE_LABELS = {
     Presence.SEEN: "no size",
@@ -73,13 +73,13 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
 def has_question(state: WalkState) -> bool:
     """Return whether the scan asks about its cluster or a fruitlet."""
     listed = state.fruitlets
-    return listed.next_step is NextStep.CONFIRM and bool(listed.doubt or listed.unsettled)
+    return listed.next_step is NextStep.CONFIRM and bool(listed.ambiguity or listed.unsettled)
 
 
 def format_question(listed: FruitletList) -> str:
     """Ask about the cluster, or else the first fruitlet that the views have not settled."""
-    if listed.doubt is not None:
-        return f"{DOUBTS[listed.doubt]} Are the numbered fruitlets the right ones?"
+    if listed.ambiguity is not None:
+        return f"{AMBIGUITIES[listed.ambiguity]} Are the numbered fruitlets the right ones?"
     asked = listed.unsettled[0]
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
@@ -254,7 +254,7 @@ def _name_unsettled(listed: FruitletList) -> str:
 
 def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
     """Return what the keys for fallen and hidden mean in answer to a list's question."""
-    if listed.doubt is not None:
+    if listed.ambiguity is not None:
         return "Another cluster", "The right ones"
     is_seen = any(each.refs for each in listed.unsettled[:1])
     return ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")
