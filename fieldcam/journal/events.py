@@ -495,8 +495,8 @@ class Missing(FruitletEvent, frozen=True, kw_only=True):
 class Calipered(FruitletEvent, frozen=True, kw_only=True):
     """A fruitlet was measured with calipers.
 
-    A size that was entered by number replaces `Missing`, and the reverse. One that was entered for
-    a fruit in a photo stays with that fruit if its number is corrected.
+    A size replaces `Missing`, and the reverse. One that was entered for a fruit in a photo stays
+    with that fruit if its number is corrected.
     """
 
     undo = UndoScope.FRUITLETS, "the caliper size"
@@ -504,9 +504,7 @@ class Calipered(FruitletEvent, frozen=True, kw_only=True):
 
     @property
     def fact(self) -> str:
-        if self.seen_at is None:
-            return f"fruitlet {self.number}"
-        return f"the size at pixel {self.seen_at[1]} of photo {self.seen_at[0][:8]}"
+        return f"fruitlet {self.number}"
 
     def describe(self) -> str:
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"

@@ -12,6 +12,7 @@ The result does not depend on the order of the entries, or on repetitions. The f
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -19,6 +20,8 @@ from datetime import date
 from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
+
+import msgspec
 
 from fieldcam._util.text import normalize_name
 from fieldcam.journal import events
@@ -39,6 +42,8 @@ from fieldcam.types import Action, EntryId, Setting, SprayRecord
 
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
+SAME_FRUIT_PX = 8
+"""Another analysis moves a fruitlet's center by less, and two fruitlets are farther apart."""
 
 Statements = tuple[Statement[Event], ...]
 _by_order = attrgetter("entry.order")
@@ -207,7 +212,21 @@ def _fold_clusters(
 def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
-    return Scan(tag_id, day, captures, _settle.__wrapped__(statements))
+    current = tuple(_follow_fruit(each, captures) for each in statements)
+    return Scan(tag_id, day, captures, _settle.__wrapped__(current))
+
+
+def _follow_fruit(statement: Statement[Event], captures: Iterable[Capture]) -> Statement[Event]:
+    """Give a caliper size the number that was last stored for the fruit that it was entered for."""
+    size = statement.event
+    if not isinstance(size, events.Calipered) or size.seen_at is None:
+        return statement
+    capture, at_px = size.seen_at
+    stored = (n for each in captures if each.id == capture for n in each.facts.all(events.Numbered))
+    same = (each.number for each in stored if math.dist(each.at_px, at_px) < SAME_FRUIT_PX)
+    return Statement(
+        msgspec.structs.replace(size, number=[size.number, *same][-1]), statement.entry
+    )
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 16)

@@ -3,7 +3,6 @@
 These are immutable values. Whatever is in them counts, because undone and replaced events are gone.
 """
 
-import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import date
@@ -35,9 +34,6 @@ from fieldcam.types import (
     is_pause,
 )
 from fieldcam.types.results import HARMLESS_FLAWS
-
-SAME_FRUIT_PX = 8
-"""Another analysis moves a fruitlet's center by less, and two fruitlets are farther apart."""
 
 _EventT = TypeVar("_EventT", bound=Event)
 
@@ -231,18 +227,11 @@ class Scan:
         sheet = {}
         for each in self.facts.all(events.FruitletEvent):
             if isinstance(each, events.Calipered):
-                sheet[self._find_number(each)] = Sighting(Presence.SIZED, each.diameter_mm)
+                sheet[each.number] = Sighting(Presence.SIZED, each.diameter_mm)
             elif isinstance(each, events.Missing):
                 has_fallen = each.answer is Answer.FALLEN
                 sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
         return dict(sorted(sheet.items()))
-
-    def _find_number(self, size: events.Calipered) -> int:
-        """Return the number that was last stored for the fruit that a size was entered for."""
-        capture, at_px = size.seen_at or ("", (0, 0))
-        stored = (n for c in self.captures if c.id == capture for n in c.facts.all(Numbered))
-        same = (each.number for each in stored if math.dist(each.at_px, at_px) < SAME_FRUIT_PX)
-        return [size.number, *same][-1]
 
     @property
     def is_open(self) -> bool:

@@ -167,6 +167,14 @@ def exchange(inbox: Path, *laptops: Laptop) -> None:
 @settings(max_examples=EXAMPLES, deadline=None, derandomize=True)
 @given(st.lists(st.tuples(STEPS, STEPS), min_size=1, max_size=2))
 @example([([("enter_caliper", 0)], [("open_cluster", 0)])])
+@example(
+    [
+        (
+            [("shoot", 0), ("shoot", 0), ("open_cluster", 0)],
+            [("shoot", 0), ("shoot", 0), ("enter_size", 0)],
+        )
+    ]
+)
 @example([([("outline", 0)], [("outline", 1)])])
 @example([([("plan_route", 0)], [("plan_route", 1)])])
 @example([([("plan_route", 0)], [("plan_route", 0)]), ([("set_setting", 0)], [("set_setting", 1)])])
