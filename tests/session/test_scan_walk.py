@@ -104,8 +104,8 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert [each.diameter_mm for each in listed.fruitlets] == [9, 8.5, 7.5, 7, 6.5, 8]
     steps = [e.next_step for e in first.listener.events if isinstance(e, VerdictReady)]
     assert [step in MOVES for step in steps] == [True, True, False]
-    # Only the later views know where to search.
-    assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, False]
+    # The middle view of a pass is searched in full again, in case the first one misled.
+    assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, True]
     assert list_actions(first) == [Action.ACCEPT] * 3
     assert first.after(do(finish_scan), Done)[1].tag_id == 12
 

@@ -22,6 +22,7 @@ from textual_serve.download_manager import DownloadManager
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
+from fieldcam.journal.events import WalkOpened
 from fieldcam.web.access import MAX_ATTEMPTS, Gate, get_page_url, is_local_host, listen
 from fieldcam.web.server import MAX_SCREENS, TOKEN_COOKIE, BrowserApp, PhoneServer, redirect_logs
 
@@ -361,7 +362,8 @@ def test_serve_shows_the_walk_and_stops_its_apps_on_exit(
 ) -> None:
     with small_store(tmp_path) as store:
         made = StoredWalk(store)
-        made.take(made.visit(), 11)
+        store.append(WalkOpened(made.block, visit := made.visit()))
+        made.take(visit, 11)
 
     async def look(process: subprocess.Popen[str], url: str) -> int:
         async with ClientSession() as session:
