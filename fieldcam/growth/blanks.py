@@ -66,7 +66,7 @@ def exclude_bare_trees(
         left = {each.tag_id for each in hanging if not _has_fallen(each, visit)}
         if left and (emptied := {each.tag_id for each in hanging} - left):
             tags = _find_skipped_trees(_list_losses(hanging, visit), emptied, block.tree_of)
-            since |= dict.fromkeys(tags, visit.first)
+            since |= {tag: visit.get_day(tag) for tag in tags}
     trees = sorted({block.tree_of[tag] for tag in since})
     if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer confirms the losses too.
         trees = []
@@ -116,11 +116,11 @@ def _fill(
             scattered |= vanished if answer is Assumption.SKIPPED_ALL else excess
             chi2 = max(chi2, statistic)
         emptied = vanished | unused if answer is none else vanished - on_trees - scattered
-        visited[visit.days[-1]] |= emptied
+        visited[visit.first] |= emptied - visit.clusters
         for k in blanks:
-            each = fruitlets[k]
-            added = {day: seen for day in visit.days if each.tag_id in visited[day]}
-            fruitlets[k] = replace(each, sightings={**each.sightings, **added})
+            if (tag := fruitlets[k].tag_id) in emptied or tag in visit.clusters:
+                sightings = {**fruitlets[k].sightings, visit.get_day(tag): seen}
+                fruitlets[k] = replace(fruitlets[k], sightings=sightings)
     # The fruitlets of a weak spur tend to drop together, so scattered clusters remain in doubt.
     plausible = [likely, none] if scattered or unused else [likely]
     if scattered and chi2 < LIKELY_CHI2 and not (on_trees or unused):
@@ -147,12 +147,14 @@ def _choose_meaning(
 
 
 def _was_hanging(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
-    earlier = {seen.presence for day, seen in fruitlet.sightings.items() if day < visit.first}
+    own_day = visit.get_day(fruitlet.tag_id)
+    earlier = {seen.presence for day, seen in fruitlet.sightings.items() if day < own_day}
     return Presence.SIZED in earlier and Presence.FALLEN not in earlier
 
 
 def _is_blank(fruitlet: FruitletRecord, visit: BlockVisit) -> bool:
-    return visit.sighting(fruitlet) is None and _find_last_size(fruitlet)[0] < visit.first
+    is_gone = _find_last_size(fruitlet)[0] < visit.get_day(fruitlet.tag_id)
+    return is_gone and visit.sighting(fruitlet) is None
 
 
 def _find_last_size(fruitlet: FruitletRecord, before: date = date.max) -> tuple[date, float]:
@@ -163,10 +165,9 @@ def _find_last_size(fruitlet: FruitletRecord, before: date = date.max) -> tuple[
 def _list_losses(fruitlets: Sequence[FruitletRecord], visit: BlockVisit) -> Hanging:
     clusters: dict[int, list[tuple[float, bool]]] = {}
     for each in fruitlets:
-        is_gone = _find_last_size(each)[0] < visit.first
-        clusters.setdefault(each.tag_id, []).append(
-            (_find_last_size(each, visit.first)[1], is_gone)
-        )
+        day = visit.get_day(each.tag_id)
+        is_gone = _find_last_size(each)[0] < day
+        clusters.setdefault(each.tag_id, []).append((_find_last_size(each, day)[1], is_gone))
     return clusters
 
 

@@ -214,7 +214,8 @@ def _match_donors(
 
     Both were in the same size class when the former were last sized. Fruitlets that are still on
     the tree are compared with the rated ones. The rest may have fallen since, so they come second
-    and are compared with all fruitlets of known status.
+    and are compared with all fruitlets of known status. A skipped cluster has no donors: only its
+    losses are known, and counting them without its survivors would lower the fruit set.
 
     Yields:
         The (N,) mask of M recipients, their (M,) groups, and the (N, groups) mask of donors.
@@ -223,9 +224,13 @@ def _match_donors(
     is_rated = np.array([each.growth is not None for each in fruitlets])
     has_fallen = np.array([each.has_fallen for each in fruitlets])
     is_unknown = np.array([each.missed_visits is not None for each in fruitlets])
-    last_visit = sizes_mm.shape[1] - 1 - (sizes_mm[:, ::-1] > 0).argmax(axis=1)
-    stages = (~(is_rated | has_fallen | is_unknown), is_rated), (is_unknown, ~is_unknown)
+    tags = np.array([each.fruitlet.tag_id for each in fruitlets])
+    is_skipped = np.isin(tags, tags[[each.missed_visits == 0 for each in fruitlets]])
+    is_known = is_rated | ~(is_unknown | is_skipped)
+    stages = (~(is_rated | has_fallen | is_unknown), is_rated), (is_unknown, is_known)
     for recipients, known in stages:
+        is_shared = (sizes_mm > 0) & (sizes_mm[known] > 0).any(axis=0)
+        last_visit = sizes_mm.shape[1] - 1 - is_shared[:, ::-1].argmax(axis=1)
         groups, donors = np.zeros(len(fruitlets), np.intp), [known]  # Group 0 ignores the size.
         for visit in np.unique(last_visit[recipients]):
             size_mm = sizes_mm[:, visit]

@@ -85,4 +85,5 @@ def visits_between(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> Se
     """
     if block.source is SizeSource.CALIPERS:
         return start, end
-    return [each for each in group_visits(block) if start.first <= each.first <= end.first]
+    middle = (each for each in group_visits(block) if start.first < each.first < end.first)
+    return start, *middle, end

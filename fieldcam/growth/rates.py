@@ -65,7 +65,7 @@ def compute_growth(before: Measured | None, after: Measured | None) -> Growth | 
     if before is None or after is None:
         return None
     (start, one), (end, other) = before, after
-    if one.diameter_mm is None or other.diameter_mm is None:
+    if one.diameter_mm is None or other.diameter_mm is None or end <= start:
         return None
     sd_mm = sd_of_difference(one.sd_mm, other.sd_mm)
     return Growth(one.diameter_mm, other.diameter_mm, (end - start).days, sd_mm)

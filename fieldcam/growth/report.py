@@ -9,7 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import cache
-from statistics import fmean, median
+from itertools import chain
+from statistics import fmean, median, median_low
 
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
@@ -112,7 +113,7 @@ def compute_growth_report(
             forecast.crop,
             forecast.set_pct,
             forecast.judged_clusters,
-            (forecast.start.first, forecast.end.first),
+            (min(chain(*forecast.start.days_of.values())), forecast.end.first),
             forecast.reference_mm_per_day,
             _find_thinning_window(forecast),
             tuple(_check_sample(forecast)),
@@ -167,11 +168,11 @@ def _could_reach_target(forecast: Forecast) -> bool:
 
 def _find_thinning_window(forecast: Forecast) -> ThinningWindow | None:
     """Estimate how long thinners will still work, or return None if no fruitlet persists."""
-    growth = [f.growth for f in forecast.fruitlets if f.growth and f.state is FruitletState.PERSIST]
-    if not growth:
+    persisting = [f for f in forecast.fruitlets if f.state is FruitletState.PERSIST]
+    if not (growth := [each.growth for each in persisting if each.growth]):
         return None
     return ThinningWindow.extrapolate(
-        forecast.end.first,
+        median_low(forecast.end.get_day(each.fruitlet.tag_id) for each in persisting),
         median(each.end_mm for each in growth),
         median(each.rate_mm_per_day for each in growth),
     )

@@ -163,7 +163,7 @@ def pair_sizes(
             for seen in (start.sighting(each), end.sighting(each))
             if seen is not None and seen[1].diameter_mm is not None
         ]
-        if len(sizes) == 2:
+        if len(sizes) == 2 and sizes[0].day < sizes[1].day:
             pairs.append((each, sizes[0], sizes[1]))
     return pairs
 

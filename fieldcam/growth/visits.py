@@ -1,16 +1,25 @@
-"""Grouping of a block's measurement days into visits, and choice of the two to compare."""
+"""Grouping of a block's measurements into visits, and choice of the two to compare.
 
+Rain spreads a visit over several days, and some trees may stay days behind the others for the rest
+of the season. A visit is therefore not a date: each cluster has its own day in it.
+"""
+
+from collections import Counter
 from collections.abc import Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date, timedelta
+from functools import cached_property
+from statistics import median
+
+import numpy as np
 
 from fieldcam.errors import InputError
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 MIN_DAYS = 3
 """Growth over a shorter interval is within caliper error (paper, Data Collection)."""
-MAX_REPEATED = 0.5
-"""If this fraction of clusters or more is measured again the next day, it is a new visit."""
+MAX_SPAN_DAYS = 6
+"""The longest time from the first to the last day of one visit."""
 EARLIEST_YEAR = 1990
 """An earlier year comes from a typo or a two-digit year."""
 MAX_INTERVAL = timedelta(days=60)
@@ -21,18 +30,28 @@ MIN_CLUSTERS = 30
 """With fewer clusters, the 20 fastest fruitlets often include ones that are about to drop."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class BlockVisit:
-    """One pass through a block's clusters, on one day or on consecutive days."""
+    """One round through a block's clusters, which may take several days."""
 
     days: tuple[date, ...]
-    """Consecutive days in ascending order."""
-    clusters: frozenset[int]
+    """In ascending order."""
+    days_of: Mapping[int, tuple[date, ...]]
+    """The day of each cluster that was measured, by its tag, and any on which that was repeated."""
+
+    @cached_property
+    def clusters(self) -> frozenset[int]:
+        """The tags of the clusters that were measured."""
+        return frozenset(self.days_of)
 
     @property
     def first(self) -> date:
         """The first day, which identifies the visit."""
         return self.days[0]
+
+    def get_day(self, tag_id: int) -> date:
+        """Return the day on which a cluster was measured, or the first day if it was skipped."""
+        return (self.days_of.get(tag_id) or self.days)[0]
 
     def __str__(self) -> str:
         """Format as 2026-05-14, or as the ISO 8601 interval 2026-05-14/15."""
@@ -44,36 +63,62 @@ class BlockVisit:
 
     def sighting(self, fruitlet: FruitletRecord) -> tuple[date, Sighting] | None:
         """Return a fruitlet's last sized sighting on this visit, or else its last sighting."""
-        if len(self.days) == 1:  # Fast path for the common case.
-            (day,) = self.days
-            seen = fruitlet.sightings.get(day)
-            return None if seen is None else (day, seen)
-        known = [(day, fruitlet.sightings[day]) for day in self.days if day in fruitlet.sightings]
+        days = self.days_of.get(fruitlet.tag_id, self.days)
+        if len(days) == 1:  # Fast path for the common case.
+            seen = fruitlet.sightings.get(days[0])
+            return None if seen is None else (days[0], seen)
+        known = [(day, fruitlet.sightings[day]) for day in days if day in fruitlet.sightings]
         sized = [entry for entry in known if entry[1].presence is Presence.SIZED]
         return next(reversed(sized or known), None)
 
 
 def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
-    """Group a block's measurement days into visits, in date order.
+    """Group a block's measurements into visits, in date order.
 
-    A day continues the previous day's visit if few of their clusters are the same.
+    The days that most clusters share are one visit each. The days of the other clusters are
+    paired with those visits, and a day that is left over begins another visit.
     """
-    visits: list[BlockVisit] = []
+    schedules: dict[int, tuple[date, ...]] = {}
     for day in block.visits:
-        clusters = block.visited.get(day, frozenset())
-        if visits and _is_continuation(visits[-1], day, clusters):
-            before = visits.pop()
-            visits.append(BlockVisit((*before.days, day), before.clusters | clusters))
-        elif clusters:
-            visits.append(BlockVisit((day,), clusters))
-    return tuple(visits)
+        for tag in block.visited.get(day, ()):
+            schedules[tag] = (*schedules.get(tag, ()), day)
+    counts = Counter(schedules.values())
+    visits: list[dict[tuple[date, ...], tuple[date, ...]]] = []
+    for schedule in sorted(counts, key=lambda each: (-counts[each], -len(each), each)):
+        spans = [sorted({day for days in each.values() for day in days}) for each in visits]
+        paired = _pair_days(schedule, spans)
+        for day in schedule:
+            during = (k for k, days in enumerate(spans) if days[0] <= day <= days[-1])
+            if (index := paired.get(day, next(during, len(visits)))) == len(visits):
+                visits.append({})
+            visits[index][schedule] = (*visits[index].get(schedule, ()), day)
+        visits.sort(key=lambda each: min(each.values()))
+    return tuple(
+        BlockVisit(
+            tuple(sorted({day for days in each.values() for day in days})),
+            {tag: each[schedule] for tag, schedule in schedules.items() if schedule in each},
+        )
+        for each in visits
+    )
 
 
-def _is_continuation(visit: BlockVisit, day: date, clusters: frozenset[int]) -> bool:
-    """Return whether `day` continues a visit: the next day, with mostly other clusters."""
-    again = len(clusters & visit.clusters)
-    fewer = min(len(clusters), len(visit.clusters))
-    return day - visit.days[-1] == timedelta(days=1) and again < MAX_REPEATED * max(fewer, 1)
+def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[date, int]:
+    """Pair as many of a cluster's days as possible with the index of a visit, the nearest first."""
+    if not visits:
+        return {}
+    from scipy.optimize import linear_sum_assignment  # Most blocks never need this slow import.
+
+    too_far = MAX_SPAN_DAYS**2 * (len(days) + 1)
+    costs = np.full((len(days), len(visits)), float(too_far))
+    for row, day in enumerate(days):
+        for column, visit in enumerate(visits):
+            if (max(day, visit[-1]) - min(day, visit[0])).days <= MAX_SPAN_DAYS:
+                # In a tie, a cluster is more likely to be late than early.
+                nearest = min(abs((day - each).days) for each in visit)
+                costs[row, column] = nearest**2 + 1e-3 * column / len(visits)
+    rows, columns = linear_sum_assignment(costs)
+    is_near = costs[rows, columns] < too_far
+    return {days[row]: k for row, k in zip(rows[is_near], sorted(columns[is_near]), strict=True)}
 
 
 def select_interval(
@@ -85,7 +130,8 @@ def select_interval(
     """Return the two visits to forecast from, given a day of each or None for the default.
 
     `end` defaults to the latest visit. `start` defaults to the latest one that was not cut short
-    and is at least `MIN_DAYS` earlier, as far as possible, but never precedes `baseline`.
+    and is at least `MIN_DAYS` earlier, as far as possible, but never precedes `baseline`. A cluster
+    whose own two days are closer than that starts from an earlier visit, or has no start.
 
     Raises:
         InputError: If there are fewer than two visits, none on a given day, or they are out of
@@ -100,17 +146,43 @@ def select_interval(
         )
     last = visits[-1] if end is None else find_visit(block, end)
     earliest = visits[0] if baseline is None else find_visit(block, baseline)
+    earlier = [each for each in visits if earliest.first <= each.first < last.first]
     if start is not None:
         first = find_visit(block, start)
         if first.first >= last.first:
             raise InputError(f"The visit on {last} is not later than the visit on {first}.")
-        return first, last
-    earlier = [each for each in visits if earliest.first <= each.first < last.first]
+        return _lengthen_intervals(first, last, earlier), last
     if not earlier:
         since = "" if baseline is None else f" since its baseline on {earliest}"
         raise InputError(f"Block {block.name} has no visit before {last}{since}.")
-    long_ago = [each for each in earlier if (last.first - each.first).days >= MIN_DAYS]
-    return _drop_short_visits(block, long_ago or earlier)[-1], last
+    long_ago = [each for each in earlier if _count_days(each, last) >= MIN_DAYS]
+    first = _drop_short_visits(block, long_ago or earlier)[-1]
+    return _lengthen_intervals(first, last, earlier), last
+
+
+def _count_days(start: BlockVisit, end: BlockVisit) -> float:
+    """Return the median number of days between a cluster's measurements on two visits."""
+    days = [(end.get_day(tag) - start.get_day(tag)).days for tag in start.clusters & end.clusters]
+    return median(days) if days else (end.first - start.first).days
+
+
+def _lengthen_intervals(
+    start: BlockVisit, end: BlockVisit, earlier: Sequence[BlockVisit]
+) -> BlockVisit:
+    """Return `start` with an earlier day for each cluster that was measured again too soon.
+
+    The noise in the rates of a few such clusters would make them the fastest of the block.
+    """
+    if _count_days(start, end) < MIN_DAYS:  # The forecast reports this.
+        return start
+    days_of = dict(start.days_of)
+    for tag in start.clusters & end.clusters:
+        known = [each.days_of.get(tag, ()) for each in earlier if each.first < start.first]
+        days = (day for each in (*known, days_of[tag]) for day in each)
+        in_time = [day for day in days if (end.days_of[tag][-1] - day).days >= MIN_DAYS]
+        if in_time[-1:] != [days_of[tag][-1]]:
+            days_of[tag] = tuple(in_time[-1:])
+    return replace(start, days_of=days_of)
 
 
 def select_baseline(block: BlockRecord, start: BlockVisit, day: date | None = None) -> BlockVisit:

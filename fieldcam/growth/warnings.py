@@ -146,7 +146,9 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     ]
     yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, mixed_up)
     earlier = {tag for v in group_visits(block) if v.first < end.first for tag in v.clusters}
-    if start.clusters - end.clusters or any(_was_emptied(f, forecast) for f in clusters.values()):
+    is_replaced = 2 * len(end.clusters - earlier) >= len(earlier)
+    is_missing = any(_was_emptied(each, forecast) for each in clusters.values())
+    if is_replaced or is_missing or start.clusters - end.clusters:
         yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
     visits, mixed = visits_between(block, start, end), set()
     for each in forecast.fruitlets if block.by_other_source else ():

@@ -304,4 +304,5 @@ def _method_notes(forecast: Forecast) -> Iterator[str]:
 
 
 def _format_visit(visit: BlockVisit) -> str:
-    return " and ".join(f"{day.day} {day:%B %Y}" for day in visit.days)
+    ends = dict.fromkeys((visit.days[0], visit.days[-1]))
+    return " to ".join(f"{day.day} {day:%B %Y}" for day in ends)

@@ -88,8 +88,9 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
     for fruit, found in sightings.items():
         first, last = min(found, default=date.max), max(found, default=date.min)
         for visit in (each for each in visits if fruit[0] in each.clusters):
-            if first < visit.first <= last and found.keys().isdisjoint(visit.days):
-                found[visit.days[-1]] = Sighting(Presence.NOT_SEEN)
+            days = visit.days_of[fruit[0]]
+            if first < days[0] <= last and found.keys().isdisjoint(days):
+                found[days[-1]] = Sighting(Presence.NOT_SEEN)
         # A row without any size says something only about a cluster that never had fruit.
         for cell in endings[fruit] if found or fruit[0] not in bearing else ():
             if presence := cell.presence or meanings.get(cell.placeholder):
@@ -101,8 +102,10 @@ def _find_ending(
     cells: Mapping[date, FruitOnDay], last_sized: date, visits: Sequence[BlockVisit]
 ) -> list[FruitOnDay]:
     """Return a fruitlet's cells on the visits after the one with its last size."""
-    days = (day for visit in visits if visit.first > last_sized for day in visit.days)
-    return [cells[day] for day in days if day in cells]
+    cluster = next(iter(cells.values())).cluster
+    later = (visit for visit in visits if visit.get_day(cluster) > last_sized)
+    days = {day for visit in later for day in visit.days if day > last_sized}
+    return [cells[day] for day in sorted(days & cells.keys())]
 
 
 def _assemble(name: str, sightings: Sightings) -> BlockRecord:

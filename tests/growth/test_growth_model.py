@@ -200,7 +200,7 @@ def test_typo_does_not_affect_other_fruitlets() -> None:
 )
 def test_visit_label_includes_all_its_days(first: date, last: date, written: str) -> None:
     days = tuple(dict.fromkeys((first, last)))
-    assert str(BlockVisit(days, frozenset())) == written
+    assert str(BlockVisit(days, {})) == written
 
 
 REFUSED: dict[str, tuple[list[FruitletRecord], str]] = {
