@@ -112,9 +112,11 @@ def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[d
     costs = np.full((len(days), len(visits)), float(too_far))
     for row, day in enumerate(days):
         for column, visit in enumerate(visits):
-            if (max(day, visit[-1]) - min(day, visit[0])).days <= MAX_SPAN_DAYS:
+            nearest = min(abs((day - each).days) for each in visit)
+            span = (max(day, visit[-1]) - min(day, visit[0])).days
+            # A cluster with only one day may be a new tag, or one that was given up.
+            if span <= MAX_SPAN_DAYS and (len(days) > 1 or nearest <= MIN_DAYS):
                 # In a tie, a cluster is more likely to be late than early.
-                nearest = min(abs((day - each).days) for each in visit)
                 costs[row, column] = nearest**2 + 1e-3 * column / len(visits)
     rows, columns = linear_sum_assignment(costs)
     is_near = costs[rows, columns] < too_far
