@@ -495,6 +495,9 @@ class Forecast:
         from fieldcam.report.growth_text import format_percent
 
         fruit = "" if self.fruit_per_tree is None else f", {self.fruit_per_tree:.0f} fruit/tree"
+        fruit += (
+            ", provisional" if self.details.report.recommendation.evidence.is_provisional else ""
+        )
         return f"<Forecast {self.recommendation.code}, set {format_percent(self.set_pct)}{fruit}>"
 
     def _repr_html_(self) -> str:
@@ -520,6 +523,12 @@ class Calipers:
     def notes(self) -> tuple[str, ...]:
         """The assumptions that were made in reading the table, one sentence each."""
         return self._table.notes
+
+    @property
+    def unread(self) -> dict[str, tuple[str, ...]]:
+        """The texts of each part of the file that was not understood, or the cells of a format."""
+        summary = self._table.summary
+        return {each.part: each.texts for each in (summary.unread if summary else ())}
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet and visit, for a data frame.
@@ -553,6 +562,7 @@ class Calipers:
         per_cm2: float | None = None,
         baseline: Day | None = None,
         answers: Mapping[str, str] | None = None,
+        ignore_unread: bool = False,
     ) -> Forecast:
         """Predict fruit set from the growth between two visits.
 
@@ -568,6 +578,7 @@ class Calipers:
                 short.
             answers: Answers to questions about the data, such as {"skipped": "none"}. They are
                 named like the options of `fieldcam growth`.
+            ignore_unread: Confirms that `unread` doesn't matter, as in `read_calipers`.
 
         Raises:
             InputError: If an argument is invalid, or no fruitlet has a size on both visits.
@@ -599,7 +610,8 @@ class Calipers:
             fruit = fruit or round(check_load(density) * area_cm2)
         plan = None if bloom is None else CropPlan(bloom, fruit, area_cm2)
         sprays = [SprayRecord(day) for day in _check_days("sprayed", sprayed)]
-        table, between = self._table, _check_interval(start, end)
+        table = self._table.confirm() if ignore_unread else self._table
+        between = _check_interval(start, end)
         assumptions = _check_assumptions(answers, baseline, table.assumptions)
         report = compute_growth_report(
             table.observed, between, plan, sprays, date.today(), assumptions
@@ -619,6 +631,7 @@ def read_calipers(
     blank: str | None = None,
     dates: Iterable[Day] = (),
     roles: Mapping[str, Day] | None = None,
+    ignore_unread: bool = False,
 ) -> Calipers:
     """Read a caliper table from a CSV, Excel or OpenDocument file.
 
@@ -632,6 +645,8 @@ def read_calipers(
         dates: The dates of the visits, if the table only numbers them.
         roles: What parts of the file are, such as {"column F": "2026-05-26", "row 9": "ignore"}.
             The error for a part that needs a role gives its name.
+        ignore_unread: Confirms that the text and formats in `Calipers.unread` don't matter.
+            Until then, a forecast is provisional and has no recommendation.
 
     Raises:
         InputError: If the file cannot be used. The message lists every problem with its cell.
@@ -653,7 +668,7 @@ def read_calipers(
         roles={str(part): str(role) for part, role in (roles or {}).items()},
         assumptions=_check_assumptions(None if blank is None else {"blank": blank}),
     )
-    return Calipers(table)
+    return Calipers(table.confirm() if ignore_unread else table)
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

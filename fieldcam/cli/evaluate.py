@@ -79,6 +79,7 @@ def _run_evaluate(arguments: argparse.Namespace) -> None:
 
 def _read_table(arguments: argparse.Namespace) -> CaliperTable:
     """Read the table given with `--calipers`, which must hold named caliper sizes."""
+    from fieldcam.report.growth_text import unread_lines
     from fieldcam.spreadsheets.calipers import read_calipers
     from fieldcam.types import SizeSource
 
@@ -101,6 +102,8 @@ def _read_table(arguments: argparse.Namespace) -> CaliperTable:
             " `fieldcam export wide`.",
             "Specify a table of caliper sizes.",
         )
+    for line in unread_lines(table.summary) if table.summary and table.summary.unread else ():
+        narrate(line)
     return table
 
 

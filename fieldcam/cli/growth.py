@@ -47,6 +47,11 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     add_roles(parser)
     parser.add_argument(
+        "--ignore-unread",
+        action="store_true",
+        help="confirm that the table's unread text and formats don't matter",
+    )
+    parser.add_argument(
         "--associate",
         type=Association,
         choices=list(Association),
@@ -152,6 +157,7 @@ def _forecast_table(arguments: argparse.Namespace) -> fieldcam.Forecast:
         block=arguments.block,
         dates=arguments.dates,
         roles=dict(arguments.roles),
+        ignore_unread=arguments.ignore_unread,
     )
     forecast = calipers.forecast(
         bloom_clusters=arguments.bloom_clusters,
@@ -200,6 +206,7 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
     given = {
         "--dates": arguments.dates,
         "--role": arguments.roles,
+        "--ignore-unread": arguments.ignore_unread,
         "--blank": arguments.blank,
         "--skipped": arguments.skipped,
         "--bloom-clusters": arguments.bloom_clusters,

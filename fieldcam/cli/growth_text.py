@@ -33,7 +33,11 @@ def format_growth(forecast: BlockForecast, details: bool = False) -> Iterator[st
     if growth.crop is not None:
         yield from (f"  {line}" for line in Gauge.from_crop(growth.crop).render(GAUGE_WIDTH))
     yield from (*other_figures, "", _format_subject(growth))
-    warnings = [f"! {format_warning(each, details)}" for each in growth.warnings]
+    warnings = [
+        f"! {format_warning(each, details)}"
+        for each in growth.warnings
+        if each != growth.recommendation.obstacle
+    ]
     yield from _format_section("Warnings", warnings)
     if forecast.summary is not None:
         yield from _format_section("What was read", [*reading_lines(forecast.summary)])

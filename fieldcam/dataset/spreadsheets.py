@@ -51,6 +51,8 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     """What parts of the file are; see `Roles`."""
     roles_version: int = 0
     """Like `answered_version`, but a change voids only the roles of parts named by position."""
+    confirmed: frozenset[str] = frozenset()
+    """The `LeftOut.contents` that don't matter. Only other unread content is asked about."""
 
     def load_roles(self) -> dict[str, str]:
         """Return the roles that still hold for the file as it is now."""
@@ -114,7 +116,10 @@ def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
     from fieldcam.spreadsheets.calipers import read_calipers  # The app starts faster without it.
 
-    return read_calipers(Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles())
+    table = read_calipers(
+        Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles()
+    )
+    return table.confirm(sheet.confirmed)
 
 
 def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> BlockForecast:

@@ -3,8 +3,8 @@
 The first row that applies decides:
 
 1. There is no bloom count or no target: no recommendation.
-2. The sample is too small, the reference rate is unreliable, or another plausible assumption
-   changes whether to spray: no recommendation.
+2. The file has unread content, the sample is too small, the reference rate is unreliable, or
+   another plausible assumption changes whether to spray: no recommendation.
 3. The last spray has not had time to act: no recommendation.
 4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
    if thinners no longer work.
@@ -107,6 +107,8 @@ class Evidence:
     sprays: tuple[SprayRecord, ...] = ()
     today: date | None = None
     """None for a simulated season."""
+    is_provisional: bool = False
+    """Whether the sizes are from a file with unread content, which may change their meaning."""
 
     def can_spray_in(self, days: int) -> bool:
         """Return whether thinners work this many days after today or the last visit, if later."""
@@ -208,6 +210,8 @@ def _find_obstacles(evidence: Evidence) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.NO_BLOOM_COUNT)
     elif not evidence.plan.target_fruit:
         yield ForecastWarning(WarningCode.NO_TARGET)
+    if evidence.is_provisional:
+        yield ForecastWarning(WarningCode.UNREAD)
     yield from evidence.obstacles
     if evidence.crop is None or evidence.crop.interval90_fruit is None:
         yield ForecastWarning(WarningCode.NO_FORECAST)

@@ -120,6 +120,7 @@ def compute_growth_report(
             forecast.choices,
             tuple(sprays),
             today,
+            block.table.has_unread,
         )
 
     forecast, trend = estimate(assumptions), []

@@ -27,11 +27,21 @@ from fieldcam.report.growth_warnings import (
     format_day,
     format_warning,
 )
+from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.spreadsheets.sheets import quote
 from fieldcam.spreadsheets.summary import TableSummary
+from fieldcam.types import Presence
 
 STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
 LABEL_WIDTH = 8
 """The width of a bar's label, including the space after it."""
+MAX_PART_LINES = 10
+MARK_MEANINGS = {
+    Presence.FALLEN: "dropped",
+    Presence.NOT_SEEN: "not measured",
+    Presence.SEEN: "not measured",
+    None: "empty",
+}
 JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",
@@ -86,6 +96,11 @@ def _format_options(report: GrowthReport) -> str:
         question = advice.question.chosen.question
         answers = (f"--{question} {name} ({ANSWERS[k]})" for name, k in question.answers.items())
         return f"Answer with {' or '.join(answers)}."
+    if advice.obstacle is not None and advice.obstacle.code is WarningCode.UNREAD:
+        return (
+            "If not, add --ignore-unread. To say what a mark, code or color means, also add"
+            ' options such as --role "text x=unmeasured" or --role "code D=fallen".'
+        )
     if advice.obstacle is None or advice.obstacle.code not in _PLAN_OPTIONS:
         return ""
     is_table = report.forecast.block.table.locations
@@ -116,9 +131,10 @@ def format_set(forecast: Forecast) -> str:
 
 def key_figures(report: GrowthReport) -> dict[str, str]:
     """Return the crop load, the fruit set and the thinning window, by their labels."""
+    provisional = " (provisional)" if report.recommendation.evidence.is_provisional else ""
     return {
-        "Crop load": _format_crop_load(report.crop),
-        "Predicted fruit set": format_set(report.forecast),
+        f"Crop load{provisional}": _format_crop_load(report.crop),
+        f"Predicted fruit set{provisional}": format_set(report.forecast),
         "Thinning window": format_window(report.recommendation.evidence),
     }
 
@@ -215,16 +231,39 @@ def assumption_lines(report: GrowthReport) -> Iterator[str]:
 
 
 def reading_lines(summary: TableSummary) -> Iterator[str]:
-    """Yield the counts and the mean size of each date of a file, and then what was left out."""
+    """Yield the counts and the mean size of each date of a file, its marks and what is unused."""
     for each in summary.days:
         counts = ((each.trees, "tree"), (each.clusters, "cluster"), (each.sizes, "size"))
         listed = ", ".join(format_count(count, noun) for count, noun in counts if count is not None)
         yield f"{each.day}: {listed}, mean {each.mean_mm:.1f} mm"
-    for part in summary.left_out:
-        example = f"; it says {part.example}" if part.example else ""
-        yield f"Left out {part.part} ({format_count(part.cells, 'cell')}): {part.reason}{example}"
+    yield from unread_lines(summary)
+    left_out = [each for each in summary.left_out if each.reason is not Reason.UNREAD]
+    yield from _limit_lines([f"Left out {_format_part(k)} ({k.reason})" for k in left_out])
     if not summary.left_out:
         yield "Nothing was left out"
+
+
+def unread_lines(summary: TableSummary) -> Iterator[str]:
+    """Yield how the marks of a file were read, and then at most ten lines on what is unread."""
+    marks = (f"{quote(k.text)} as {MARK_MEANINGS[k.meaning]} ({k.cells})" for k in summary.marks)
+    if summary.marks:
+        yield f"Marks: {_list_some(list(marks), 4)}"
+    yield from _limit_lines([f"Unread {_format_part(each)}" for each in summary.unread])
+
+
+def _format_part(part: LeftOut) -> str:
+    texts = part.texts if part.is_format else [quote(text) for text in part.texts]
+    return f"{part.part}, {format_count(part.cells, 'cell')}: {_list_some(texts, 3)}"
+
+
+def _list_some(items: Sequence[str], count: int) -> str:
+    return ", ".join([*items[:count], *(["…"] if items[count:] else [])])
+
+
+def _limit_lines(lines: Sequence[str]) -> Sequence[str]:
+    if len(lines) <= MAX_PART_LINES:
+        return lines
+    return [*lines[: MAX_PART_LINES - 1], f"… and {len(lines) - MAX_PART_LINES + 1} more parts"]
 
 
 def _format_outcome(recommendation: Recommendation) -> str:

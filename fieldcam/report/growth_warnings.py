@@ -20,6 +20,10 @@ MAX_LISTED = 6
 """A summary cuts off a longer list of tags or dates."""
 _FIX_DATE = "Correct the date."
 _MESSAGES: Mapping[Code, tuple[str, str]] = {
+    Code.UNREAD: (
+        "The figures are provisional, because part of the file was not understood.",
+        "Check whether it matters.",
+    ),
     Code.CORRUPT_RECORDS: ("The checksum fails for {records}.", "Run `fieldcam verify`."),
     Code.MISSING_RECORDS: ("This data folder lacks {records}.", "Sync the laptops again."),
     Code.UNKNOWN_RECORDS: (

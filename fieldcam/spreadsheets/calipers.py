@@ -1,27 +1,31 @@
 """Reading of caliper tables in all common layouts.
 
-Every cell gets a role in a ledger, and every assumption is reported in a note. Ambiguous input is
-rejected.
+Only the labels, dates, sizes and marks of docs/reference/file-formats.md are understood. The ledger
+reports everything else, and every assumption is reported in a note. Ambiguous input is rejected.
 """
 
+import re
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
 from itertools import product
 from pathlib import Path
 from types import MappingProxyType
+from typing import Self
 
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos
-from fieldcam.spreadsheets.dates import Calendar, DateCell, parse_dates
+from fieldcam.spreadsheets.blank_sheet import LEGEND
+from fieldcam.spreadsheets.dates import Calendar, DateCell, is_date_like, parse_dates
 from fieldcam.spreadsheets.groups import is_group_heading, select_group
-from fieldcam.spreadsheets.headers import Table, TableRow
+from fieldcam.spreadsheets.headers import TREE, Table, TableRow, column_names, is_unit
 from fieldcam.spreadsheets.layouts import (
+    FALLEN,
     FRUIT,
     LAYOUTS_HINT,
     CaliperCell,
@@ -29,19 +33,20 @@ from fieldcam.spreadsheets.layouts import (
     find_caliper_table,
     get_other_trait,
     has_dates,
-    is_known_column,
+    is_field_book,
     is_stray_row,
     is_summary_row,
     list_label_columns,
+    list_size_columns,
     parse_cells,
+    parse_size_cell,
 )
 from fieldcam.spreadsheets.ledger import (
     IGNORE,
-    CellRole,
+    NOT_READ,
     Ledger,
     Reason,
     Roles,
-    name_cells,
     name_column,
     name_position,
 )
@@ -56,10 +61,11 @@ from fieldcam.spreadsheets.sizes import (
     name_by_size_rank,
     resolve_cells,
 )
-from fieldcam.spreadsheets.summary import TableSummary, summarize_days
+from fieldcam.spreadsheets.summary import TableSummary, summarize_days, summarize_marks
 from fieldcam.spreadsheets.typos import format_typo
 from fieldcam.types import BlockRecord, SizeSource
 
+_REMARK_IN_LABEL = re.compile(r"[(*?=]")
 Ledgers = Mapping[str | None, Ledger]
 """The ledger of each nonempty sheet, by its title."""
 
@@ -81,6 +87,19 @@ class CaliperTable:
     def record(self) -> BlockRecord:
         """The measurements with the blank cells filled in."""
         return fill_blanks(self.observed, self.assumptions)[0]
+
+    def confirm(self, contents: Set[str] | None = None) -> Self:
+        """Return the table once the user has said that some `LeftOut.contents` don't matter.
+
+        None confirms everything that is unread.
+        """
+        if self.summary is None:
+            return self
+        known = [k for k in self.summary.unread if contents is None or k.contents <= contents]
+        parts = (replace(k, reason=Reason.USER) if k in known else k for k in self.summary.left_out)
+        summary = replace(self.summary, left_out=tuple(parts))
+        cells = replace(self.observed.table, has_unread=bool(summary.unread))
+        return replace(self, observed=replace(self.observed, table=cells), summary=summary)
 
 
 def read_calipers(
@@ -107,16 +126,20 @@ def read_calipers(
     """
     name, given = escape_surrogates(path.name), Roles(roles)
     problems = Problems(name)
-    ledgers = {sheet.title: Ledger(sheet) for sheet in read_sheets(path) if sheet.rows}
+    ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path) if sheet.rows}
     tables, group = _select_tables(name, ledgers, given, block)
-    cells, notes = [], []
+    cells, notes, questions = [], [], Problems(name)
     for table in tables:
+        parsed: list[CaliperCell] = []
         with problems.collect():
             parsed, note = parse_cells(table, dates, given, problems)
-            _claim_sizes(ledgers[table.sheet.title], parsed)
-            cells += parsed
             notes.append(note)
-    _close_ledgers(name, ledgers, tables, is_parsed=not problems)
+        with problems.collect():
+            cells += _account_for(table, parsed, ledgers[table.sheet.title], given, questions)
+    read_mm = Counter(each.size.diameter_mm for each in cells)
+    for title in [each for each in ledgers if all(each != k.sheet.title for k in tables)]:
+        questions.add(*ledgers[title].close_sheet(read_mm))
+    questions.raise_if_any()
     titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
     calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
     sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
@@ -137,12 +160,15 @@ def read_calipers(
     notes += [
         f"The file has no {part}, so that role was not used." for part in given.unused.values()
     ]
+    marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
+    parts = (part for each in ledgers.values() for part in each.left_out)
     summary = TableSummary(
         summarize_days(record),
-        sum((each.counts for each in ledgers.values()), Counter()),
-        tuple(part for each in ledgers.values() for part in each.left_out),
+        summarize_marks(record, marks),
+        tuple(sorted(parts, key=lambda each: not each.is_prominent)),
     )
-    return CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions, summary)
+    read = CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions, summary)
+    return read.confirm(frozenset())
 
 
 def list_parts(path: Path) -> list[str]:
@@ -178,69 +204,92 @@ def _select_tables(
     selected, group = select_group(name, tables, block)
     kept = {(table.sheet.title, row.number) for table in selected for row in table.rows}
     for table in tables:
+        ledger = ledgers[table.sheet.title]
         others = [row.number for row in table.rows if (table.sheet.title, row.number) not in kept]
-        ledgers[table.sheet.title].leave_out_rows(others, Reason.OTHER_BLOCK)
-    return [_drop_rows(table, partial(is_stray_row, table))[0] for table in selected], group
+        # A legend beside the rows of another block is about this one too.
+        cells = [cell for cell in ledger.find(others) if cell[1] in table.columns.values()]
+        cells = ledger.find() if len(others) == len(table.rows) else cells
+        ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Reason.OTHER_BLOCK)
+    return [_drop_rows(table, partial(is_stray_row, table)) for table in selected], group
 
 
 def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
-    """Claim a table's headings, and leave out its summaries and what the user wants ignored."""
-    sheet = table.sheet
-    body = {row.number for row in table.rows}
-    headings = [row.number for row in sheet.rows[table.header.start :] if row.number not in body]
-    ledger.claim(ledger.find(headings), CellRole.HEADING)
-    for index in sorted({index for _, index in ledger.find(body)}) if roles else ():
+    """Leave out what the user wants ignored, and drop the rows that are about something else."""
+    sheet, body = table.sheet, {row.number for row in table.rows}
+    # The rows that the table lacks are titles of trees and dates, and repetitions of the header.
+    ledger.claim(
+        ledger.find(k.number for k in sheet.rows[table.header.stop :] if k.number not in body)
+    )
+    for index in sorted({index for _, index in ledger.find()}) if roles else ():
         if roles.get(*(names := name_column(table, index))) == IGNORE:
-            ledger.leave_out(ledger.find(body, index), names[0], Reason.USER)
-    ignored = {
-        row.number
-        for row in (sheet.rows if roles else ())
-        if roles.get(*name_position(sheet, f"row {row.number}")) == IGNORE
-    }
-    ledger.leave_out_rows(sorted(ignored), Reason.USER)
-    table, _ = _drop_rows(table, lambda row: row.number in ignored)
-    table, summaries = _drop_rows(table, is_summary_row)
-    ledger.leave_out_rows(summaries, Reason.SUMMARY)
-    for trait, count in Counter(filter(None, map(get_other_trait, table.rows))).items():
-        rows = [row.number for row in table.rows if get_other_trait(row) == trait]
-        ledger.leave_out(ledger.find(rows), f"trait {trait} ({count} rows)", Reason.OTHER_TRAIT)
-    return _drop_rows(table, get_other_trait)[0]
+            rows = (row.number for row in sheet.rows[table.header.start :])
+            ledger.leave_out(ledger.find(rows, index), names[0], Reason.USER)
+    ignored = set()
+    for row in sheet.rows if roles else ():
+        if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
+            ledger.leave_out(ledger.find([row.number]), names[0], Reason.USER)
+            ignored.add(row.number)
+    return _drop_rows(
+        table, lambda k: k.number in ignored or is_summary_row(k) or get_other_trait(k)
+    )
 
 
-def _drop_rows(table: Table, is_dropped: Callable[[TableRow], object]) -> tuple[Table, list[int]]:
-    """Return a table without some rows, and their numbers."""
-    dropped = {row.number for row in table.rows if is_dropped(row)}
-    rows = tuple(row for row in table.rows if row.number not in dropped)
-    return replace(table, rows=rows), sorted(dropped)
+def _drop_rows(table: Table, is_dropped: Callable[[TableRow], object]) -> Table:
+    return replace(table, rows=tuple(row for row in table.rows if not is_dropped(row)))
 
 
-def _claim_sizes(ledger: Ledger, cells: Sequence[CaliperCell]) -> None:
-    impossible = [each.address for each in cells if is_impossible(each.size.diameter_mm)]
-    ledger.leave_out(impossible, name_cells(ledger.sheet, impossible), Reason.IMPOSSIBLE)
-    ledger.claim((each.address for each in cells if each.size.diameter_mm), CellRole.SIZE)
-    ledger.claim((each.address for each in cells), CellRole.MARK)
+def _account_for(
+    table: Table, cells: Sequence[CaliperCell], ledger: Ledger, roles: Roles, questions: Problems
+) -> list[CaliperCell]:
+    """Claim what was read of a table, leave out the rest, and return the cells with their codes."""
+    rows, formats = [row.number for row in table.rows], table.sheet.formats
+    header = [table.sheet.rows[k].number for k in table.header]
+    columns = {table.columns[name] for name in list_size_columns(table)}
+    sized = {each.address[1] for each in cells} or columns
+    unused = {index for index in columns if not ledger.find(rows, index)}
+    labels = [*list_label_columns(table), *filter(is_group_heading, table.columns)]
+    labeled = {table.columns[name] for name in labels} - sized
+    ledger.claim(each.address for each in cells)
+    for index in labeled:  # Any label can be a name, but one may also carry a remark.
+        is_free = table.names[index] in (*FRUIT, *TREE)
+        texts = ((cell, ledger.get_text(cell)) for cell in ledger.find(rows, index))
+        ledger.claim(cell for cell, text in texts if not (is_free and _has_remark(text, ledger)))
+    for cell in ledger.find(header):
+        text, name = ledger.get_text(cell), "".join(table.names[cell[1] : cell[1] + 1])
+        is_used = len(header) == 1 or is_date_like(text) or column_names([text])[0] in name
+        ledger.claim(
+            [cell] if cell[1] in sized | unused | labeled and (is_used or is_unit(text)) else []
+        )
+    ledger.marks |= {k.text.lower() for k in cells if k.text and k.size.diameter_mm is None}
+    codes = ledger.read_codes(table, roles)
+    for cell in product(rows, labeled) if formats else ():
+        meanings = {roles.get(name) or IGNORE for name in formats.get(cell, ())} - {IGNORE}
+        codes |= {cell[0]: each for each in meanings}
+    groups = [[each.address for each in cells], list(product(header[-1:], sized))]
+    ledger.close_formats([*groups, *(list(product(rows, [k])) for k in labeled)], roles)
+    _leave_out_notes(table, ledger)
+    questions.add(*ledger.close_table(table, sized, table.column(FRUIT) is not None))
+    states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
+    return (
+        [replace(each, code=states.get(each.address[0])) for each in cells] if codes else [*cells]
+    )
 
 
-def _close_ledgers(name: str, ledgers: Ledgers, tables: Sequence[Table], is_parsed: bool) -> None:
-    """Give the remaining cells their roles, raising OpenPartsError if some look like sizes.
+def _has_remark(label: str, ledger: Ledger) -> bool:
+    return bool(_REMARK_IN_LABEL.search(label)) or ledger.has_mark(label)
 
-    Unless the tables were parsed without problems, the cells of known columns are not examined.
-    """
-    problems, by_title = Problems(name), {table.sheet.title: table for table in tables}
-    read = [sizes for ledger in ledgers.values() for sizes in ledger.sizes.values()]
-    for title, ledger in ledgers.items():
-        if (table := by_title.get(title)) is None:
-            problems.add(*ledger.close_sheet(read))
-            continue
-        labels = [*list_label_columns(table), *filter(is_group_heading, table.columns)]
-        labels += [] if is_parsed else filter(is_known_column, table.columns)
-        cells = product([row.number for row in table.rows], map(table.columns.__getitem__, labels))
-        ledger.claim(cells, CellRole.LABEL)
-        if not is_parsed:
-            rows = {row.number for row in table.rows}
-            ledger.claim([cell for cell in ledger.find() if cell[0] not in rows], CellRole.IGNORED)
-        problems.add(*ledger.close_table(table, read, table.column(FRUIT) is not None))
-    problems.raise_if_any()
+
+def _leave_out_notes(table: Table, ledger: Ledger) -> None:
+    """Leave out the places for notes and Field Book's other fields, unless they mention a mark."""
+    sheet, printed = table.sheet, (NOT_READ, LEGEND.lower())
+    rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
+    columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
+    below = ledger.find(row.number for row in sheet.rows[table.header.start :])
+    places = [*ledger.find(rows), *(k for k in below if k[1] in columns or is_field_book(table))]
+    ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
+    still_open = set(ledger.find()).intersection(places)
+    notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))
+    ledger.leave_out(notes, "other fields" if is_field_book(table) else "notes", Reason.NOTES)
 
 
 def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Calendar:

@@ -5,7 +5,6 @@ variety with a fast one predicts that most of the slow one will drop, so groups 
 """
 
 import re
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise
@@ -15,24 +14,14 @@ from fieldcam.errors import SeveralGroupsError
 from fieldcam.spreadsheets.dates import is_date_like, strip_time
 from fieldcam.spreadsheets.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
 from fieldcam.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
-from fieldcam.spreadsheets.ledger import IGNORE, ask_for_role, name_position
-from fieldcam.spreadsheets.sheets import normalize_label, quote
+from fieldcam.spreadsheets.sheets import normalize_label
 
 MAX_LISTED_GROUPS = 30
-MAX_NAME_WORDS = 4
-"""A longer text in a row of its own is a note, and not the name of a block."""
 _GROUP_COLUMN = re.compile(
     r"(?:(?:apple|orchard|spray|thinning)_)?"
     r"(?:block|blk|variety|var|cultivar|cv|strain|rootstock|treatment|trt|tmt|treat|thinner|group"
     r"|orchard|farm|site|field|plot)\.?(?:_?(?:name|id|code))?"
 )
-_NOT_A_GROUP = re.compile(
-    r"(?:observer|operator|measured_by|recorder|person|crew|initials|side|height|position|zone|rep"
-    r"|replicate|notes?|comments?|remarks?)"
-)
-"""Columns that divide the clusters of one block."""
-MIN_GROUP_CLUSTERS = 20
-"""A column with any other heading defines groups if each of its values has this many clusters."""
 _PART_OF_BLOCK = re.compile(r"(?:tree|row|rep|page|visit|week|day|date|measurement)\W*\d+", re.I)
 """Sheet titles that divide one block, such as "Tree 3"."""
 _SEPARATOR = " / "
@@ -112,8 +101,7 @@ def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
 def _with_section_column(table: Table, wanted: str | None) -> Table:
     """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column.
 
-    Raises:
-        OpenPartsError: If the first rows have no such name, so that a later one may be a note.
+    Unless `wanted` asks for a block, that takes several names, and one above the first row.
     """
 
     def title(row: TableRow) -> str:
@@ -121,62 +109,34 @@ def _with_section_column(table: Table, wanted: str | None) -> Table:
         is_name = any(map(str.isalpha, first)) and not is_date_like(first)
         return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
 
-    if not table.rows or "block" in table.columns:
+    names, section = list(map(title, table.rows)), table.titles[-1] if table.titles else ""
+    is_wanted = _fold(wanted or "") in {_fold(name) for name in (section, *names) if name}
+    is_divided = any(names[:1]) and any(a and not b for a, b in pairwise(names[1:]))
+    if "block" in table.columns or not (is_divided or (is_wanted and any(names))):
         return table
-    rows, section = [], table.titles[-1] if table.titles else ""
-    if not title(table.rows[0]):
-        # A name above an empty cell is that of a tree, and is filled down.
-        pairs = pairwise(table.rows[:-MIN_GROUP_CLUSTERS])
-        above = (row for row, below in pairs if next(iter(below.cells.values())))
-        row = next((each for each in above if 0 < len(title(each).split()) <= MAX_NAME_WORDS), None)
-        if row is None or any(map(is_group_heading, table.columns)):
-            return table
-        if wanted is None:
-            problem = (
-                f"{quote(title(row))} may begin another block. If so, write the first block's name"
-                " in a row below the headings."
-            )
-            part = name_position(table.sheet, f"row {row.number}")[0]
-            raise ask_for_role(row.location, problem, part, IGNORE)
-    for row in table.rows:
-        if name := title(row):
-            section = name
-        else:
-            rows.append(replace(row, cells=row.cells | {"block": section}))
+    rows = []
+    for row, name in zip(table.rows, names, strict=True):
+        section = name or section
+        rows.append(replace(row, cells=row.cells | {"block": section}))
     return replace(table, columns=table.columns | {"block": 0}, rows=tuple(rows))
 
 
 def is_group_heading(name: str) -> bool:
-    """Return whether a heading such as "variety" says that its column separates blocks."""
-    return bool(_GROUP_COLUMN.fullmatch(name)) and not name.startswith("plot")
+    """Return whether a heading such as "variety" says that its column may separate blocks."""
+    return bool(_GROUP_COLUMN.fullmatch(name))
 
 
 def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
-    """Return True if a column's heading, or else its content, shows that it separates blocks."""
-    if is_group_heading(name):
-        return True
+    """Return True if a column's heading, or the user's choice, says that it separates blocks."""
     if is_known_column(name) or name in (*ROW, *TREE):
         return False
     values = [_fold(row.cells[name]) for row in table.rows]
-    if wanted is not None and _fold(wanted) in values:
-        return True
-    is_plot = bool(_GROUP_COLUMN.fullmatch(name))
-    if _NOT_A_GROUP.fullmatch(name) or not (all(values) or is_plot):
-        return False
-    keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
-    rows, _ = fill_down(table, FillRule(keys))
-    pairs = {
-        (tuple(map(row.cells.get, keys)), value) for row, value in zip(rows, values, strict=True)
-    }
-    clusters = Counter(value for _, value in pairs)
-    if is_plot:  # Field Book calls each fruitlet or cluster a plot.
-        return max(clusters.values(), default=0) > 1
-    is_constant_per_cluster = len(pairs) == len({cluster for cluster, _ in pairs})
-    return (
-        is_constant_per_cluster
-        and len(clusters) > 1
-        and min(clusters.values()) >= MIN_GROUP_CLUSTERS
-    )
+    if is_group_heading(name) and name.startswith("plot"):
+        # Field Book calls each fruitlet or cluster a plot.
+        keys = [column for column in map(table.column, (ROW, TREE, CLUSTER)) if column]
+        clusters = (tuple(map(row.cells.get, keys)) for row in fill_down(table, FillRule(keys))[0])
+        return len(set(zip(clusters, values, strict=True))) > len(set(values))
+    return is_group_heading(name) or (wanted is not None and _fold(wanted) in values)
 
 
 def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterator[Group]:

@@ -163,7 +163,7 @@ def _join_header_rows(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
     width = max(len(upper), len(lower))
     above = [*upper, *[""] * (width - len(upper))]
     below = [*lower, *[""] * (width - len(lower))]
-    if all(_UNIT.fullmatch(cell.lower()) for cell in below if cell):
+    if all(map(is_unit, filter(None, below))):
         units = [f" ({cell.lower().strip('()[]')})" if cell else "" for cell in below]
         return column_names([one + unit for one, unit in zip(above, units, strict=True)])
     if len(lower) == 1 and not is_date_like(lower[0]):  # A section title, such as a variety.
@@ -196,6 +196,11 @@ def _measured_on(name: str, day: str) -> str:
     """
     unit = _UNIT_SUFFIX.search(name.lower())
     return f"{_UNIT_SUFFIX.sub('', name.lower())}.{day}{unit[0] if unit else ''}"
+
+
+def is_unit(text: str) -> bool:
+    """Return whether a heading only names a unit of length."""
+    return _UNIT.fullmatch(text.lower()) is not None
 
 
 def _is_number(cell: str) -> bool:

@@ -30,17 +30,7 @@ from fieldcam.spreadsheets.headers import (
     guess_table,
     parse_tree,
 )
-from fieldcam.spreadsheets.ledger import (
-    FALLEN,
-    IGNORE,
-    KEEP,
-    LATERAL,
-    STRUCK,
-    SUMMARY,
-    Roles,
-    ask_for_role,
-    name_column,
-)
+from fieldcam.spreadsheets.ledger import IGNORE, LATERAL, SUMMARY, Roles, ask_for_role, name_column
 from fieldcam.spreadsheets.sheets import (
     MAX_QUOTED_CHARS,
     UNCALCULATED,
@@ -78,13 +68,13 @@ _FRUIT_COLUMN = re.compile(
     re.ASCII,
 )
 _REMARK = re.compile(
-    r"\(.*?\)|\b[ap]\.?m\b\.?$|\b(?:diam(?:eter)?|sizes?|mm|measured|measurement|reading|on)\b\.?"
+    r"[()]|\b[ap]\.?m\b\.?$|\b(?:diam(?:eter)?|sizes?|mm|measured|measurement|reading|on)\b\.?"
     r"|\b(?:visit|week) ?#?\d\b(?![-./]\d)"
     r"|\b\d(?:st|nd|rd|th) (?=visit|measurement|reading)(?:visit)?"
 )
-"""What may accompany the date in a size column's heading, such as "(rain)" or "visit 3"."""
+"""What may accompany the date in a size column's heading, such as "size" or "visit 3"."""
 _ORDINAL_VISIT = re.compile(r"(\d)(?:st|nd|rd|th)_(?:visit|measurement|reading)")
-_TREE_TITLE = re.compile(r"tree\W*(\d+)\W*?(?:\(.*\))?", re.IGNORECASE)
+_TREE_TITLE = re.compile(r"tree\W*(\d+)\W*", re.IGNORECASE)
 _TREE_AND_CLUSTER = re.compile(r"(?:t|tree) ?(\d+)[ ,./_-]*(c[a-z]* ?\d+)", re.IGNORECASE)
 _CLUSTER_PREFIX = re.compile(r"^(?:c|cl|cluster|spur|tag)?[ #.-]*", re.IGNORECASE)
 _TRAIT, _TRAIT_VALUE = ("trait", "observation_variable_name"), "value"
@@ -108,6 +98,9 @@ class Placeholder(IntEnum):
     FALLEN_TEXT = 4
 
 
+FALLEN = frozenset(
+    {"fallen", "fell", "fell_off", "dropped", "drop", "abscised", "shed", "gone", "thinned"}
+)
 NOT_MEASURED = frozenset(
     {"not_measured", "nm", "n.m.", "not_seen", "hidden", "missed", "skipped", "?"}
     | {"not_recorded", "nr", "n.r.", "unknown", "unmeasured"}
@@ -124,7 +117,8 @@ PLACEHOLDERS = {
     **dict.fromkeys(("x", "xx", "\N{MULTIPLICATION SIGN}", "off"), Placeholder.MARK),
 }
 _DECIMAL = re.compile(r"([+-]?(?:\d{1,30}(?:[.,]\d*)?|[.,]\d+))(?:\s?mm)?", re.IGNORECASE)
-_FOOTNOTE = re.compile(r"(?<=\d) ?(?:\*+|\(([^\d?]*)\))$")
+_FOOTNOTE = re.compile(r"(\d{1,2}(?:[.,]\d+)?) ?([^\d.,]\D*)")
+"""A size followed by a remark, such as an asterisk."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,11 +150,11 @@ def parse_size_cell(text: str, location: str) -> SizeCell:
             f"{location}: the formula has no computed value.",
             "Open the workbook in a spreadsheet program and save it.",
         )
-    note = _FOOTNOTE.search(text)
-    is_harmless = note and FALLEN.isdisjoint((note[1] or "").lower().split())
-    number = _DECIMAL.fullmatch(text[: note.start()] if note and is_harmless else text)
-    if number is None:
+    if (number := _DECIMAL.fullmatch(text)) is None:
         problem = f"{quote(text)} is not a diameter in mm."
+        if note := _FOOTNOTE.fullmatch(text):
+            part = f"remark {note[2][:MAX_QUOTED_CHARS]}"
+            raise ask_for_role(location, problem, part, "fallen", "unmeasured", IGNORE)
         raise ask_for_role(
             location, problem, f"text {text[:MAX_QUOTED_CHARS]}", "fallen", "unmeasured", "SIZE"
         )
@@ -213,12 +207,11 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
         table = build_table(table.sheet, table.header.start, len(table.header), names)
     if not _is_heading(table.names):
         return None
-    trait = table.column(_TRAIT)
-    if trait is not None and _TRAIT_VALUE in table.columns:
-        table = _add_trait_columns(table, trait)
+    if is_field_book(table):
+        table = _add_trait_columns(table, _require_column(table, _TRAIT))
     # Only named fruitlets reveal a title that was not understood, by occurring twice on one date.
     if not has_dates(table) and (table.column(FRUIT) or find_fruit_columns(table)):
-        table = _add_title_column(table, DATE, lambda text: _find_date(text.partition(" - ")[0]))
+        table = _add_title_column(table, DATE, _find_date)
     return _add_title_column(_split_cluster_labels(table), TREE, _find_tree)
 
 
@@ -313,7 +306,8 @@ def get_other_trait(row: TableRow) -> str | None:
 def is_summary_row(row: TableRow) -> bool:
     """Return whether a row has a label such as "Average" instead of a cluster or fruitlet."""
     keys = " ".join(filter(None, map(row.cells.get, (*CLUSTER, *FRUIT))))
-    return SUMMARY.search(keys or " ".join(row.cells.values())) is not None
+    is_southeast = any(row.cells.get(each, "").upper() == "SE" for each in FRUIT)
+    return not is_southeast and SUMMARY.search(keys or " ".join(row.cells.values())) is not None
 
 
 def is_stray_row(table: Table, row: TableRow) -> bool:
@@ -341,6 +335,17 @@ def list_label_columns(table: Table) -> list[str]:
     keys = (ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
     exported = (name for name in table.columns if _is_exported(name))
     return [*filter(None, map(table.column, keys)), *exported]
+
+
+def list_size_columns(table: Table) -> list[str]:
+    """Return the columns that hold sizes, or are waiting for those of a later visit."""
+    single = [name for name in table.columns if _OTHER_UNIT.sub("", name) in DIAMETER]
+    return [*visit_columns(table).values()] or find_fruit_columns(table) or single
+
+
+def is_field_book(table: Table) -> bool:
+    """Return whether a table is the database export of the Field Book app."""
+    return _TRAIT_VALUE in table.columns and table.column(_TRAIT) is not None
 
 
 def visit_columns(table: Table) -> dict[str, str]:
@@ -415,12 +420,9 @@ def _parse_visit_label(name: str) -> str | None:
 
 
 def _find_date(heading: str) -> str | None:
-    """Return the date in a heading such as "5/26 (rain)" or "visit 3 (5/26)", or None."""
-    if is_date_like(heading):
-        return heading
-    text = heading.lower().replace("_", " ")
-    rests = (_REMARK.sub("", each).strip(" -:,") for each in (text, re.sub(r"[()]", " ", text)))
-    return next(filter(is_date_like, rests), None)
+    """Return the date in a heading such as "visit 3 (5/26)", or None if it says anything else."""
+    rest = _REMARK.sub(" ", heading.lower().replace("_", " ")).strip(" -:,")
+    return next(filter(is_date_like, (heading, rest)), None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -439,6 +441,8 @@ class CaliperCell:
     source: SizeSource
     certainty: float = 1.0
     """The match confidence from 0 to 1, in a table exported from camera sizes."""
+    code: SizeCell | None = None
+    """What a code in its row says about the row's last visit."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -462,7 +466,7 @@ def parse_cells(
     Args:
         table: A table with a caliper heading.
         dates: The dates of the visits, if the table only numbers them.
-        roles: What unknown texts and struck-out sizes mean.
+        roles: What marks, remarks and formats mean.
         problems: Receives an error for each bad row or cell.
 
     Returns:
@@ -530,8 +534,8 @@ def _detect_layout(
         return partial(_wide_layout, table, _require_column(table, FRUIT), days)
     if fruit_columns := find_fruit_columns(table):
         return partial(_cluster_layout, table, fruit_columns)
-    in_units = (name for name in table.columns if _OTHER_UNIT.sub("", name) in DIAMETER)
-    return partial(_long_layout, table, _require_column(table, [*DIAMETER, *in_units]))
+    columns = [*DIAMETER, *list_size_columns(table)]
+    return partial(_long_layout, table, _require_column(table, columns))
 
 
 def _cluster_layout(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
@@ -573,12 +577,13 @@ def _parse_size(
 ) -> tuple[str, SizeCell, float]:
     """Return a size cell's text, its content, and the certainty of its match from 0 to 1."""
     text, location = row.cells[column.name], row.cell_location(column.name)
-    size = parse_size_cell(roles.get(f"text {text[:MAX_QUOTED_CHARS]}") or text, location)
-    if size.diameter_mm is not None and _is_struck_out(table, row, column.name):
-        if (role := roles.get(STRUCK)) is None:
-            problem = f"{text} is struck out, instead of being replaced by x or ?."
-            raise ask_for_role(location, problem, STRUCK, "fallen", "unmeasured", KEEP)
-        size = size if role == KEEP else parse_size_cell(role, "--role")
+    meaning = roles.get(f"text {text[:MAX_QUOTED_CHARS]}") or text
+    if note := _FOOTNOTE.fullmatch(meaning):
+        role = roles.get(f"remark {note[2][:MAX_QUOTED_CHARS]}") or meaning
+        meaning = note[1] if role == IGNORE else role
+    formats = table.sheet.formats.get((row.number, row.columns[column.name]), ())
+    by_format = (role for name in sorted(formats) if (role := roles.get(name) or IGNORE) != IGNORE)
+    size = parse_size_cell(next(by_format, meaning), location)
     if size.diameter_mm is not None and (unit := _OTHER_UNIT.search(column.name)):
         size = replace(size, diameter_mm=round(size.diameter_mm * UNITS[unit[1]], 3))
     if column.state:
@@ -587,16 +592,6 @@ def _parse_size(
         certainty = row.cells[column.certainty], row.cell_location(column.certainty)
         return text, size, parse_confidence(*certainty)
     return text, size, 1.0
-
-
-def _is_struck_out(table: Table, row: TableRow, column: str) -> bool:
-    """Return whether a cell, its heading or one of its row's labels is struck out."""
-    if not table.sheet.struck:
-        return False
-    names = filter(None, (column, *map(table.column, (TREE, CLUSTER, FRUIT))))
-    cells = [(row.number, table.columns[name]) for name in names]
-    cells += [(table.sheet.rows[k].number, table.columns[column]) for k in table.header]
-    return not table.sheet.struck.isdisjoint(cells)
 
 
 def _make_cell(

@@ -1,13 +1,13 @@
-"""The role of every cell of a caliper file, so that no size is left out without a word.
+"""Which cells of a caliper file were read, so that nothing is left out without a word.
 
-The code that recognizes layouts only claims cells. Whatever it has not claimed is examined here,
-by its content: a column, row or sheet that looks like sizes stops the reading until the user gives
-it a role. A heading that fieldcam does not know can therefore cost a question, but not a visit.
+The code that recognizes layouts claims the cells that it understands. Everything else is unread,
+whatever it says, and makes the forecast provisional until the user has confirmed or explained it.
+Numbers that may be sizes can't be confirmed in bulk: each such column, row or sheet needs a role.
 """
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import groupby, pairwise
@@ -16,17 +16,18 @@ from operator import itemgetter
 from fieldcam.errors import OpenPartsError
 from fieldcam.spreadsheets.dates import is_date_like
 from fieldcam.spreadsheets.headers import Table
-from fieldcam.spreadsheets.sheets import MAX_QUOTED_CHARS, Address, Sheet, format_column, quote
+from fieldcam.spreadsheets.sheets import MAX_QUOTED_CHARS, STRUCK, Address, Sheet, format_column
 
-IGNORE, KEEP, STRUCK = "ignore", "keep", "struck-out"
-"""The roles that leave a part out and that use struck-out sizes, and the name of those sizes."""
+IGNORE = "ignore"
+"""The role of a part, code or format that doesn't matter."""
+NOT_READ = "(not read)"
+"""The end of the label of a row or column that is meant for notes."""
 LATERAL = "lateral"
 """The role of a column that holds one more fruitlet of each cluster."""
-FALLEN = frozenset(
-    {"fallen", "fell", "fell_off", "dropped", "drop", "abscised", "shed", "gone", "thinned"}
-)
 LIKELY_SIZES_MM = (4.0, 50.0)
 """Numbers look like sizes if half of them are in this range, which most growth is below."""
+MAX_CODES = 8
+"""A column with more distinct texts holds notes or numbers."""
 MIN_SAMPLE = 10
 """Fewer whole numbers than this, or fewer numbers on a sheet of their own, are not a visit."""
 SUMMARY = re.compile(
@@ -41,49 +42,49 @@ _NOT_A_SIZE = re.compile(
     re.I,
 )
 """Headings that explain numbers, provided that these don't look like sizes in mm."""
-_CONTROL = re.compile(r"\b(?:un|not )(?:sprayed|treated|thinned)|^control\b|check tree$", re.I)
 _POSITION = re.compile(r"(?:column [A-Z]{1,2}|row \d+)(?: of .*)?")
-
-
-class CellRole(StrEnum):
-    """What a nonempty cell was read as."""
-
-    SIZE = "size"
-    MARK = "mark"
-    LABEL = "label"
-    HEADING = "heading"
-    IGNORED = "ignored"
 
 
 class Reason(StrEnum):
     """Why cells were left out."""
 
+    UNREAD = "unread"
     USER = "as you chose"
-    NO_SIZES = "no sizes"
-    COPY = "a copy of sizes that were read"
-    SUMMARY = "averages or totals"
+    NOTES = "notes"
     OTHER_BLOCK = "not in this block"
-    OTHER_TRAIT = "not a diameter"
-    IMPOSSIBLE = "impossible sizes"
 
 
 @dataclass(frozen=True, slots=True)
 class LeftOut:
-    """A part of a file that was not used."""
+    """A part of a file, or a format, that was not used."""
 
     part: str
     reason: Reason
     cells: int
-    example: str | None = None
-    """The most frequent text of a part without sizes, so that a note that matters is seen."""
+    texts: tuple[str, ...]
+    """Its distinct texts, those with a mark first. A format has the names of some cells instead."""
+    is_prominent: bool = False
+    """Whether it is inside the table, or contains one of its marks."""
+    codes: tuple[str, ...] = ()
+    """The names by which `Roles` can give its codes, or the format, a meaning."""
+
+    @property
+    def is_format(self) -> bool:
+        """Whether it is a color or a strike."""
+        return self.codes == (self.part,)
+
+    @property
+    def contents(self) -> frozenset[str]:
+        """What the user confirms. Inserting rows or coloring more cells does not change it."""
+        return frozenset(
+            self.codes if self.is_format else (f"{self.part}: {t}" for t in self.texts)
+        )
 
 
 class Roles:
     """The user's roles for parts of a file, such as {"column F": "2026-05-26"}.
 
-    A part is "column" with a heading or letter, "row" with a number, "sheet" with a title, "text"
-    with a cell's text, "date" with a date, or "struck-out". A letter or number may be followed by
-    "of" and a sheet title. Case does not matter.
+    docs/reference/file-formats.md lists the names of the parts. Case does not matter.
     """
 
     def __init__(self, given: Mapping[str, str]) -> None:
@@ -132,13 +133,6 @@ def name_position(sheet: Sheet, position: str) -> tuple[str, ...]:
     return (position,) if sheet.title is None else (f"{position} of {sheet.title}", position)
 
 
-def name_cells(sheet: Sheet, cells: Sequence[Address]) -> str:
-    """Return a name such as "cells D3, E7 and 5 more"."""
-    names = ", ".join(f"{format_column(index)}{number}" for number, index in cells[:3])
-    more = f" and {len(cells) - 3} more" if cells[3:] else ""
-    return name_position(sheet, f"{'cells' if cells[1:] else 'cell'} {names}{more}")[0]
-
-
 def ask_for_role(location: str, problem: str, part: str, *roles: str) -> OpenPartsError:
     """Return the error for a part that needs one of these roles."""
     options = " or ".join(f'--role "{part}={role}"' for role in roles)
@@ -150,132 +144,160 @@ def ask_for_role(location: str, problem: str, part: str, *roles: str) -> OpenPar
 
 
 class Ledger:
-    """The roles of one sheet's cells. Each cell keeps the first role that it is given."""
+    """The cells of one sheet that have not been read."""
 
-    def __init__(self, sheet: Sheet) -> None:
+    def __init__(self, sheet: Sheet, marks: Set[str] = frozenset()) -> None:
         self.sheet = sheet
-        self.counts: Counter[CellRole] = Counter()
+        self.marks = set(marks)
+        """What stands for a missing size, in lowercase. Unread text with one may be a legend."""
         self.left_out: list[LeftOut] = []
-        self.sizes: dict[int, list[float]] = {}
-        """The sizes that were read from each column."""
-        self._last_sized: dict[int, int] = {}
-        """The column of the last size in each row."""
-        self._labeled: set[int] = set()
-        """The columns that have labels."""
         self._open = {
             row.number: {k: text for k, text in enumerate(row.cells) if text} for row in sheet.rows
         }
 
-    def claim(self, cells: Iterable[Address], role: CellRole) -> int:
-        """Give a role to those of the cells that are nonempty and have none, and count them."""
-        count = 0
-        for number, index in cells:
-            if text := self._open[number].pop(index, ""):
-                count += 1
-                if role is CellRole.LABEL:
-                    self._labeled.add(index)
-                elif role is CellRole.SIZE:
-                    self._last_sized[number] = index
-                    self.sizes.setdefault(index, []).extend(_parse_numbers([text]))
-        self.counts[role] += count
-        return count
+    def claim(self, cells: Iterable[Address]) -> list[str]:
+        """Record that cells were read, and return the texts of those that were still open."""
+        return list(filter(None, (self._open[number].pop(index, "") for number, index in cells)))
 
     def find(self, rows: Iterable[int] | None = None, column: int | None = None) -> list[Address]:
-        """Return the cells without a role in some rows and a column; None means all."""
+        """Return the open cells in some rows and a column; None means all."""
         numbers = self._open if rows is None else rows
         if column is not None:
             return [(number, column) for number in numbers if column in self._open[number]]
         return [(number, index) for number in numbers for index in self._open[number]]
 
-    def leave_out(self, cells: Sequence[Address], part: str, reason: Reason) -> None:
-        """Ignore cells for a reason."""
-        texts = Counter(self._open[number].get(index, "") for number, index in cells)
-        if count := self.claim(cells, CellRole.IGNORED):
-            example = texts.most_common(1)[0][0] if reason is Reason.NO_SIZES else None
-            self.left_out.append(LeftOut(part, reason, count, example and quote(example)))
+    def get_text(self, cell: Address) -> str:
+        """Return the text of an open cell."""
+        return self._open[cell[0]][cell[1]]
 
-    def leave_out_rows(self, numbers: Sequence[int], reason: Reason) -> None:
-        """Ignore what remains of some rows for a reason."""
-        if numbers := [number for number in numbers if self._open[number]]:
-            first = name_position(self.sheet, f"row {numbers[0]}")[0]
-            more = f" and {len(numbers) - 1} more" if numbers[1:] else ""
-            self.leave_out(self.find(numbers), first + more, reason)
+    def has_mark(self, text: str) -> bool:
+        """Return whether one of the words of a text is a mark."""
+        return not self.marks.isdisjoint(re.split(r"[\s=:,;()'\"_]+|\.$", text.lower()))
 
-    def close_sheet(self, read: Sequence[Sequence[float]]) -> Iterator[OpenPartsError]:
-        """Leave out a sheet without a table, or yield an error if it has sizes not in `read`."""
-        part = f"sheet {self.sheet.title}"
-        columns = [each for each in self._list_columns().values() if _may_be_sizes(each, each[0])]
-        count = sum(len(each) for each in columns if not _is_copy(_parse_numbers(each), read))
-        if count >= MIN_SAMPLE:
+    def leave_out(self, cells: Iterable[Address], part: str, reason: Reason) -> None:
+        """Leave out cells for a reason."""
+        self._add(part, reason, self.claim(cells))
+
+    def _add(
+        self, part: str, reason: Reason, texts: Sequence[str], is_inside: bool = False
+    ) -> None:
+        counts = Counter(texts)
+        ranked = sorted(counts, key=lambda text: (not self.has_mark(text), -counts[text]))
+        if ranked:
+            has_codes = is_inside and part.startswith("column") and len(ranked) <= MAX_CODES
+            codes = tuple(_name_code(text, part) for text in ranked if has_codes)
+            is_prominent = is_inside or self.has_mark(ranked[0])
+            self.left_out.append(LeftOut(part, reason, len(texts), (*ranked,), is_prominent, codes))
+
+    def read_codes(self, table: Table, roles: Roles) -> dict[int, str]:
+        """Claim the codes that the user has explained, and return their meaning by row number."""
+        meanings: dict[int, str] = {}
+        rows = [row.number for row in table.rows]
+        for index in range(len(table.names)) if roles else ():
+            part = name_column(table, index)[0]
+            for cell in (cells := self.find(rows, index)):
+                text = self.get_text(cell)
+                if role := roles.get(_name_code(text, part), f"code {text}"):
+                    self.claim([cell])
+                    meanings |= {} if role == IGNORE else {cell[0]: role}
+            if cells and not self.find(rows, index):
+                self.claim(self.find((self.sheet.rows[k].number for k in table.header), index))
+        return meanings
+
+    def close_formats(self, groups: Iterable[Sequence[Address]], roles: Roles) -> None:
+        """Leave out each strike, and each color that only some cells of a group have."""
+        found: dict[str, list[str]] = {}
+        for cells in groups:
+            formats = [(name, cell) for cell in cells for name in self.sheet.formats.get(cell, ())]
+            counts = Counter(name for name, _ in formats)
+            for name, (number, index) in formats:
+                if (name == STRUCK or counts[name] < len(cells)) and not roles.get(name):
+                    found.setdefault(name, []).append(f"{format_column(index)}{number}")
+        for name, names in found.items():
+            part = LeftOut(name, Reason.UNREAD, len(names), tuple(names), True, (name,))
+            self.left_out.append(part)
+
+    def close_sheet(self, read_mm: Counter[float | None]) -> Iterator[OpenPartsError]:
+        """Leave out a sheet without a table, and yield an error if it may have further sizes."""
+        part, columns = f"sheet {self.sheet.title}", self._list_columns(self._open).values()
+        numbers = ((k, Counter[float | None](_parse_numbers(k))) for k in columns)
+        others = (k for k, mm in numbers if not (mm.total() >= MIN_SAMPLE and mm <= read_mm))
+        if (count := sum(len(k) for k in others if _may_be_sizes(k, k[0]))) >= MIN_SAMPLE:
             problem = f"{count} cells may be sizes, but their headings or date are unknown."
             yield ask_for_role(self.sheet.name, problem, part, "DATE", IGNORE)
-        self.leave_out(self.find(), part, Reason.COPY if columns and not count else Reason.NO_SIZES)
+        self.leave_out(self.find(), part, Reason.UNREAD)
 
     def close_table(
-        self, table: Table, read: Sequence[Sequence[float]], has_fruit_rows: bool
+        self, table: Table, sized: Set[int], has_fruit_rows: bool
     ) -> Iterator[OpenPartsError]:
         """Leave out the rest of a table's sheet, and yield an error for each part with sizes.
 
-        `read` holds the sizes of each column that was read. With `has_fruit_rows`, a row is one
+        `sized` has the indices of the columns of sizes. With `has_fruit_rows`, a row is one
         fruitlet, and so a column of sizes is a visit.
         """
-        titles = [row.number for row in self.sheet.rows[: table.header.start]]
-        worded = [number for number in titles if not _parse_numbers(self._open[number].values())]
-        self.claim(self.find(worded), CellRole.HEADING)
-        # Any number among the sizes counts. One in a title may be something else, such as a dose.
-        strays = [cell for index in self.sizes for cell in self.find(column=index)]
-        for number, group in groupby(sorted({*self.find(titles), *strays}), itemgetter(0)):
-            cells, part = list(group), name_position(self.sheet, f"row {number}")[0]
-            texts = [self._open[number][index] for _, index in cells]
-            sizes = list(filter(_is_likely, _parse_numbers(texts)))
-            if number in titles:
-                sizes = (
-                    [] if SUMMARY.search(" ".join(texts)) else [mm for mm in sizes if mm % 1][1:]
-                )
-            if sizes:
-                problem = "these numbers look like sizes, but belong to no fruitlet."
-                yield ask_for_role(self.sheet.row_location(number), problem, part, IGNORE)
-            self.leave_out(cells, part, Reason.NO_SIZES)
-        for index, texts in self._list_columns().items():
-            part, reason = name_column(table, index)[0], Reason.NO_SIZES
-            location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
-            heading, numbers = "".join(table.names[index : index + 1]), _parse_numbers(texts)
+        above = [row.number for row in self.sheet.rows[: table.header.start]]
+        body = {row.number for row in table.rows}
+        header = {self.sheet.rows[k].number for k in table.header}
+        strays = sorted(self._open.keys() - {*above, *header, *body})
+        yield from self._check_rows(above, strays, sized)
+        for index, texts in self._list_columns([*sorted(body), *strays]).items():
+            part, heading = name_column(table, index)[0], "".join(table.names[index : index + 1])
             # A size that was typed one cell too far pushes the next one out of the table.
-            is_overflow = index == len(table.names) and any(map(_is_likely, numbers))
-            if _is_copy(numbers, read):
-                reason = Reason.COPY
-            elif not has_fruit_rows and SUMMARY.search(heading.replace("_", " ")):
-                reason = Reason.SUMMARY
-            elif is_overflow or _may_be_sizes(texts, heading):
+            is_overflow = index == len(table.names) and any(map(_is_likely, _parse_numbers(texts)))
+            is_summary = not has_fruit_rows and SUMMARY.search(heading.replace("_", " "))
+            is_free = index not in sized and self.find(body, index)
+            if is_free and not is_summary and (is_overflow or _may_be_sizes(texts, heading)):
+                location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
                 problem = "it would be left out, but has numbers that may be sizes."
                 roles = ("DATE",) if has_fruit_rows else (LATERAL, "DATE")
                 yield ask_for_role(location, problem, part, *roles, IGNORE)
-            elif self._count_sized_but_fallen(index, heading) >= MIN_SAMPLE:
-                problem = "it says that fruitlets dropped, but they have sizes instead of an x."
-                yield ask_for_role(location, problem, part, IGNORE)
-            elif 0 < len(list(filter(_CONTROL.search, texts))) < len(table.rows):
-                problem = "it marks some fruitlets as an unsprayed control, which is another block."
-                yield ask_for_role(location, problem, part, IGNORE)
-            cells = self.find(column=index)
-            part = name_cells(self.sheet, cells) if index in self._labeled else part
-            self.leave_out(cells, part, reason)
+        for index in self._list_columns([*header, *body]):
+            heading_texts = self.claim(self.find(header, index))
+            texts, part = self.claim(self.find(sorted(body), index)), name_column(table, index)[0]
+            is_inside = index < len(table.names) and "" not in table.names[index : index + 1]
+            is_named = texts and part.endswith(_join(heading_texts))
+            self._add(part, Reason.UNREAD, texts if is_named else heading_texts + texts, is_inside)
+        last = max(body, default=0)
+        for place, rows in (
+            ("above the table", above),
+            ("between the rows", [number for number in strays if number < last]),
+            ("below the table", [number for number in strays if number > last]),
+        ):
+            part = name_position(self.sheet, f"text {place}")[0]
+            self._add(part, Reason.UNREAD, self.claim(self.find(rows)), place.startswith("between"))
+        comments = list(self.sheet.comments)
+        self._add(name_position(self.sheet, "comments")[0], Reason.UNREAD, comments, True)
 
-    def _count_sized_but_fallen(self, index: int, heading: str) -> int:
-        """Count the rows that a column calls fallen, although the last visit has their size."""
-        last = max(self.sizes, default=None)
-        rows = (self._open[number] for number, at in self._last_sized.items() if at == last)
-        texts = [row.get(index, "").lower() for row in rows]
-        if FALLEN.intersection(re.findall(r"[a-z]+", heading)):  # Such as "Dropped?"
-            return sum(text not in ("", "no", "n", "0", "false", "-") for text in texts)
-        return sum(not FALLEN.isdisjoint(re.findall(r"[a-z]+", text)) for text in texts)
+    def _check_rows(
+        self, above: Sequence[int], strays: Sequence[int], sized: Set[int]
+    ) -> Iterator[OpenPartsError]:
+        """Yield an error for each row that is about no fruitlet, but may have sizes or dates."""
+        first = above[-1] + 1 if above else 0
+        for number, group in groupby(self.find([*above, *strays]), itemgetter(0)):
+            cells = {index: self._open[number][index] for _, index in group}
+            sizes = [mm for mm in _parse_numbers(cells.values()) if _is_likely(mm)]
+            if number < first:  # A number in a title may be a dose.
+                is_data = sum(mm % 1 > 0 for mm in sizes) > 1
+            else:
+                texts = [text for index, text in cells.items() if index in sized]
+                is_data = any(map(_is_likely, _parse_numbers(texts))) or len(sizes) > 1
+                is_data |= any(map(is_date_like, texts))
+            if is_data and not SUMMARY.search(" ".join(cells.values())):
+                part = name_position(self.sheet, f"row {number}")[0]
+                problem = "this row belongs to no fruitlet, but may have sizes or dates."
+                yield ask_for_role(self.sheet.row_location(number), problem, part, IGNORE)
 
-    def _list_columns(self) -> dict[int, list[str]]:
-        """Return the texts of the cells without a role, for each column with such cells."""
+    def _list_columns(self, rows: Iterable[int]) -> dict[int, list[str]]:
+        """Return the texts of the open cells in some rows, for each column with such cells."""
         columns: dict[int, list[str]] = {}
-        for cells in self._open.values():
-            for index, text in cells.items():
+        for number in rows:
+            for index, text in self._open[number].items():
                 columns.setdefault(index, []).append(text)
         return dict(sorted(columns.items()))
+
+
+def _name_code(text: str, column: str) -> str:
+    return f"code {text[:MAX_QUOTED_CHARS]} in {column}"
 
 
 def _parse_numbers(texts: Iterable[str]) -> list[float]:
@@ -286,10 +308,6 @@ def _parse_numbers(texts: Iterable[str]) -> list[float]:
 
 def _is_likely(number: float) -> bool:
     return LIKELY_SIZES_MM[0] <= number <= LIKELY_SIZES_MM[1]
-
-
-def _is_copy(numbers: Sequence[float], read: Sequence[Sequence[float]]) -> bool:
-    return len(numbers) >= MIN_SAMPLE and numbers in read
 
 
 def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:

@@ -12,10 +12,11 @@ import re
 import warnings
 import zlib
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import closing, suppress
 from datetime import datetime
 from io import BytesIO
+from itertools import accumulate, chain, islice, repeat
 from pathlib import Path
 from statistics import median
 from typing import IO, TYPE_CHECKING, Any
@@ -40,6 +41,7 @@ from fieldcam._util.limits import (
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.io.output import unescape_formula
+from fieldcam.spreadsheets.formats import name_ods_formats, name_xlsx_formats, read_xlsx_extras
 from fieldcam.spreadsheets.sheets import (
     UNCALCULATED,
     Address,
@@ -104,13 +106,18 @@ def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple
 
     Apostrophes that escape formulas are removed. `name` is the file name for errors.
     """
-    reader = csv.reader(lines, delimiter=separator)
+    hint = 'Remove the stray quotation mark (").'
+    reader, first = csv.reader(lines, delimiter=separator, strict=True), 1
     try:
         for row in reader:
+            # Between two stray quotation marks, whole rows become one cell.
+            swallowed = max((cell.count(separator) for cell in row), default=0)
+            if reader.line_num > first and swallowed >= max(len(row) - 1, 2):
+                raise csv.Error(f"a quoted cell extends to line {reader.line_num}")
             yield reader.line_num, [unescape_formula(cell) for cell in row]
+            first = reader.line_num + 1
     except csv.Error as error:
-        line = reader.line_num
-        raise InputError(f"{name}, line {line}: invalid CSV ({error}).") from error
+        raise InputError(f"{name}, line {first}: invalid CSV ({error}).", hint) from error
 
 
 def _detect_separator(lines: Sequence[str]) -> str:
@@ -213,13 +220,16 @@ def _parse_xlsx(name: str, data: bytes) -> list[Sheet]:
     data = _convert_strict(data)
     # Load twice, to get both the formulas and their cached values.
     with (
-        closing(load_workbook(BytesIO(data), read_only=True, data_only=True)) as values,
+        closing(
+            load_workbook(BytesIO(data), read_only=True, data_only=True, rich_text=True)
+        ) as values,
         closing(load_workbook(BytesIO(data), read_only=True)) as written,
+        ZipFile(BytesIO(data)) as archive,
     ):
         if len(values.worksheets) > MAX_SHEETS:
             raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
         both = zip(values.worksheets, written.worksheets, strict=True)
-        return [_parse_xlsx_sheet(name, sheet, formulas) for sheet, formulas in both]
+        return [_parse_xlsx_sheet(name, archive, sheet, formulas) for sheet, formulas in both]
 
 
 def _convert_strict(data: bytes) -> bytes:
@@ -235,18 +245,20 @@ def _convert_strict(data: bytes) -> bytes:
     return converted.getvalue()
 
 
-def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet) -> Sheet:
+def _parse_xlsx_sheet(
+    file: str, archive: ZipFile, values: ReadOnlyWorksheet, written: ReadOnlyWorksheet
+) -> Sheet:
     """Convert an Excel worksheet, given with computed `values` and as `written` formulas."""
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
-    struck: set[Address] = set()
+    formats, comments = read_xlsx_extras(archive, vars(values)["_worksheet_path"])
 
     def read(cell: ReadOnlyCell, source: ReadOnlyCell) -> str:
+        if names := name_xlsx_formats(cell):
+            formats.setdefault((cell.row, cell.column - 1), set()).update(names)
         if cell.value is None:  # The type "str" means that a formula gave empty text.
             return UNCALCULATED if source.value is not None and cell.data_type != "str" else ""
-        if cell.font.strike:
-            struck.add((cell.row, cell.column - 1))
         if isinstance(cell.value, datetime):
             dates.add(day := cell.value.date().isoformat())
             return day
@@ -254,7 +266,7 @@ def _parse_xlsx_sheet(file: str, values: ReadOnlyWorksheet, written: ReadOnlyWor
 
     both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
     rows = collect_rows(name, ((n, map(read, row, source)) for (n, row), (_, source) in both))
-    return Sheet(file, title, rows, frozenset(dates), struck=frozenset(struck))
+    return Sheet(file, title, rows, frozenset(dates), formats=formats, comments=comments)
 
 
 def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Sequence[Any]]]:
@@ -288,16 +300,14 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
     from defusedxml.ElementTree import iterparse
 
     read: list[_OdsRows] = []
-    struck_styles: set[str | None] = set()
+    styles: dict[str, set[str]] = {}
     for event, element in iterparse(content, ("start", "end"), forbid_dtd=True):
         if event == "start" and element.tag == f"{_TABLE}table":
             if len(read) == MAX_SHEETS:
                 raise make_table_size_error(name, f"more than {MAX_SHEETS} sheets")
-            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip(), struck_styles))
+            read.append(_OdsRows(name, element.get(f"{_TABLE}name", "").strip(), styles))
         elif event == "end" and element.tag == f"{_STYLE}style":
-            lines = (each.get(f"{_STYLE}text-line-through-style", "none") for each in element)
-            if any(line != "none" for line in lines):
-                struck_styles.add(element.get(f"{_STYLE}name", ""))
+            styles[element.get(f"{_STYLE}name", "")] = name_ods_formats(element)
         elif event == "end" and element.tag == f"{_TABLE}table-column" and read:
             read[-1].add_column(element)
         elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
@@ -310,14 +320,16 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
 class _OdsRows:
     """A collector of the rows of one OpenDocument sheet."""
 
-    def __init__(self, file: str, title: str, struck_styles: Set[str | None]) -> None:
+    def __init__(self, file: str, title: str, styles: Mapping[str, Set[str]]) -> None:
         self.file, self.title = file, title
         self.name = f"{file}, sheet {title}"
-        self._struck_styles = struck_styles
+        self._styles = styles
         self._column_ends: list[int] = []
         self._column_styles: list[str | None] = []
         self._dates: set[str] = set()
-        self._struck: set[Address] = set()
+        self._formats: dict[Address, Set[str]] = {}
+        self._comments: list[str] = []
+        self._width = 0
         self._rows: list[tuple[int, list[str]]] = []
         self._number = 0
         self._cells = 0
@@ -331,40 +343,46 @@ class _OdsRows:
     def add(self, row: Element) -> None:
         """Add a nonempty row once for each repetition."""
         cells, times = self._list_cells(row), _repeat_count(row, "rows")
-        self._count(len(cells) * times)
+        self._count(len(cells) * (times - 1))
         if cells and len(self._rows) + times > MAX_ROWS:
             raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
         texts = [text for text, _ in cells]
-        struck = [k for k, (text, cell) in enumerate(cells) if text and self._is_struck(cell, k)]
+        formats = {k: names for k, (_, cell) in enumerate(cells) if (names := self._look(cell, k))}
         for number in range(self._number + 1, self._number + times + 1) if cells else ():
             self._rows.append((number, texts))
-            self._struck.update((number, index) for index in struck)
+            self._formats |= {(number, index): names for index, names in formats.items()}
         self._number += times
+        notes = row.iterfind(f"*/{_OFFICE}annotation/{_TEXT}p")
+        self._comments += ["".join(each.itertext()) for each in notes]
 
     def sheet(self) -> Sheet:
         """Build a Sheet from the rows collected so far."""
         rows, dates = collect_rows(self.name, self._rows), frozenset(self._dates)
-        return Sheet(self.file, self.title, rows, dates, struck=frozenset(self._struck))
+        return Sheet(self.file, self.title, rows, dates, "", self._formats, tuple(self._comments))
 
     def _list_cells(self, row: Element) -> list[tuple[str, Element]]:
-        """Return the text and element of a row's cells up to the last filled one."""
-        cells: list[tuple[str, Element]] = []
-        empty = 0
-        for cell in (each for each in row if each.tag in _CELLS):
-            text, times = _ods_cell_text(cell, self._dates), _repeat_count(cell, "columns")
-            if text:
-                self._count(len(cells) + empty + times)
-                cells += [("", cell)] * empty + [(text, cell)] * times
-            empty = 0 if text else empty + times
-        return cells
+        """Return the text and element of a nonempty row's cells, as far as any row is filled."""
+        runs = [
+            (_ods_cell_text(cell, self._dates), cell, _repeat_count(cell, "columns"))
+            for cell in row
+            if cell.tag in _CELLS
+        ]
+        ends = zip(runs, accumulate(times for _, _, times in runs), strict=True)
+        if not (filled := max((end for (text, _, _), end in ends if text), default=0)):
+            return []
+        self._width = max(self._width, filled)
+        self._count(self._width)
+        cells = (repeat((text, cell), min(times, self._width)) for text, cell, times in runs)
+        return list(islice(chain.from_iterable(cells), self._width))
 
-    def _is_struck(self, cell: Element, index: int) -> bool:
+    def _look(self, cell: Element, index: int) -> set[str]:
+        """Return the formats of a cell and of its characters."""
         run = bisect_right(self._column_ends, index)
         default = self._column_styles[run] if run < len(self._column_styles) else None
-        spans = (each.get(f"{_TEXT}style-name") for each in cell.iter(f"{_TEXT}span"))
-        return not self._struck_styles.isdisjoint(
-            [cell.get(f"{_TABLE}style-name", default), *spans]
-        )
+        spans = (each.get(f"{_TEXT}style-name") for each in cell.iterfind(f"{_TEXT}p//{_TEXT}span"))
+        names = {cell.get(f"{_TABLE}style-name", default), *spans} - {None, "Default"}
+        # The styles that this file does not define are the program's, such as "Bad" and "Good".
+        return {each for name in names for each in self._styles.get(str(name), [f"style {name}"])}
 
     def _count(self, more: int) -> None:
         """Add to the sheet's cell count, raising InputError beyond `MAX_CELLS`."""

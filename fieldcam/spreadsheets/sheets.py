@@ -1,9 +1,9 @@
 """A format-independent sheet of text cells, and a collector of a table's problems."""
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Set
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from string import ascii_uppercase
 
 from fieldcam._util.limits import MAX_ROWS
@@ -15,6 +15,8 @@ MAX_PER_PART = 5
 MAX_QUOTED_CHARS = 40
 UNCALCULATED = "#UNCALCULATED"
 """The text of a formula without a computed value, which is an error only where it is used."""
+STRUCK = "struck-out"
+"""The name of the format of a cell with a line through any of its text."""
 Address = tuple[int, int]
 """A cell's row number as displayed, and its zero-based column index."""
 
@@ -41,8 +43,10 @@ class Sheet:
     """The texts of the cells that the spreadsheet program stored as dates."""
     separator: str = ""
     """The separator of a CSV file."""
-    struck: frozenset[Address] = frozenset()
-    """The cells that are struck out."""
+    formats: Mapping[Address, Set[str]] = field(default_factory=dict, compare=False)
+    """The colors and strike of the cells that have any, with names such as "red fill FF0000"."""
+    comments: tuple[str, ...] = ()
+    """The texts of the comments that are attached to cells."""
     day: str = ""
     """The date of the whole sheet, if it is one visit."""
 

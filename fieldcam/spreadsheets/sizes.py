@@ -48,6 +48,17 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
     """Resolve the dates and tree names of the cells, and return a note on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
     trees, note = make_tree_names([each.tree for each in cells])
+    days = [calendar.days[cell.day.text] for cell in cells]
+    rows = list(zip(cells, trees, days, strict=True))
+    measured = {(tree, day) for cell, tree, day in rows if cell.size.diameter_mm}
+    coded = sorted((day, cell.tree.location) for cell, tree, day in rows if (tree, day) in measured)
+    last_day = {row: day for day, row in coded}
+    cells = [
+        replace(cell, size=cell.code)
+        if cell.code and last_day.get(cell.tree.location) == day
+        else cell
+        for cell, _, day in rows
+    ]
     sizes = [
         FruitOnDay(
             cell.location,

@@ -1,12 +1,13 @@
 """What was read from a caliper file, for the user to check before trusting the advice."""
 
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import date
 from statistics import fmean
 
-from fieldcam.spreadsheets.ledger import CellRole, LeftOut
-from fieldcam.types import BlockRecord
+from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.types import BlockRecord, Presence
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,12 +23,38 @@ class DaySummary:
 
 
 @dataclass(frozen=True, slots=True)
+class MarkSummary:
+    """The cells with one text in place of a size, which were read in the same way."""
+
+    text: str
+    meaning: Presence | None
+    """None if they count as empty cells."""
+    cells: int
+
+
+@dataclass(frozen=True, slots=True)
 class TableSummary:
-    """The dates of a file, the number of cells in each role, and the parts that were not used."""
+    """The dates of a file, how its marks were read, and the parts that were not used."""
 
     days: tuple[DaySummary, ...]
-    cells: Mapping[CellRole, int]
+    marks: tuple[MarkSummary, ...]
     left_out: tuple[LeftOut, ...]
+    """The parts that are most likely to matter come first."""
+
+    @property
+    def unread(self) -> list[LeftOut]:
+        """The parts that the user has neither confirmed nor explained."""
+        return [each for each in self.left_out if each.reason is Reason.UNREAD]
+
+
+def summarize_marks(
+    block: BlockRecord, marks: Iterable[tuple[int, str, date, str]]
+) -> tuple[MarkSummary, ...]:
+    """Count what each mark was read as, given its cluster, fruitlet, day and text."""
+    sightings = {(each.tag_id, each.fruitlet): each.sightings for each in block.fruitlets}
+    seen = ((text, sightings.get((tag, name), {}), day) for tag, name, day, text in marks)
+    counts = Counter((text, k[day].presence if day in k else None) for text, k, day in seen if k)
+    return tuple(MarkSummary(*key, count) for key, count in counts.most_common())
 
 
 def summarize_days(block: BlockRecord) -> tuple[DaySummary, ...]:

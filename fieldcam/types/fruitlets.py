@@ -86,6 +86,8 @@ class TableCells:
     """False if the fruitlets have no names, and so are matched by size rank."""
     impossible: tuple[str, ...] = ()
     """The cells that count as not measured, because no fruitlet has such a size."""
+    has_unread: bool = False
+    """Whether the file has text or formats that were neither understood nor confirmed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +97,7 @@ class BlockRecord:
     name: str
     source: SizeSource
     visits: tuple[date, ...]
-    """The dates in ascending order. A walk that spans two days has two dates."""
+    """The dates in ascending order. A visit that takes several days has several dates."""
     visited: Mapping[date, frozenset[int]]
     """The tags measured on each visit, including clusters that have lost all their fruitlets."""
     fruitlets: tuple[FruitletRecord, ...]

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from contextlib import nullcontext
 from dataclasses import replace
 from datetime import date
 from io import BytesIO
@@ -857,16 +856,14 @@ def test_sheets_for_visits_or_trees_form_one_block(
     assert sizes(read_calipers(workbook(tmp_path / "gala.xlsx", sheets)).record) == EXPECTED
 
 
-@pytest.mark.parametrize(("heading", "is_group"), [("Sorte", True), ("Observer", False)])
-def test_a_column_that_splits_the_clusters_defines_groups(
-    tmp_path: Path, heading: str, is_group: bool
-) -> None:
+def test_an_unknown_column_is_unread_unless_it_selects_the_block(tmp_path: Path) -> None:
     path = tmp_path / "trial.csv"
     rows = (f"{'AB'[tag // 20]},{tag},{fruit},8,12\n" for tag in range(40) for fruit in (1, 2))
-    path.write_text(f"{heading},cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
+    path.write_text("Sorte,cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
     assert len(read_calipers(path, block="A").record.fruitlets) == 40
-    with pytest.raises(InputError, match='"A", "B"') if is_group else nullcontext():
-        assert len(read_calipers(path).record.fruitlets) == 80
+    assert read_calipers(path).observed.table.has_unread
+    with pytest.raises(InputError, match='"A", "B"'):
+        read_calipers(path, roles={"column Sorte": "variety"})
 
 
 def test_rows_with_only_a_name_start_groups(tmp_path: Path) -> None:

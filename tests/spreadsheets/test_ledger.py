@@ -12,13 +12,17 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from openpyxl import Workbook, load_workbook
-from openpyxl.styles import Font
+from openpyxl.cell.rich_text import CellRichText, TextBlock
+from openpyxl.cell.text import InlineFont
+from openpyxl.comments import Comment
+from openpyxl.styles import Font, PatternFill
 
 import fieldcam
 from fieldcam.errors import InputError, OpenPartsError
+from fieldcam.report.growth_text import unread_lines
 from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.spreadsheets.calipers import CaliperTable, list_parts, read_calipers
-from fieldcam.spreadsheets.ledger import CellRole, Reason
+from fieldcam.spreadsheets.ledger import Reason
 
 Rows = list[list[Any]]
 DAYS = date(2026, 5, 18), date(2026, 5, 22), date(2026, 5, 26)
@@ -75,6 +79,15 @@ def find_open_parts(path: Path) -> list[str]:
     return list(caught.value.parts)
 
 
+def find_unread(path: Path, **roles: str) -> list[str]:
+    return list(fieldcam.read_calipers(path, roles=roles).unread)
+
+
+def list_last_states(path: Path, roles: dict[str, str]) -> list[object]:
+    records = fieldcam.read_calipers(path, roles=roles).to_records()
+    return [each["state"] for each in records if each["date"] == str(DAYS[-1])][:3]
+
+
 def with_heading(heading: str | None) -> Rows:
     rows = make_rows()
     rows[0][-1] = heading
@@ -82,13 +95,25 @@ def with_heading(heading: str | None) -> Rows:
 
 
 @pytest.mark.parametrize(
-    "heading", ["May 26th", "5/26 (rain)", "visit 3 (5/26)", "May26", "May 26 pm", "Size 26 May"]
+    "heading", ["May 26th", "visit 3 (5/26)", "May26", "May 26 pm", "Size 26 May"]
 )
 def test_a_date_is_found_in_a_heading(tmp_path: Path, heading: str) -> None:
     assert list_sizes(read_calipers(save(tmp_path, with_heading(heading)))) == TIDY
 
 
-@pytest.mark.parametrize("heading", ["26.5", "Day 8", "3rd visit", "growth 5/26", "date", None])
+@pytest.mark.parametrize(
+    "heading",
+    [
+        "26.5",
+        "5/26 (predicted)",
+        "5/26 (growth)",
+        "Day 8",
+        "3rd visit",
+        "growth 5/26",
+        "date",
+        None,
+    ],
+)
 def test_sizes_under_an_unknown_heading_need_a_role(tmp_path: Path, heading: str | None) -> None:
     path = save(tmp_path, with_heading(heading))
     (part,) = find_open_parts(path)
@@ -97,7 +122,9 @@ def test_sizes_under_an_unknown_heading_need_a_role(tmp_path: Path, heading: str
         assert list_sizes(read_calipers(path, roles={name: "2026-05-26"})) == TIDY
     summary = read_calipers(path, roles={part: "ignore"}).summary
     assert summary is not None
-    assert [(each.reason, each.cells) for each in summary.left_out] == [(Reason.USER, 36)]
+    assert [(each.reason, each.cells) for each in summary.left_out] == [
+        (Reason.USER, 36 + bool(heading))
+    ]
 
 
 def test_a_sheet_of_sizes_needs_a_role_unless_it_is_a_copy(tmp_path: Path) -> None:
@@ -125,9 +152,9 @@ def test_unknown_labels_can_be_given_roles(tmp_path: Path) -> None:
 @pytest.mark.parametrize("cell", ["F2", "C2"])
 def test_struck_out_sizes_need_a_role(tmp_path: Path, cell: str) -> None:
     path = save(tmp_path, make_rows(), struck=[cell])
-    assert find_open_parts(path) == ["struck-out"]
-    assert list_sizes(read_calipers(path, roles={"struck-out": "keep"})) == TIDY
-    assert list_sizes(read_calipers(path, roles={"struck-out": "fallen"})) != TIDY
+    assert find_unread(path) == ["struck-out"]
+    assert list_sizes(read_calipers(path, roles={"struck-out": "ignore"})) == TIDY
+    assert list_last_states(path, {"struck-out": "fallen"}) == ["fallen", "sized", "sized"]
 
 
 def test_struck_out_sizes_are_found_in_opendocument(tmp_path: Path) -> None:
@@ -148,7 +175,7 @@ def test_struck_out_sizes_are_found_in_opendocument(tmp_path: Path) -> None:
             '</style:style><table:table><table:table-column table:number-columns-repeated="5"/>'
             f'<table:table-column table:default-cell-style-name="s"/>{rows}</table:table></d>',
         )
-    assert find_open_parts(path) == ["struck-out"]
+    assert find_unread(path) == ["struck-out"]
 
 
 def test_an_unknown_word_is_asked_about_once(tmp_path: Path) -> None:
@@ -208,8 +235,8 @@ def test_impossible_sizes_are_left_out_and_named(tmp_path: Path) -> None:
 def test_the_blank_workbook_prints_on_the_width_of_a_page() -> None:
     sheet = load_workbook(BytesIO(build_blank_workbook([("1", 1)]))).worksheets[0]
     assert sheet.sheet_properties.pageSetUpPr and sheet.sheet_properties.pageSetUpPr.fitToPage
-    assert sheet.page_setup.fitToHeight == 0 and sheet["J7"].border.bottom.style
-    assert sheet["A1"].alignment.horizontal == sheet["B2"].alignment.horizontal
+    assert sheet.page_setup.fitToHeight == 0 and sheet["J9"].border.bottom.style
+    assert sheet["A3"].alignment.horizontal == sheet["B4"].alignment.horizontal
 
 
 WORDS = st.sampled_from(
@@ -269,10 +296,6 @@ def test_after_any_edit_the_sizes_are_the_same_or_the_user_is_asked(
     except InputError:
         return
     assert list_sizes(table) == TIDY
-    filled = sum(bool(str(cell or "").strip()) for rows in sheets for row in rows for cell in row)
-    assert table.summary is not None
-    assert sum(table.summary.cells.values()) == filled
-    assert table.summary.cells[CellRole.SIZE] == 108
 
 
 @pytest.mark.parametrize(
@@ -301,17 +324,20 @@ def test_a_unit_in_a_heading_is_converted(tmp_path: Path, unit: str, mm: float) 
 
 
 def test_a_column_that_calls_sized_fruitlets_fallen_needs_a_role(tmp_path: Path) -> None:
-    heading, *rows = make_rows()
-    path = save(tmp_path, [[*heading, "Status"], *([*row, "dropped"] for row in rows)])
-    assert find_open_parts(path) == ["column Status"]
+    heading, first, *rows = make_rows()
+    path = save(tmp_path, [[*heading, "Status"], [*first, "D"], *([*row, "A"] for row in rows)])
+    assert fieldcam.read_calipers(path).unread == {"column Status": ("A", "D")}
+    roles = {"code D in column Status": "fallen", "code A": "ignore"}
+    assert list_last_states(path, roles) == ["fallen", "sized", "sized"]
+    assert not find_unread(path, **roles)
 
 
-def test_ditto_marks_footnotes_and_tree_titles_are_read(tmp_path: Path) -> None:
+def test_ditto_marks_and_tree_titles_are_read(tmp_path: Path) -> None:
     heading, *rows = make_rows()
     untidy: Rows = [heading[1:]]
     for tree, cluster, fruit, first, *others in rows:
         untidy += [[f"Tree {tree}"]] * (cluster % 4 == fruit == 1)
-        untidy.append(['"' if fruit > 1 else cluster % 4, fruit, f"{first} (russet)", *others])
+        untidy.append(['"' if fruit > 1 else cluster % 4, fruit, first, *others])
     assert list_sizes(read_calipers(save(tmp_path, untidy))) == TIDY
 
 
@@ -323,22 +349,21 @@ def test_a_column_that_contradicts_the_sizes_is_a_question(
 ) -> None:
     header, *rows = make_rows()
     path = save(tmp_path, [[*header, heading], *rows[:24], *([*row, text] for row in rows[24:])])
-    assert find_open_parts(path) == [f"column {heading}"]
-    assert list_sizes(read_calipers(path, roles={f"column {heading}": "ignore"})) == TIDY
+    assert find_unread(path) == [f"column {heading}"]
+    assert not find_unread(path, **{f"column {heading}": "ignore"})
 
 
 def test_an_ignored_note_is_quoted(tmp_path: Path) -> None:
     header, first, *rows = make_rows()
     table = read_calipers(save(tmp_path, [[*header, "Notes"], [*first, "measured late"], *rows]))
     assert table.summary is not None
-    assert [each.example for each in table.summary.left_out] == ["'measured late'"]
+    assert [each.texts for each in table.summary.left_out] == [("measured late",)]
 
 
 def test_a_name_in_the_middle_of_a_table_may_be_another_block(tmp_path: Path) -> None:
     rows = make_rows()
     path = save(tmp_path, [["Gala"], *rows[:13], ["Fuji"], *rows[13:]])
-    (part,) = find_open_parts(path)
-    assert list_sizes(read_calipers(path, roles={part: "ignore"})) == TIDY
+    assert list(fieldcam.read_calipers(path).unread.values()) == [("Fuji",), ("Gala",)]
     counts = [len(list_sizes(read_calipers(path, block=name))) for name in ("Gala", "Fuji")]
     assert counts == [12, 24]
 
@@ -347,7 +372,7 @@ def test_stacked_visits_joined_labels_and_a_side_table_are_read(tmp_path: Path) 
     header, *rows = make_rows()
     stacked: Rows = []
     for index, day in enumerate(DAYS):
-        stacked += [[f"Measured {day:%B %d, %Y} - sunny"], [*header[:3], "size"]]
+        stacked += [[f"Measured {day:%B %d, %Y}"], [*header[:3], "size"]]
         stacked += [[*row[:3], row[3 + index]] for row in rows]
     joined = [header[1:], *([f"T{row[0]}-C{row[1] % 4}", *row[2:]] for row in rows)]
     beside = [[*header, None, "tree", "bloom"], [*rows[0], None, 1, 66], *rows[1:]]
@@ -355,3 +380,112 @@ def test_stacked_visits_joined_labels_and_a_side_table_are_read(tmp_path: Path) 
         table = read_calipers(save(tmp_path, layout))
         assert list_sizes(table) == TIDY
         assert len(set(table.record.tree_of.values())) == 3
+
+
+def test_unread_content_withholds_the_advice_until_it_is_confirmed(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5] = "x"
+    path = save(tmp_path, [["x = not measured"], *rows])
+    table = fieldcam.read_calipers(path)
+    document = table.forecast(bloom_clusters=70, target=50).to_dict()
+    assert document["provisional"] and document["recommendation"]["cause"] == "unread"
+    assert [each["code"] for each in document["warnings"]].count("unread") == 1
+    assert document["read"]["marks"] == [{"text": "x", "meaning": "fallen", "cells": 1}]
+    assert not table.forecast(ignore_unread=True).to_dict()["provisional"]
+    assert not fieldcam.read_calipers(path, ignore_unread=True).forecast().to_dict()["provisional"]
+    assert list_last_states(path, {"text x": "unmeasured"})[0] == "not_seen"
+
+
+@pytest.mark.parametrize("at", [(0, 8), (3, 9), (20, 0), (20, 4), (1, 0), (37, 1)])
+def test_a_legend_is_found_wherever_it_is(tmp_path: Path, at: tuple[int, int]) -> None:
+    rows, (row, column) = make_rows(), at
+    if column < 6:
+        rows.insert(row, [])
+    rows[row] += [*[None] * (column - len(rows[row])), "0 = not measured"]
+    assert list(fieldcam.read_calipers(save(tmp_path, rows)).unread.values()) == [
+        ("0 = not measured",)
+    ]
+
+
+def test_at_most_ten_lines_show_first_what_has_a_mark(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5] = "-"
+    rows[2] += [None, *"abcdefghijklmnop", "- means hidden"]
+    summary = read_calipers(save(tmp_path, rows)).summary
+    assert summary is not None
+    _, *lines = unread_lines(summary)
+    assert len(lines) == 10 and "hidden" in lines[0]
+
+
+def test_colors_comments_and_struck_characters_are_unread(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][5] = None
+    rows[2][5] = CellRichText(TextBlock(InlineFont(strike=True), "12.3"))
+    book = load_workbook(save(tmp_path, rows), rich_text=True)
+    sheet = book.worksheets[0]
+    sheet["F2"].fill, sheet["F4"].font = PatternFill("solid", "FFFF00"), Font(color="FF0000")
+    sheet["F5"].comment, sheet["F6"].font = Comment("hanging by a thread", ""), Font(color="000000")
+    for (cell,) in sheet["A2:A37"]:  # A color that a whole column of labels has says nothing.
+        cell.fill = PatternFill("solid", "DDDDDD")
+    book.save(path := tmp_path / "colors.xlsx")
+    yellow, red = "yellow fill FFFF00", "red text FF0000"
+    assert find_unread(path) == [yellow, "struck-out", red, "comments of Sheet"]
+    roles = {yellow: "unmeasured", "struck-out": "fallen", red: "ignore"}
+    assert list_last_states(path, roles) == ["not_seen", "fallen", "sized"]
+
+
+@pytest.mark.parametrize("remark", ["(dropped, yellow)", "(dropped.)", "(on ground)", "*"])
+def test_a_size_with_a_remark_is_a_question(tmp_path: Path, remark: str) -> None:
+    rows = make_rows()
+    rows[1][5], rows[2][5] = f"{rows[1][5]} {remark}", f"{rows[2][5]}{remark}"
+    path = save(tmp_path, rows)
+    assert find_open_parts(path) == [f"remark {remark}"]
+    assert list_sizes(read_calipers(path, roles={f"remark {remark}": "ignore"})) == TIDY
+
+
+def test_a_remark_in_a_label_is_unread(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows[1][2] = "1 (yellow)"
+    assert find_unread(save(tmp_path, rows)) == ["column fruit"]
+
+
+def test_a_row_of_other_dates_is_a_question(tmp_path: Path) -> None:
+    rows = make_rows()
+    rows.insert(25, [*[None] * 5, "2026-05-29"])
+    assert find_open_parts(save(tmp_path, rows)) == ["row 26 of Sheet"]
+
+
+def test_a_fruitlet_may_be_named_se(tmp_path: Path) -> None:
+    header, *rows = make_rows()
+    named = ([*row[:2], ("king", "SE", "SW")[row[2] - 1], *row[3:]] for row in rows)
+    assert list_sizes(read_calipers(save(tmp_path, [header, *named]))) == TIDY
+
+
+@pytest.mark.parametrize(("first", "later"), [('"big', ""), ('"big', 'about 1"'), ('"a" b', "")])
+def test_a_broken_quote_is_an_error(tmp_path: Path, first: str, later: str) -> None:
+    lines = [",".join(map(str, [*row, ""])) for row in make_rows()]
+    lines[5], lines[20] = lines[5] + first, lines[20] + later
+    (path := tmp_path / "gala.csv").write_text("\n".join(lines))
+    with pytest.raises(InputError, match="line 6"):
+        fieldcam.read_calipers(path, ignore_unread=True)
+
+
+def test_only_new_content_is_asked_about_again(tmp_path: Path) -> None:
+    rows = [["Gala"], *make_rows()]
+    summary = read_calipers(save(tmp_path, rows)).summary
+    assert summary is not None
+    (title,) = summary.unread
+    rows.insert(0, [])
+    assert not read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.has_unread
+    rows[0] = ["x is hidden"]
+    assert read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.has_unread
+
+
+@pytest.mark.parametrize(("note", "unread"), [("russet", 0), ("dropped", 1)])
+def test_the_blank_workbook_has_places_for_notes(tmp_path: Path, note: str, unread: int) -> None:
+    book = load_workbook(BytesIO(build_blank_workbook([("1", 1)])))
+    cells = {"C1": "Gala north", "D3": DAYS[0], "E3": DAYS[1], "D4": 7.5, "E4": "x", "K4": note}
+    for name, value in cells.items():
+        book.worksheets[0][name] = value
+    book.save(path := tmp_path / "filled.xlsx")
+    assert len(find_unread(path)) == unread

@@ -26,6 +26,7 @@ from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.store.store import open_store
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.caliper_app import CaliperApp
@@ -91,9 +92,9 @@ def measure(path: Path, visit: int, heading: date | None) -> None:
     """Fill in a visit, on which two of each cluster's five fruitlets are growing."""
     book, rng = load_workbook(path), np.random.default_rng(visit)
     sheet = book.worksheets[0]
-    sheet.cell(1, 4 + visit, heading)
-    for row in range(2, sheet.max_row + 1):
-        if (fruit := (row - 2) % 6) < 5:
+    sheet.cell(HEADER_ROW, 4 + visit, heading)
+    for row in range(HEADER_ROW + 1, sheet.max_row + 1):
+        if (fruit := (row - HEADER_ROW - 1) % 6) < 5:
             size_mm = 9 - 0.5 * fruit + visit * (3.2 if fruit < 2 else 0.4) + rng.normal(0, 0.1)
             sheet.cell(row, 4 + visit, round(size_mm, 1))
     book.save(path)
@@ -316,3 +317,28 @@ def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
 def test_a_dropped_path_is_unquoted(tmp_path: Path, quote: Callable[[Path], str]) -> None:
     (path := tmp_path / "Zoë's #1.csv").touch()
     assert parse_path(quote(path)) == path
+
+
+def test_unread_text_is_explained_and_confirmed_once(data: Path, tmp_path: Path) -> None:
+    rows = [f"{n},1,8,{'x' if n % 2 else 12}" for n in range(4)]
+    lines = ["x = not measured", f"cluster,fruit,{FIRST},{SECOND}", *rows]
+    (path := tmp_path / "gala.csv").write_text("\n".join(lines))
+
+    async def script(grower: Grower) -> None:
+        await grower.press("Open a spreadsheet", "o")
+        await grower.fill_in("Which spreadsheet", str(path))
+        await grower.press("'x' as dropped", "enter")
+        await grower.fill_in("Bloom per tree", "70", "100", "")
+        await grower.press("provisional", "c")
+        await grower.press("'x = not measured'", "down", "down", "enter")
+        await grower.press("Which one?", "enter")
+        await grower.press("What does text x mean?", "down", "enter")
+        await grower.press("'x' as not measured", "down", "enter")
+        await grower.press("Bloom per tree", "enter")
+        await grower.press("Too few clusters", "c")
+        await grower.press("Bloom per tree", "escape")
+        path.write_text("\n".join([*lines, "sprayed twice"]))
+        await grower.press("Too few clusters", "c")
+        assert "x = not" not in await grower.see("'sprayed twice'")
+
+    use(start(data, SECOND), script)

@@ -87,6 +87,7 @@ def growth_document(details: BlockForecast) -> Json:
     return {
         "block": forecast.block.name,
         "recommendation": _recommendation(report),
+        "provisional": report.recommendation.evidence.is_provisional,
         "from": str(forecast.start.first),
         "to": str(forecast.end.first),
         "days": forecast.days,
@@ -139,8 +140,11 @@ def _recommendation(report: GrowthReport) -> Json:
 def _reading(summary: TableSummary) -> Json:
     return {
         "days": [asdict(each) | {"day": str(each.day)} for each in summary.days],
-        "cells": dict(summary.cells),
-        "left_out": [asdict(each) for each in summary.left_out],
+        "marks": [asdict(each) for each in summary.marks],
+        "left_out": [
+            {"part": k.part, "reason": k.reason, "cells": k.cells, "examples": list(k.texts[:10])}
+            for k in summary.left_out
+        ],
     }
 
 

@@ -20,10 +20,10 @@ from fieldcam._util.text import format_count
 from fieldcam.dataset.progress import BlockProgress
 from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
-from fieldcam.report.growth_text import reading_lines
+from fieldcam.report.growth_text import reading_lines, unread_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
 from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
-from fieldcam.spreadsheets.ledger import IGNORE, KEEP, LATERAL, STRUCK
+from fieldcam.spreadsheets.ledger import IGNORE, LATERAL
 from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
@@ -52,10 +52,11 @@ _ROLES = {
     "sheet": {"Leave it out": IGNORE, "The sizes of one visit": _DATE},
     "row": {"Leave it out": IGNORE},
     "text": {**_MARKS, "A mistyped size": _SIZE},
-    STRUCK: {**_MARKS, "The sizes are right": KEEP},
     "date": {"Another date": _DATE},
 }
 """The roles to offer for each kind of part, which is the first word of its name."""
+_MEANINGS = {**_MARKS, "It doesn't matter": IGNORE}
+"""The roles of any other part: a code, a remark after a size, or a format."""
 
 
 class ReviewDialog(FormDialog[Spreadsheet | bool]):
@@ -84,6 +85,20 @@ class ReviewDialog(FormDialog[Spreadsheet | bool]):
         """Start in the last field if the form was filled in before, so that Enter accepts it."""
         inputs = self.query(Input)
         (inputs.last() if inputs.first().value else inputs.first()).focus()
+
+
+class UnreadDialog(ChoiceDialog):
+    """What was not understood in a file, above the choices of what to do about it."""
+
+    def __init__(self, summary: TableSummary, choices: Sequence[str]) -> None:
+        super().__init__("Does any of this change what the sizes or marks mean?", choices)
+        self._summary = summary
+
+    def body(self) -> ComposeResult:
+        """Yield the unread parts and the choices."""
+        lines = PlainText("\n".join(unread_lines(self._summary)))
+        yield titled(ScrollPanel(lines, id="read"), "What was not understood")
+        yield from super().body()
 
 
 def parse_spreadsheet(text: str) -> Spreadsheet:
@@ -130,12 +145,41 @@ async def review_spreadsheet(
             current = await _correct(app, sheet, str(error), (), today)
         else:
             assert summary is not None
+            if (
+                summary.unread
+                and (current := await _ask_unread(app, sheet, summary, today)) is not sheet
+            ):
+                continue
             answer = await _ask_crop(app, sheet, summary, today)
             if not isinstance(answer, bool):
                 return answer
             days = [each.day for each in summary.days]
             current = await _correct(app, sheet, "", days, today) or sheet
     return None
+
+
+async def _ask_unread(
+    app: App[object], sheet: Spreadsheet, summary: TableSummary, today: date
+) -> Spreadsheet | None:
+    """Ask about the unread content. Return `sheet` itself to go on provisionally, or None."""
+    marks = dict.fromkeys(f"text {each.text}" for each in summary.marks)
+    parts = [*(code for each in summary.unread for code in each.codes), *marks]
+    while True:
+        choices = ["Decide later, without a recommendation", "None of it matters"]
+        choices += ["Say what a mark, code or color means"] if parts else []
+        match await app.push_screen_wait(UnreadDialog(summary, choices)):
+            case None:
+                return None
+            case 0:
+                return sheet
+            case 1:
+                contents = (each.contents for each in summary.unread)
+                return replace(sheet, confirmed=sheet.confirmed.union(*contents))
+        dialog = ChoiceDialog("Which one?", [each[0].upper() + each[1:] for each in parts])
+        if (index := await app.push_screen_wait(dialog)) is not None:
+            question = f"What does {parts[index]} mean?"
+            if answered := await _ask_role(app, sheet, parts[index], question, today):
+                return answered
 
 
 async def _correct(
@@ -167,7 +211,9 @@ async def _ask_role(
     app: App[object], sheet: Spreadsheet, part: str, question: str, today: date
 ) -> Spreadsheet | None:
     roles = sheet.load_roles()
-    offered = _ROLES[part.split()[0]] | ({"Let fieldcam decide": ""} if part in roles else {})
+    offered = _ROLES.get(part.split()[0], _MEANINGS) | (
+        {"Let fieldcam decide": ""} if part in roles else {}
+    )
     if (index := await app.push_screen_wait(ChoiceDialog(question, list(offered)))) is None:
         return None
     role = list(offered.values())[index]

@@ -11,6 +11,7 @@ from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
 from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.visits import group_visits
+from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import (
     HEADLINES,
     assumption_lines,
@@ -49,6 +50,8 @@ def build_advice_band(growth: GrowthReport) -> Band:
     plan, (tone, symbol) = advice.evidence.plan, LOOKS[advice.code]
     if condition := format_condition(advice):
         sentence = f"Only {condition}. {sentence} Press A to enter your last spray."
+    elif advice.obstacle is not None and advice.obstacle.code is WarningCode.UNREAD:
+        sentence += " Press C to see it."
     elif advice.question is not None or plan is None or not plan.target_fruit:
         sentence += " Press A to answer."
     return Band(tone, f"{symbol} {HEADLINES[advice.code]}", sentence)
