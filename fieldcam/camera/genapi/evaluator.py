@@ -7,17 +7,18 @@ request.
 
 import math
 import pickle
-import re
 import signal
 from collections.abc import Callable, Sequence
 from queue import SimpleQueue
 from threading import Thread
-from typing import Any
+from typing import Any, cast
 
 from genicam import genapi
 
 from fieldcam._util import system
 from fieldcam._util.subprocesses import serve
+from fieldcam.camera.genapi.faults import remove_faults
+from fieldcam.camera.genapi.feature_file import ASK_MANUFACTURER_HINT
 from fieldcam.errors import (
     CameraRefusedError,
     FeatureAccessError,
@@ -75,23 +76,25 @@ class Evaluator:
 
     def __init__(self, port: ParentPort) -> None:
         self._port, self._nodes = port, genapi.NodeMap()
+        self._faults: dict[str, str] = {}
+        """Why each faulty node was left out."""
 
     def load(self, xml: str, ports: Sequence[str]) -> None:
-        """Parse a feature file, and connect its named ports to the camera."""
+        """Parse a feature file without its faulty nodes, and connect its ports to the camera."""
         try:
             self._nodes.load_xml_from_string(xml)
-        except genapi.RuntimeException as error:
-            # Its message has no useful position, so find the node that fails on its own.
-            first, *nodes, last = re.split(r"(?<=>)\n(?=<)", xml)
-            odd = next((each for each in nodes if not _follows_schema(first + each + last)), None)
-            if odd is None:
-                raise
-            raise ValueError(f"{odd.partition('>')[0]}> has wrong or missing elements") from error
+        except genapi.GenericException:
+            xml, self._faults = remove_faults(xml, _find_error)
+            self._nodes = genapi.NodeMap()
+            self._nodes.load_xml_from_string(xml)
         for name in ports:
-            self._nodes.connect(self._port, name)
+            if name not in self._faults:
+                self._nodes.connect(self._port, name)
 
     def get_access(self, name: str) -> str:
         """Return a feature's access mode: NI, NA, WO, RO or RW."""
+        if name in self._faults:
+            return "NI"
         return str(genapi.EAccessMode(self._find(name).get_access_mode()).name)
 
     def list_choices(self, name: str) -> list[str]:
@@ -120,6 +123,11 @@ class Evaluator:
         if isinstance(feature, genapi.IBoolean):
             feature.value = bool(number)
         elif feature.min <= number <= feature.max:
+            if step := cast(float | None, _try_query(lambda: feature.inc)):
+                steps = min(
+                    round((number - feature.min) / step), (feature.max - feature.min) // step
+                )
+                number = feature.min + steps * step
             feature.value = round(number) if isinstance(feature, genapi.IInteger) else float(number)
         else:
             allowed = f"{feature.min:.10g} to {feature.max:.10g} {feature.unit}"
@@ -138,10 +146,10 @@ class Evaluator:
 
     def describe(self, name: str) -> dict[str, object]:
         """Return the fields of a listing that depend on the camera's state."""
-        feature, access = self._find(name), self.get_access(name)
-        entry: dict[str, object] = {"access": access}
-        if access in ("NI", "NA"):
+        entry: dict[str, object] = {"access": self.get_access(name)}
+        if entry["access"] in ("NI", "NA"):
             return entry
+        feature = self._find(name)
         if isinstance(feature, (*SETTINGS, genapi.IString)):
             entry["value"] = _try_query(lambda: feature.value)
         elif isinstance(feature, genapi.IRegister) and feature.length <= MAX_LISTED_REGISTER_BYTES:
@@ -173,6 +181,9 @@ class Evaluator:
                 self._port.replies.put(("error", _translate_error(error, method, name)))
 
     def _find(self, name: str, *kinds: type) -> Any:  # noqa: ANN401
+        if name in self._faults:
+            reason = f"{name} is faulty in the camera's feature file: {self._faults[name]}."
+            raise MissingFeatureError(reason, ASK_MANUFACTURER_HINT)
         try:
             feature = self._nodes.get_node(name)
         except genapi.LogicalErrorException:
@@ -186,12 +197,16 @@ class Evaluator:
             raise FeatureAccessError(f"{name} cannot be {action}: {REASONS[access]}.")
 
 
-def _follows_schema(xml: str) -> bool:
+def _find_error(xml: str) -> str:
     try:
         genapi.NodeMap().load_xml_from_string(xml)
     except genapi.GenericException as error:
-        return "while parsing" not in str(error)
-    return True
+        return _shorten(error)
+    return ""
+
+
+def _shorten(error: Exception) -> str:
+    return " ".join(str(error).rsplit(" : ", 1)[0].split())[:200].rstrip(".")
 
 
 def _make_value_error(name: str, value: object, allowed: str) -> FeatureAccessError:
@@ -217,7 +232,7 @@ def _translate_error(error: Exception, method: str, name: str) -> FieldcamError:
         )
     if isinstance(error, FieldcamError):
         return error
-    reason = " ".join(str(error).rsplit(" : ", 1)[0].split())[:200].rstrip(".")
+    reason = _shorten(error)
     if method == "load":
         return FeatureFileError(f"The feature file does not follow the GenApi standard: {reason}.")
     return FeatureAccessError(f"{name} cannot be used: {reason}.")

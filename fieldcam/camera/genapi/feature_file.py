@@ -325,9 +325,14 @@ def _build_feature_file(root: Element) -> FeatureFile:
     clean.extend(deepcopy(list(declared.values())))
     for element in list(clean.iter()):
         element[:] = [child for child in element if child.tag not in _UNEVALUATED_TAGS]
+    for entry in clean.iter("EnumEntry"):  # One camera has entries such as "GMT+01:00".
+        entry.set(
+            "Name",
+            re.sub(r"\W", lambda k: f"_{ord(k[0]):x}", entry.get("Name", ""), flags=re.ASCII),
+        )
     clean.text = "\n"
     for element in clean:
-        element.tail = "\n"  # The evaluator splits the lines to find a faulty node.
+        element.tail = "\n"  # `remove_faults` splits the lines.
     nodes = {name: each for name, each in declared.items() if each.tag != "StructReg"}
     for structure in (each for each in declared.values() if each.tag == "StructReg"):
         access = structure.findall("AccessMode")[:1]

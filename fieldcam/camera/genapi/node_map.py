@@ -66,7 +66,7 @@ class NodeMap:
             ) from error
         try:
             self._call("load", document.xml, document.device_ports)
-        except FieldcamError as error:
+        except FeatureFileError as error:
             self.close()
             raise FeatureFileError(error.message, ASK_MANUFACTURER_HINT) from error
 

@@ -20,6 +20,8 @@ READBACK_TOLERANCE = 0.01
 OFF = "Off"
 USER_OUTPUT = "UserOutput"
 EXPOSURE_ACTIVE = "ExposureActive"
+EXPOSURE_SIGNALS = (EXPOSURE_ACTIVE, "ExposureStartActive", "FlashActive", "FlashWindow", "Strobe")
+"""The standard's name for a line source that rises with the exposure, then those of some vendors."""
 
 
 class Need(Enum):
@@ -44,6 +46,8 @@ class Adjustment:
     need: Need = Need.SHOULD
     alternative_entries: tuple[str, ...] = ()
     """Alternative selector entries, because the standard lets cameras choose which to offer."""
+    alternative_values: tuple[str, ...] = ()
+    """Other vendors' names for the value."""
 
     @property
     def label(self) -> str:
@@ -72,7 +76,7 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
         if each.need is Need.IF_PRESENT and not features.is_available(each.name):
             continue
         try:
-            found = _set(features, each)
+            written, found = _set(features, each)
         except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
             if each.need is Need.MUST:
                 raise
@@ -80,7 +84,7 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
             done.warnings += [] if warning in done.warnings else [warning]
             continue
         done.values[each.label] = found
-        if not _is_close(found, each.value):
+        if not _is_close(found, written):
             done.warnings.append(f"{each.label} was set to {each.value} but reads back as {found}.")
     return done
 
@@ -92,18 +96,22 @@ def _prefix_entry(wanted: Adjustment, message: str) -> str:
     return f"{wanted.selector[1]}: {message}"
 
 
-def _set(features: NodeMap, wanted: Adjustment) -> Value:
-    """Apply one adjustment, setting its selector first, and return the value read back."""
+def _set(features: NodeMap, wanted: Adjustment) -> tuple[Value, Value]:
+    """Apply one adjustment after its selector, and return the values written and read back."""
     if wanted.selector is not None and features.is_available(wanted.selector[0]):
         selector, entry = wanted.selector
         offered = features.list_choices(selector)
         usable = (each for each in (entry, *wanted.alternative_entries) if each in offered)
         features.write(selector, next(usable, entry))
-    is_readable = features.is_readable(wanted.name)
-    if is_readable and _is_close(found := features.read(wanted.name), wanted.value):
-        return found
-    features.write(wanted.name, wanted.value)
-    return features.read(wanted.name) if is_readable else wanted.value
+    name, value = wanted.name, wanted.value
+    if wanted.alternative_values and features.is_available(name):
+        offered = features.list_choices(name)
+        value = next((k for k in (value, *wanted.alternative_values) if k in offered), value)
+    is_readable = features.is_readable(name)
+    if is_readable and _is_close(found := features.read(name), value):
+        return value, found
+    features.write(name, value)
+    return value, features.read(name) if is_readable else value
 
 
 def _is_close(found: Value, wanted: Value) -> bool:
@@ -229,10 +237,9 @@ def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
         return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
     found = [*_timer(settings), *_strobe(settings)]
     if role is CameraRole.LEADER:
-        selector = ("LineSelector", settings.sync_line)
         found += [
             _line_mode(settings.sync_line, "Output", Need.IF_PRESENT),
-            Adjustment("LineSource", EXPOSURE_ACTIVE, selector, Need.MUST),
+            *_line_source(settings.sync_line, EXPOSURE_ACTIVE, Need.MUST),
         ]
     return found
 
@@ -242,8 +249,17 @@ def _strobe(settings: RigSettings) -> list[Adjustment]:
     line = settings.strobe_line
     if not line:
         return []
-    source = Adjustment("LineSource", settings.strobe_source, ("LineSelector", line))
-    return [_line_mode(line, "Output", Need.IF_PRESENT), source]
+    source = _line_source(line, settings.strobe_source, Need.SHOULD)
+    return [_line_mode(line, "Output", Need.IF_PRESENT), *source]
+
+
+def _line_source(line: str, source: str, need: Need) -> list[Adjustment]:
+    """Return the adjustments that put a signal on a line. Hikrobot's lines also have a switch."""
+    selector, others = ("LineSelector", line), EXPOSURE_SIGNALS if source == EXPOSURE_ACTIVE else ()
+    return [
+        Adjustment("LineSource", source, selector, need, alternative_values=others),
+        Adjustment("StrobeEnabled", True, selector, Need.IF_PRESENT),
+    ]
 
 
 def _timer(settings: RigSettings) -> list[Adjustment]:
