@@ -62,6 +62,7 @@ def pytest_configure() -> None:
     for name in ("DISPLAY", "WAYLAND_DISPLAY"):  # Reports would open in the browser.
         os.environ.pop(name, None)
     # Workers and subprocesses inherit this. Every core is busy, so BLAS threads would only spin.
+    os.environ["WAKEPY_FAKE_SUCCESS"] = "1"  # A test must not keep the developer's desktop awake.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Every file is written with fsync, which takes 8 ms on a disk and no time in memory.
     if IN_MEMORY.is_dir() and shutil.disk_usage(IN_MEMORY).free > ROOM_BYTES:

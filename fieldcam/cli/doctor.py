@@ -7,6 +7,7 @@ import os
 import platform
 import shutil
 from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -91,6 +92,8 @@ def run_checks(data: Path) -> Iterator[Check]:
         yield check_accuracy(data)
     if system.IS_LINUX:
         yield from check_cameras(data)
+    yield check_sound()
+    yield check_sleep()
     yield from check_gps()
 
 
@@ -109,6 +112,31 @@ def check_clock() -> Check:
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())
     return Check("clock", Health.WARNING if warning else Health.GOOD, warning or f"today is {day}")
+
+
+def check_sound() -> Check:
+    """Play the tune of a finished cluster, unless `FIELDCAM_SOUND` turns tones off."""
+    from fieldcam.tui import sound
+
+    if (choice := os.environ.get(sound.VARIABLE)) in ("none", "bell"):
+        return Check("sound", Health.GOOD, f"{sound.VARIABLE} is {choice}")
+    with closing(sound.Output(sound.SPEAKERS)) as output:
+        if not output.play(sound.synthesize(sound.Tune.DONE)):
+            text = "no sound device works. Connect one; on Linux, also join the group audio."
+            return Check("sound", Health.WARNING, text)
+        sleep(0.5)
+    speech = "" if sound.find_voice() else " Install espeak-ng for speech."
+    return Check("sound", Health.GOOD, f"played three notes ({output.speakers[0][-1]}).{speech}")
+
+
+def check_sleep() -> Check:
+    """Check that a walk can keep the computer and its screen awake."""
+    from fieldcam.tui.awake import MAY_SLEEP, inhibit_idle
+
+    with inhibit_idle() as is_held:
+        if is_held:
+            return Check("sleep", Health.GOOD, "a walk keeps the computer awake")
+    return Check("sleep", Health.WARNING, MAY_SLEEP)
 
 
 def check_data_folder(data: Path) -> Check:

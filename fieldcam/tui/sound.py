@@ -2,24 +2,34 @@
 
 import shutil
 import subprocess
+import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from enum import StrEnum
+from functools import lru_cache
+from time import monotonic
 from typing import Protocol
 
 import numpy as np
 
-RATE_HZ = 16_000
+from fieldcam._util.subprocesses import PYTHON
+from fieldcam.tui.speaker import HEADER, RATE_HZ
+
 VARIABLE = "FIELDCAM_SOUND"
 CHOICES = ("tones", "bell", "none")
-PLAYERS = (
-    ("aplay", "-q", "-t", "raw", "-f", "S16_LE", "-c", "1", "-r", str(RATE_HZ), "-"),
-    ("paplay", "--raw", "--format=s16le", "--channels=1", f"--rate={RATE_HZ}"),
+BACKENDS = {"win32": ("wasapi",), "darwin": ("coreaudio",)}.get(
+    sys.platform, ("pulseaudio", "alsa")
 )
-"""The ALSA and PulseAudio players. PipeWire supports the latter too."""
-SPEAKERS = (("espeak-ng", "-s", "200", "--stdin"), ("espeak", "-s", "200", "--stdin"))
-MAX_PLAY_S = 4.0
+"""The sound systems to try, by miniaudio's names. PipeWire serves PulseAudio's clients too."""
+SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.tui.speaker", each) for each in BACKENDS)
+VOICES = ("espeak-ng", "espeak")
+OPEN_S, ANSWER_S = 4.0, 1.0
+"""How long a speaker may take to start its first sound, and any later one."""
+RETRY_S = 10.0
+"""How long to wait after all speakers have failed. A headset may be switched on at any time."""
+WAV_HEADER_BYTES = 44
+NO_SOUND = "No sound device works, so only the terminal's bell rings. Run `fieldcam doctor`."
 Command = Sequence[str]
 
 
@@ -51,7 +61,8 @@ _NOTES = {
     Tune.TROUBLE: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
 }
 """Each note's first and last frequency in Hz, and its length in seconds."""
-RINGS = {Tune.SWING: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.QUESTION: 2, Tune.TROUBLE: 3}
+RINGS = {Tune.PHOTO: 0, Tune.SWING: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.TROUBLE: 3}
+"""The bells in place of a tune. Any other gets two, which means to look at the screen."""
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""
 
@@ -70,54 +81,96 @@ class Silence:
         """Do nothing."""
 
 
+class Output:
+    """The first of several speakers that works, which then stays open. See `speaker.py`."""
+
+    def __init__(self, speakers: Sequence[Command]) -> None:
+        self.speakers = list(speakers)
+        """The commands to try. The first is the one that worked last."""
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def play(self, samples: bytes) -> bool:
+        """Start 16-bit samples in place of what is playing, and return whether they are heard."""
+        if self._process is not None and self._send(self._process, samples, ANSWER_S):
+            return True
+        if self._process is not None:
+            self.speakers.append(self.speakers.pop(0))
+        for _ in range(len(self.speakers)):
+            self.close()
+            with suppress(OSError):
+                pipe, quiet = subprocess.PIPE, subprocess.DEVNULL
+                self._process = subprocess.Popen(self.speakers[0], 0, None, pipe, pipe, quiet)
+                if self._send(self._process, samples, OPEN_S):
+                    return True
+            self.speakers.append(self.speakers.pop(0))
+        self.close()
+        return False
+
+    def _send(self, process: subprocess.Popen[bytes], samples: bytes, limit_s: float) -> bool:
+        assert process.stdin is not None and process.stdout is not None
+        watchdog = threading.Timer(limit_s, process.kill)  # That also ends the waits below.
+        watchdog.daemon = True
+        watchdog.start()
+        try:
+            rest = HEADER.pack(len(samples)) + samples
+            while rest:
+                rest = rest[process.stdin.write(rest) :]
+            return bool(process.stdout.read(1))
+        except OSError:
+            return False
+        finally:
+            watchdog.cancel()
+
+    def close(self) -> None:
+        """End the speaker's process, if there is one."""
+        if self._process is not None:
+            with self._process as process:
+                process.kill()
+            self._process = None
+
+
 class Player:
-    """A player that uses external programs, and the terminal's bell once none of them works."""
+    """A player for an `Output`, which rings the terminal's bell while no speaker works."""
 
     def __init__(
-        self, players: Sequence[Command], speaker: Command | None, ring: Callable[[], object]
+        self,
+        output: Output,
+        voice: str | None,
+        ring: Callable[[], object],
+        report: Callable[[str], object],
     ) -> None:
-        """Try the `players` in order. `ring` is called from the player's own thread."""
-        self._players, self._speaker, self._ring = list(players), speaker, ring
+        """Open the output. `ring` and `report` are called from the player's own thread."""
+        self._output, self._voice, self._ring, self._report = output, voice, ring, report
         self._changed = threading.Condition()
         self._wanted: tuple[Tune, str] | None = None
-        self._process: subprocess.Popen[bytes] | None = None
+        self._failed_s: float | None = None
         threading.Thread(target=self._serve, name="sound", daemon=True).start()
 
     def run(self, tune: Tune, words: str = "") -> None:
         """Cut the current sound short, and start this one."""
         with self._changed:
             self._wanted = tune, words
-            if self._process is not None:
-                self._process.kill()
             self._changed.notify()
 
     def _serve(self) -> None:
+        self._play(b"")  # This wakes a headset, and reveals a fault before the first cluster.
         while True:
             with self._changed:
                 while self._wanted is None:
                     self._changed.wait()
                 (tune, words), self._wanted = self._wanted, None
-            # A device may be unplugged and come back, so a failed player is tried again next time.
-            if not any(self._pipe(each, synthesize(tune)) for each in self._players):
-                self._ring_bell(RINGS.get(tune, 0))
-            if words and self._speaker is not None:
-                self._pipe(self._speaker, words.encode())
+            speech = speak(self._voice, words) if self._voice and words else b""
+            if not self._play(synthesize(tune) + speech):
+                self._ring_bell(RINGS.get(tune, 2))
 
-    def _pipe(self, command: Command, content: bytes) -> bool:
-        """Feed a program, and return False if it failed although no newer sound replaced it."""
-        quiet = subprocess.DEVNULL
-        with suppress(OSError):
-            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet)
-            with process, suppress(subprocess.TimeoutExpired):
-                with self._changed:
-                    self._process = process
-                try:
-                    if self._wanted is None:
-                        process.communicate(content, MAX_PLAY_S)
-                finally:
-                    process.kill()
-            return process.returncode == 0 or self._wanted is not None
-        return False
+    def _play(self, samples: bytes) -> bool:
+        if self._failed_s is not None and monotonic() < self._failed_s + RETRY_S:
+            return False
+        is_heard = self._output.play(samples)
+        if not is_heard and self._failed_s is None and self._output.speakers:
+            self._report(NO_SOUND)
+        self._failed_s = None if is_heard else monotonic()
+        return is_heard
 
     def _ring_bell(self, times: int) -> None:
         for _ in range(times):
@@ -125,6 +178,18 @@ class Player:
             with self._changed:
                 if self._changed.wait_for(lambda: self._wanted, BELL_INTERVAL_S):
                     return
+
+
+@lru_cache(maxsize=64)
+def speak(voice: str, words: str) -> bytes:
+    """Return words as 16-bit samples from an eSpeak program, or none if that fails."""
+    with suppress(OSError, subprocess.SubprocessError):
+        command = voice, "-s", "200", "--stdin", "--stdout"
+        spoken = subprocess.run(
+            command, input=words.encode(), capture_output=True, timeout=ANSWER_S, check=True
+        )
+        return spoken.stdout[WAV_HEADER_BYTES:]
+    return b""
 
 
 def synthesize(tune: Tune) -> bytes:
@@ -137,10 +202,16 @@ def synthesize(tune: Tune) -> bytes:
     return (np.concatenate(notes) * 14_000).astype("<i2").tobytes()
 
 
-def choose_sound(name: str, ring: Callable[[], object]) -> Sound:
+def find_voice() -> str | None:
+    """Return the path of an installed speech synthesizer, or None."""
+    return next(filter(None, map(shutil.which, VOICES)), None)
+
+
+def choose_sound(
+    name: str, ring: Callable[[], object], report: Callable[[str], object] = lambda _: None
+) -> Sound:
     """Return the sound for one of the `CHOICES`, or else tones with speech where installed."""
     if name == "none":
         return Silence()
-    players = [each for each in PLAYERS if name != "bell" and shutil.which(each[0])]
-    speakers = (each for each in SPEAKERS if name not in CHOICES and shutil.which(each[0]))
-    return Player(players, next(speakers, None), ring)
+    output = Output(() if name == "bell" else SPEAKERS)
+    return Player(output, None if name in CHOICES else find_voice(), ring, report)

@@ -1,25 +1,48 @@
 """Sounds are short and distinct, never queue up, and fall back to the terminal's bell."""
 
-import os
-import time
+import subprocess
+import sys
+from contextlib import closing
 from pathlib import Path
-from threading import Semaphore
+from queue import SimpleQueue
 
 import numpy as np
 import pytest
 
 from fieldcam.tui import sound
-from fieldcam.tui.sound import RATE_HZ, RINGS, Player, Silence, Tune, choose_sound, synthesize
+from fieldcam.tui.sound import (
+    NO_SOUND,
+    RINGS,
+    Output,
+    Player,
+    Silence,
+    Tune,
+    choose_sound,
+    synthesize,
+)
+from fieldcam.tui.speaker import HEADER, RATE_HZ, WAKE_S, stream_samples
+
+NULL_SPEAKER = (*sound.SPEAKERS[0][:-1], "null")
+"""The real process, with a device that takes samples at their true rate."""
+HUNG = (sys.executable, "-c", "import time; time.sleep(3600)")
 
 
-def make_fifo(path: Path) -> Path:
-    os.mkfifo(path)
-    return path
+@pytest.fixture(autouse=True)
+def be_patient(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sound, "OPEN_S", 60.0)
+    monkeypatch.setattr(sound, "ANSWER_S", 60.0)
 
 
-def record_to(fifo: Path, then: str = ":") -> tuple[str, ...]:
-    """Return a command that copies its input to a FIFO."""
-    return "sh", "-c", f'cat > "$0"; {then}', str(fifo)
+class Recorder(Output):
+    """An output that records what it is given."""
+
+    def __init__(self, works: bool) -> None:
+        super().__init__([("recorder",)])
+        self.works, self.played = works, SimpleQueue[bytes]()
+
+    def play(self, samples: bytes) -> bool:
+        self.played.put(samples)
+        return self.works
 
 
 def test_tunes_are_short_distinct_and_free_of_clicks() -> None:
@@ -30,48 +53,77 @@ def test_tunes_are_short_distinct_and_free_of_clicks() -> None:
         assert samples[0] == samples[-1] == 0
 
 
-def test_first_working_player_plays_the_tune_before_the_words(tmp_path: Path) -> None:
-    tones, words, rung = make_fifo(tmp_path / "tones"), make_fifo(tmp_path / "words"), Semaphore(0)
-    players = [("/no/such/player",), ("false",), record_to(tones)]
-    Player(players, record_to(words), rung.release).run(Tune.DONE, "5, done")
-    assert (tones.read_bytes(), words.read_text()) == (synthesize(Tune.DONE), "5, done")
-    assert not rung.acquire(blocking=False)
+def test_stream_wakes_a_headset_and_never_falls_silent(capfd: pytest.CaptureFixture[str]) -> None:
+    click = synthesize(Tune.PHOTO)
+    next(stream := stream_samples([click]))
+    heard = b"".join(stream.send(441) for _ in range(100))
+    assert heard.index(click) >= 2 * WAKE_S * RATE_HZ and capfd.readouterr().out == "."
+    assert np.frombuffer(heard, "<i2").reshape(100, 441).any(axis=1).all()
 
 
-def test_new_sound_cuts_the_old_one_short(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sound, "MAX_PLAY_S", 3600.0)
-    tones, words, rung = make_fifo(tmp_path / "tones"), make_fifo(tmp_path / "words"), Semaphore(0)
-    # Only the first sound never ends.
-    player = record_to(tones, '[ -e "$0.seen" ] || { : > "$0.seen"; exec sleep 3600; }')
-    speaker = Player([player], record_to(words), rung.release)
-    speaker.run(Tune.QUESTION, "is it there?")
-    assert tones.read_bytes() == synthesize(Tune.QUESTION)
-    while not (tmp_path / "tones.seen").exists():
-        time.sleep(0.01)
-    speaker.run(Tune.LEFT, "left")
-    assert (tones.read_bytes(), words.read_text()) == (synthesize(Tune.LEFT), "left")
-    assert not rung.acquire(blocking=False)
+def test_new_sound_cuts_the_old_one_short(capfd: pytest.CaptureFixture[str]) -> None:
+    sounds = [synthesize(Tune.QUESTION)]
+    next(stream := stream_samples(sounds))
+    stream.send(RATE_HZ)
+    assert stream.send(100) == synthesize(Tune.QUESTION)[:200]
+    sounds.append(synthesize(Tune.LEFT))
+    assert stream.send(100) == synthesize(Tune.LEFT)[:200]
 
 
-@pytest.mark.parametrize("tune", [Tune.PHOTO, *RINGS])
-def test_failing_player_falls_back_to_the_bell(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, tune: Tune
+def test_first_working_speaker_stays_open_and_is_replaced_if_it_dies() -> None:
+    with closing(
+        Output([("/no/such/speaker",), (sys.executable, "-c", ""), NULL_SPEAKER])
+    ) as output:
+        assert output.play(synthesize(Tune.LEFT)) and output.speakers[0] == NULL_SPEAKER
+        process = output._process
+        assert output.play(synthesize(Tune.DONE)) and output._process is process is not None
+        process.kill()
+        assert output.play(synthesize(Tune.DONE))
+
+
+def test_hung_speaker_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sound, "OPEN_S", 0.1)
+    output = Output([HUNG])
+    assert not output.play(bytes(1_000_000)) and output._process is None
+
+
+def test_speaker_ends_with_its_parent() -> None:
+    assert subprocess.run(NULL_SPEAKER, input=HEADER.pack(0), check=False).returncode == 0
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="The voice is a shell script.")
+def test_words_follow_the_tune(tmp_path: Path) -> None:
+    (voice := tmp_path / "voice").write_text(f"#!/bin/sh\nprintf %{sound.WAV_HEADER_BYTES}s; cat")
+    voice.chmod(0o755)
+    Player(output := Recorder(works=True), str(voice), pytest.fail, pytest.fail).run(
+        Tune.DONE, "done"
+    )
+    assert [output.played.get(), output.played.get()] == [b"", synthesize(Tune.DONE) + b"done"]
+
+
+@pytest.mark.parametrize("tune", sorted(set(Tune) - {Tune.PHOTO}))
+def test_without_a_speaker_the_bell_rings_after_one_report(
+    monkeypatch: pytest.MonkeyPatch, tune: Tune
 ) -> None:
     monkeypatch.setattr(sound, "BELL_INTERVAL_S", 0.0)
-    words, rings = make_fifo(tmp_path / "words"), list[None]()
-    Player([("false",)], record_to(words), lambda: rings.append(None)).run(tune, "end")
-    assert words.read_text() == "end" and len(rings) == RINGS.get(tune, 0)
+    heard = SimpleQueue[str]()
+    Player(Recorder(works=False), None, lambda: heard.put("ring"), heard.put).run(tune)
+    rings = RINGS.get(tune, 2)
+    assert [heard.get() for _ in range(1 + rings)] == [NO_SOUND, *["ring"] * rings] and rings
 
 
 @pytest.mark.parametrize(
-    ("name", "players", "has_speech"), [("", 2, True), ("tones", 2, False), ("bell", 0, False)]
+    ("name", "has_tones", "has_speech"),
+    [("", True, True), ("tones", True, False), ("bell", False, False)],
 )
 def test_setting_selects_the_programs(
-    monkeypatch: pytest.MonkeyPatch, name: str, players: int, has_speech: bool
+    monkeypatch: pytest.MonkeyPatch, name: str, has_tones: bool, has_speech: bool
 ) -> None:
-    chosen: list[tuple[int, bool]] = []
+    chosen: list[tuple[bool, bool]] = []
     monkeypatch.setattr("shutil.which", lambda program: program)
-    monkeypatch.setattr(sound, "Player", lambda p, s, _: chosen.append((len(p), s is not None)))
+    monkeypatch.setattr(
+        sound, "Player", lambda o, v, *_: chosen.append((bool(o.speakers), bool(v)))
+    )
     choose_sound(name, lambda: None)
-    assert chosen == [(players, has_speech)]
+    assert chosen == [(has_tones, has_speech)]
     assert isinstance(choose_sound("none", lambda: None), Silence)
