@@ -219,7 +219,7 @@ def _reject_table_options(arguments: argparse.Namespace) -> None:
         if value:
             raise InputError(
                 f"{option} requires --calipers.",
-                "For a stored block, enter it in the app's Setup (E).",
+                "For a stored block, enter it in the app's Setup.",
             )
 
 

@@ -105,5 +105,5 @@ def _write_pdf(arguments: argparse.Namespace, last: int, size_mm: float) -> None
     if arguments.block is None and size_mm != TAG_SIZE_MM:
         narrate(
             f"Set the block's tag size to {size_mm:g} mm: print with --block NAME, or enter"
-            " it in the app's Setup (E)."
+            " it in the app's Setup."
         )

@@ -25,9 +25,10 @@ from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
 from fieldcam.tui.dialogs.setup import SetupDialogs, apply_change
-from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts
+from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts, WalkQuestion
 from fieldcam.tui.keys import (
     SHUTTER_KEYS_VARIABLE,
+    bind_to_menu,
     format_key,
     join_shutter_keys,
     list_key_commands,
@@ -60,6 +61,7 @@ WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "log", "rest
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
+WARNINGS_EVERY_S = 2.0
 ScrollBar.renderer = PlainScrollBar
 
 
@@ -128,13 +130,22 @@ class NavigationApp(BaseApp[None]):
         self._answers: dict[EntryId, Assumptions] = {}
         """The answers on the Growth screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
+        self.shutter_keys = join_shutter_keys()
         self.base_page: Page | None = None
         """The screen under all others during a walk."""
 
     def intercept_key(self, key: str) -> bool:
         """Return True if the key answered a question, or was held back to ask for confirmation."""
+        if isinstance(self.screen, WalkQuestion) and self.is_button(key):
+            self.screen.dismiss(False)
+            return True
         is_answer = isinstance(self.screen, WalkScreen) and self.screen.answer_by_remote(key)
         return is_answer or self.navigation_guard.intercept(key)
+
+    def is_button(self, key: str) -> bool:
+        """Return whether a remote may have sent a key to the Walk screen, or to its question."""
+        is_walking = isinstance(self.screen, WalkScreen | WalkQuestion)
+        return is_walking and key in ("enter", *self.shutter_keys.split(","))
 
     @property
     def expects_readings(self) -> bool:
@@ -183,7 +194,9 @@ class NavigationApp(BaseApp[None]):
         """Show the purpose and keys of the current screen."""
         screen = self.screen
         about = screen.about if isinstance(screen, FullScreen) else ""
-        self.push_screen(HelpScreen(about, list_key_commands(screen)))
+        self.push_screen(
+            HelpScreen(about, [each for each in list_key_commands(screen) if each.key])
+        )
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:
         """Open the screen that `make(walk, state)` creates, unless a dialog is open.
@@ -225,14 +238,14 @@ class FieldcamApp(NavigationApp):
     """Whether the Growth screen opens as soon as a walk has started."""
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
-            Binding("o,b", "route", "Route", tooltip="Route: go to any cluster"),
+            Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
             Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
-            Binding("v", "cluster", "Cluster", show=False, tooltip="Cluster: photos, matches"),
-            Binding("i", "device", "Device", show=False, tooltip="Device: camera, disk, sync"),
-            Binding("s", "mute", "Sound", show=False, tooltip="Sound on, off"),
-            Binding("e", "set_up", "Setup", show=False, tooltip="Setup: block, route, sprays"),
-            Binding("l", "log", "Log", show=False, tooltip="Log: events of this walk"),
-            Binding("d", "switch_theme", "Theme", show=False, tooltip="Theme: day or night colors"),
+            bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
+            bind_to_menu("Device", "device", "Device: camera, disk, sync"),
+            bind_to_menu("Sound", "mute", "Sound on, off"),
+            bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
+            bind_to_menu("Log", "log", "Log: events of this walk"),
+            bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
             Binding(
                 "question_mark",
                 "help",
@@ -242,7 +255,7 @@ class FieldcamApp(NavigationApp):
             ),
         ),
         Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
-        Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit immediately", priority=True),
+        Binding("ctrl+q", "quit", "Quit", show=False, priority=True),
     ]
 
     def __init__(
@@ -273,6 +286,7 @@ class FieldcamApp(NavigationApp):
         )
         self._first_notice: Notice | None = None
         """The first message of the next walk."""
+        self._warnings: deque[str] = deque()
         self._extra_commands = tuple(extra_commands)
         self._frame: messages.Previewed | None = None
         """The newest live frame that is not shown yet."""
@@ -283,7 +297,8 @@ class FieldcamApp(NavigationApp):
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
         # The footer lists remapped keys last, so all are remapped in order to keep their order.
         defaults = {each.id: each.key for each in WALK_BINDINGS if each.id}
-        self.set_keymap({**defaults, **self.custom_keymap, "capture": self._get_shutter_keys()})
+        self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
+        self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
         set_key_labels(WALK_BINDINGS, self.custom_keymap)
         if self._setup is None or self._setup.visit is not None:
             self._begin_walk()
@@ -296,6 +311,7 @@ class FieldcamApp(NavigationApp):
                 self.action_walk()
         if self.log_lines:
             self.push_screen(NoticeDialog(self.log_lines))
+        self.set_interval(WARNINGS_EVERY_S, self._show_warnings)
         self._start_systemd_timers()
 
     def _handle_walk_message(self, event: messages.Message) -> None:
@@ -309,6 +325,7 @@ class FieldcamApp(NavigationApp):
             self._show_state(event.state)
         elif isinstance(event, messages.ConfirmationRequested):
             self._confirmations.ask(event, self.state)
+            self.play(Tune.QUESTION, event.message)
         elif isinstance(event, messages.DateConfirmationRequested):
             self._ask_about_new_day()
         elif (notice := to_notice(event)) is not None:
@@ -391,7 +408,7 @@ class FieldcamApp(NavigationApp):
 
     def create_base_page(self, walk: Walk) -> Page:
         """Return the screen that lies under all others during a walk."""
-        return WalkScreen(walk, self.play)
+        return WalkScreen(walk, self.play, self._post_walk_message)
 
     def _begin_walk(self) -> None:
         """Start a walk and replace all screens with its Walk screen."""
@@ -475,6 +492,15 @@ class FieldcamApp(NavigationApp):
         if Switch.MUTE not in self.switches:
             self.sound.run(tune, words)
 
+    def warn(self, text: str) -> None:
+        """Show a problem with the computer, once a screen can. Any thread may call this."""
+        self._warnings.append(text)
+
+    def _show_warnings(self) -> None:
+        if self._warnings and self.mounted_screens:
+            texts = [self._warnings.popleft() for _ in range(len(self._warnings))]
+            self._announce(Notice(" ".join(texts), bad=True))
+
     def action_mute(self) -> None:
         """Turn the sound off or on, and remember that."""
         self._announce(Notice(f"The sound is {'off' if self.toggle(Switch.MUTE) else 'on'}."))
@@ -482,13 +508,11 @@ class FieldcamApp(NavigationApp):
     def _use_learned_key(self, key: str | None) -> None:
         """Add a key pressed on a remote control to the shutter keys for this session."""
         if key is not None:
-            self.update_keymap({"capture": self._get_shutter_keys(key)})
+            self.shutter_keys = join_shutter_keys(self.shutter_keys, key)
+            self.update_keymap({"capture": self.shutter_keys})
             self._announce(
                 Notice(f"{key} now takes the photo. Set {SHUTTER_KEYS_VARIABLE}={key} to keep it.")
             )
-
-    def _get_shutter_keys(self, learned: str = "") -> str:
-        return join_shutter_keys(self.custom_keymap.get("capture", ""), learned)
 
     def _run_extra_command(self, command: ExtraCommand) -> None:
         self._announce(Notice(command.run()))

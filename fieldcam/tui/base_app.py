@@ -5,6 +5,7 @@ the alternate screen.
 """
 
 import asyncio
+import math
 import os
 import signal
 from collections import deque
@@ -38,6 +39,8 @@ ROUNDS = 3
 PASTED_KEYS = {"\r": "enter", "\t": "tab"}
 KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
+REPEAT_S = 0.8
+"""A button that comes again sooner has bounced or is held. X repeats a key after 0.66 s."""
 DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
 
@@ -61,6 +64,8 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
         self._pending_keys: deque[tuple[Key | Paste, Burst]] = deque()
         """The queued keys with their bursts. The first one is being processed."""
         self._burst = Burst()
+        self._button_s: dict[str, float] = {}
+        """When each key last arrived as a button, or as a repetition of that."""
 
     async def on_event(self, event: Event) -> None:
         """Queue key and paste events so that each is fully handled before the next."""
@@ -78,6 +83,11 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
             return
         # Only a real terminal gives keys their true times.
         if isinstance(event, Key) and not self.is_headless:
+            is_repeat = event.time < self._button_s.get(event.key, -math.inf) + REPEAT_S
+            if is_repeat or self.is_button(event.key):
+                self._button_s[event.key] = event.time
+            if is_repeat:
+                return
             self._burst = self._burst.extend(event.key, event.character, event.time)
             if self._burst.is_reading and self._burst.terminators > 1:
                 return
@@ -101,6 +111,10 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
     def add_to_reading(self, character: str) -> None:
         """Take a letter or space of a caliper reading, which is never a shortcut."""
+
+    def is_button(self, key: str) -> bool:
+        """Return True if one press of a key must do one thing; subclasses override this."""
+        return False
 
     def intercept_key(self, key: str) -> bool:
         """Return True to keep a key from its widgets and bindings; subclasses override this."""

@@ -1,7 +1,8 @@
 """Key bindings: their display names, the shutter keys and custom keys from `keys.toml`.
 
 A binding's tooltip is its name on the help page and in the palette, and its description is the
-label in the footer. Each line of `keys.toml` assigns keys to a command, which is named after its
+label in the footer. Rare commands have no key, and are only in the palette, which screens call the
+menu. Each line of `keys.toml` assigns keys to a command, which is named after its
 footer label.
 """
 
@@ -47,6 +48,9 @@ MAX_PROBLEMS = 5
 """The limit on reported problems, since an unrelated file has one on every line."""
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
+MENU_BINDING = Binding("m", "app.command_palette", "Menu", tooltip="Menu: all other commands")
+_NO_KEY = "menu_"
+"""The prefix of the key that stands in for a command's until `keys.toml` gives it one."""
 DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
 SHUTTER_BINDING = Binding(
     DEFAULT_SHUTTER_KEYS,
@@ -63,7 +67,7 @@ class KeyCommand:
     """A command of a screen or of the whole app."""
 
     key: str
-    """The display name of its first key."""
+    """The display name of its first key, or "" if it is only in the menu."""
     name: str
     action: str
     node: DOMNode
@@ -79,7 +83,8 @@ def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
             continue
         about = binding.tooltip, binding.action
         if about not in found:
-            key = binding.key_display or format_key(binding.key)
+            has_key = not binding.key.startswith(_NO_KEY)
+            key = (binding.key_display or format_key(binding.key)) if has_key else ""
             found[about] = KeyCommand(key, binding.tooltip, binding.action, active.node)
     return tuple(found.values())
 
@@ -94,6 +99,17 @@ def find_action_key(screen: Screen[None], action: str) -> str:
 def get_key_label(default: str) -> str:
     """Return the display name of a default key, or of the custom key that replaces it."""
     return _REMAPPED.get().get(default, default)
+
+
+def bind_to_menu(name: str, action: str, tooltip: str) -> Binding:
+    """Return the binding of a command that has no key by default."""
+    return Binding(_NO_KEY + _to_command_id(name), action, name, show=False, tooltip=tooltip)
+
+
+def format_menu_hint(name: str) -> str:
+    """Return how to run a command of `bind_to_menu`, such as "Press M and choose Device"."""
+    custom = _REMAPPED.get().get(_NO_KEY + _to_command_id(name))
+    return f"Press {custom}" if custom else f"Press {get_key_label('M')} and choose {name}"
 
 
 def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:

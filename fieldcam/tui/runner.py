@@ -4,7 +4,7 @@ import gc
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 
 from fieldcam._util.systemd import ServiceState, get_service_manager
@@ -14,6 +14,7 @@ from fieldcam.session.walk import LiveWalk
 from fieldcam.tui import appearance, sound
 from fieldcam.tui.app import WALK_BINDINGS, FieldcamApp
 from fieldcam.tui.appearance import Appearance, choose_appearance
+from fieldcam.tui.awake import stay_awake
 from fieldcam.tui.base_app import exit_on_signals
 from fieldcam.tui.caliper_app import CaliperApp
 from fieldcam.tui.keys import load_custom_keys
@@ -90,11 +91,14 @@ def run_app(
     )
     app.opens_on_setup, app.opens_on_advice = task is Task.SET_UP, task is Task.ADVICE
     app.custom_keymap = custom_keys.keymap
-    app.sound = choose_sound(os.environ.get(VARIABLE, ""), partial(app.call_later, app.bell))
+    # Only a walk with a real camera depends on sound and on staying awake.
+    report = app.warn if type(app) is FieldcamApp else lambda _: None
+    ring = partial(app.call_later, app.bell)
+    app.sound = choose_sound(os.environ.get(VARIABLE, "") if task is None else "bell", ring, report)
     app.manager = get_service_manager(os.environ)
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*GC_THRESHOLDS)
-    with exit_on_signals(app):
+    with exit_on_signals(app), stay_awake(report) if task is None else nullcontext():
         try:
             app.run()
         finally:

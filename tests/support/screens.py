@@ -38,6 +38,14 @@ SMALL, LARGE = (80, 24), (120, 36)
 ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
+MENU_KEYS = {
+    **dict(zip("visel", ("cluster", "device", "sound", "setup", "log"), strict=True)),
+    **dict(zip("dkwtc", ("theme", "skip", "next_tree", "tag", "target"), strict=True)),
+    **{"x": "strike", "n": "note", "a": "automatic", "f2": "calipers"},
+    **{"left": "previous_tag", "right": "next_tag"},
+    **{"up": "previous_fruitlet", "down": "next_fruitlet"},
+}
+"""The keys that the driver's `keys.toml` gives to the menu's commands, to keep tests short."""
 _render_update = Compositor.render_update
 _WAITING = WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock]()
 """Two concurrent waiters would keep each other's event loop busy."""
@@ -126,6 +134,7 @@ class AppDriver:
             appearance=look,
             setup=setup,
         )
+        self.app.custom_keymap = {command: key for key, command in MENU_KEYS.items()}
         self.pilot: Pilot[None]
 
     async def send(self, *events: Message | WalkState) -> None:

@@ -41,7 +41,7 @@ SCREENS = {
     "g": "Growth",
     "i": "Device",
     "l": "Log",
-    "m": "Calipers",
+    "f2": "Calipers",
     "z": "Photo",
 }
 

@@ -11,13 +11,16 @@ from fieldcam.session.setup import WalkSetup, format_day
 from fieldcam.session.state import Stage, WalkState
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
-from fieldcam.tui.keys import get_key_label
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import EntryId
 
 Subject = tuple[int | None, EntryId | None, Stage | None]
 """A tag, its capture and the capture's stage."""
 DATE_FIELD = Field("Date, such as 2026-05-19")
+
+
+class WalkQuestion(ConfirmDialog):
+    """A question that does not stop the walk. A remote's button or the next tag cancels it."""
 
 
 class Confirmations:
@@ -42,7 +45,7 @@ class Confirmations:
             else:
                 self._announce(Notice("Canceled."))
 
-        question = ConfirmDialog(request.message)
+        question = WalkQuestion(request.message)
         self._open = question, _get_subject(state)
         self._app.push_screen(question, answered)
 
@@ -71,7 +74,7 @@ def format_date_question(day: DateChange) -> str:
 
 
 def _format_correction_hint() -> str:
-    return f"You can correct visit dates in Setup ({get_key_label('E')})."
+    return "You can correct visit dates in Setup."
 
 
 class DatePrompts:

@@ -19,6 +19,7 @@ from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
+from fieldcam.tui.keys import MENU_BINDING
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar, titled
@@ -62,10 +63,13 @@ class RouteScreen(Page):
     about = "Select a cluster with the arrow keys. Enter goes there, and V shows its photos."
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,o,b", "app.pop_screen", "Back", tooltip="Back to the walk"),
+        Binding("escape,o", "app.pop_screen", "Back", tooltip="Back to the walk"),
         Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
         Binding("v", "photos", "Photos", tooltip="The cluster's photos and questions"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),
+        Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
+        Binding("i", "app.device", "Device", tooltip="Device: camera, disk, sync"),
+        MENU_BINDING,
     ]
 
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:

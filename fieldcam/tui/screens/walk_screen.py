@@ -14,15 +14,17 @@ from fieldcam.dataset.history import load_last_photo
 from fieldcam.session.actions import captures, fruitlets, navigation, scans
 from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.interface import Walk
-from fieldcam.session.messages import Previewed
+from fieldcam.session.messages import ConfirmationRequested, Listener, Previewed
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Switch
-from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.base_app import REPEAT_S, BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
+from fieldcam.tui.dialogs.walk import WalkQuestion
 from fieldcam.tui.keys import (
-    FRUITLET_BINDINGS,
+    MENU_BINDING,
     SHUTTER_BINDING,
+    bind_to_menu,
     find_action_key,
     get_key_label,
     make_configurable,
@@ -35,8 +37,8 @@ from fieldcam.tui.text.walk import build_band, format_tally, get_answer_labels, 
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
-from fieldcam.types import Answer
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types import Answer, ClusterState
+from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import CameraState
 
 REMOTE_ANSWERS = {
@@ -45,8 +47,9 @@ REMOTE_ANSWERS = {
 }
 """A remote's two buttons during a question. One with a single button gives the harmless answer."""
 PROBLEM_S = 10.0
-REPEAT_S = 0.5
-"""A key that is repeated sooner has bounced, and must not answer the next question too."""
+HEARING_S = 0.8
+"""A remote's button that comes sooner after a question was pressed for a photo."""
+UNFINISHED = frozenset(NextStep) - {NextStep.DONE}
 NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
@@ -70,35 +73,38 @@ class WalkScreen(RoutePage):
             Binding("r,backspace", "retake", "Retake", tooltip="Reject the last photo"),
             Binding("z", "zoom", "Zoom", tooltip="Zoom, add a fruitlet"),
             Binding("u", "undo", "Undo", tooltip="Undo the last step"),
-            Binding("k", "skip", "Skip", show=False, tooltip="Skip this cluster today"),
-            Binding("a", "automatic", "Automatic", show=False, tooltip="Automatic photos on, off"),
-            Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
             Binding(
                 "plus", "one_more", "One more", show=False, tooltip="There is one more fruitlet"
             ),
             Binding("f", "fallen", "Fallen", show=False, tooltip="Fallen, or not a fruitlet"),
             Binding("h", "hidden", "Hidden", show=False, tooltip="Still there, or is a fruitlet"),
-            Binding("t", "correct_tag", "Tag", show=False, tooltip="Set the photo's tag"),
-            Binding("c", "other_target", "Target", show=False, tooltip="Target another cluster"),
-            Binding("x", "strike", "Strike", show=False, tooltip="Exclude this fruitlet"),
-            Binding("n", "note", "Note", show=False, tooltip="Add a note to the photo"),
-            Binding("w", "next_tree", "Next tree", show=False, tooltip="Go to the next tree"),
-            Binding("left", "step(-1)", "Previous tag", show=False, tooltip="Previous tag"),
-            Binding("right", "step(1)", "Next tag", show=False, tooltip="Next tag"),
+            MENU_BINDING,
+            bind_to_menu("Skip", "skip", "Skip this cluster today"),
+            bind_to_menu("Next tree", "next_tree", "Next tree"),
+            bind_to_menu("Tag", "correct_tag", "Tag: correct the photo's tag"),
+            bind_to_menu("Target", "other_target", "Target another cluster"),
+            bind_to_menu("Strike", "strike", "Strike the selected fruitlet"),
+            bind_to_menu("Note", "note", "Note on the photo"),
+            bind_to_menu("Automatic", "automatic", "Automatic photos on, off"),
+            bind_to_menu("Calipers", "app.calipers", "Measure with calipers"),
+            bind_to_menu("Previous tag", "step(-1)", "Previous tag"),
+            bind_to_menu("Next tag", "step(1)", "Next tag"),
+            bind_to_menu("Previous fruitlet", "choose(-1)", "Previous fruitlet"),
+            bind_to_menu("Next fruitlet", "choose(1)", "Next fruitlet"),
         ),
-        *FRUITLET_BINDINGS,
         Binding("escape", "choose(0)", "Deselect", show=False),
     ]
 
-    def __init__(self, walk: Walk, play: Callable[[Tune, str], None]) -> None:
+    def __init__(self, walk: Walk, play: Callable[[Tune, str], None], ask: Listener) -> None:
         """Create the screen, which calls `play` whenever the band asks for something new."""
         super().__init__(walk)
-        self._play, self._unsaved = play, ""
+        self._play, self._ask, self._unsaved = play, ask, ""
         self._frame: Previewed | None = None
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
         self._heard: object = None
+        self._heard_s = -math.inf
         self._expiry_s = math.inf
         self._last_press = "", -math.inf
         """The last action that would do something else if it were repeated, and its time."""
@@ -121,7 +127,8 @@ class WalkScreen(RoutePage):
 
     def on_screen_suspend(self) -> None:
         """Stop the live preview, so that nothing happens behind another screen."""
-        self.walk.set_preview(False)
+        if not isinstance(self.app.screen, WalkQuestion):
+            self.walk.set_preview(False)
 
     def show(self, state: WalkState) -> None:
         """Display a new state, and load the photo of the cluster's last visit."""
@@ -184,7 +191,7 @@ class WalkScreen(RoutePage):
             self.refresh_bindings()
         heard = band.tune, band.speech, state.tag_id, state.shown and state.shown.id
         if band.tune is not None and heard != self._heard and self.is_active:
-            self._heard = heard
+            self._heard, self._heard_s = heard, monotonic()
             self._play(band.tune, band.speech)
 
     def _show_answers(self, is_asking: bool, labels: tuple[str, str]) -> None:
@@ -205,7 +212,8 @@ class WalkScreen(RoutePage):
         """Answer an open question if the key is a remote's button, and return whether it was."""
         if self.state is None or not has_question(self.state) or key not in REMOTE_ANSWERS:
             return False
-        self.call_later(self.run_action, REMOTE_ANSWERS[key])
+        if monotonic() >= self._heard_s + HEARING_S:
+            self.call_later(self.run_action, REMOTE_ANSWERS[key])
         return True
 
     def action_shoot(self) -> None:
@@ -219,8 +227,16 @@ class WalkScreen(RoutePage):
         self.show_notice(Notice(f"Automatic photos are {'off' if is_manual else 'on'}."))
 
     def action_finish(self) -> None:
-        """Finish the scan with the views that it has."""
-        self.walk.do(scans.finish_scan)
+        """Finish the scan with the views that it has, asking first if it needs more.
+
+        Some Bluetooth shutters send Enter.
+        """
+        finish, state = lambda: self.walk.do(scans.finish_scan), self.state
+        is_open = state is not None and state.cluster_state is not ClusterState.ACCEPTED
+        if state and is_open and state.fruitlets.used and state.fruitlets.next_step in UNFINISHED:
+            self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
+        else:
+            finish()
 
     def action_one_more(self) -> None:
         """Say that the cluster has a fruitlet that the list lacks."""
@@ -280,7 +296,9 @@ class WalkScreen(RoutePage):
         """Mark the selected row as not being a fruitlet."""
         table = self.query_one(ScanPanel).table
         if (picked := table.picked) is None:
-            self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
+            self.show_notice(
+                Notice("Click a fruitlet first, or strike it on the Cluster screen.", bad=True)
+            )
         else:
             self.walk.do(fruitlets.strike, self._to_pick(picked))
             table.pick(None)

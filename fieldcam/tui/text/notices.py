@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from fieldcam._util.text import format_count
 from fieldcam.session import messages
 from fieldcam.session.messages import Alternative, SyncOutcome, SyncResult
-from fieldcam.tui.keys import get_key_label
+from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name
 from fieldcam.types.scans import NextStep
@@ -90,17 +90,13 @@ def format_refusal(text: str, alternative: Alternative | None) -> str:
 
 def _format_alternative(alternative: Alternative) -> str:
     """Return the key hint that tells the operator what to do instead of a refused command."""
+    set_tag = f"{format_menu_hint('Tag')} to set the tag"
+    retake = f"Press {get_key_label('R')} to retake the photo"
     return {
-        Alternative.SET_TAG_OR_RETAKE: (
-            f"Press {get_key_label('T')} to set the tag or {get_key_label('R')} to retake the photo"
-        ),
-        Alternative.RETAKE_OR_SET_TAG: (
-            f"Press {get_key_label('R')} to retake the photo or {get_key_label('T')} to set the tag"
-        ),
+        Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake[0].lower()}{retake[1:]}",
+        Alternative.RETAKE_OR_SET_TAG: f"{retake}, or {set_tag[0].lower()}{set_tag[1:]}",
         Alternative.MARK_EDGES: "While zoomed in, press E to mark its edges",
-        Alternative.ASSIGN_TREES: (
-            f"Press {get_key_label('E')} for Setup, then choose Route to import a CSV file"
-        ),
+        Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),
     }[alternative]
 
 

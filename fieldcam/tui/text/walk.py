@@ -6,7 +6,7 @@ from fieldcam._util.text import format_count
 from fieldcam.session.state import Stage, WalkState
 from fieldcam.session.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
-from fieldcam.tui.keys import get_key_label
+from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, ClusterState, Presence, Status
 from fieldcam.types.aiming import Cue, Guide
@@ -120,12 +120,15 @@ def build_end_band(state: WalkState) -> Band:
 
 def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
-    restart = f"Press {get_key_label('I')}, then R to restart it."
+    restart = f"{format_menu_hint('Device')}, then R to restart it."
     if unsaved:
         headline, sentence = "NOT SAVED", unsaved
     elif state.camera is CameraState.LOST:
         cause = state.camera_error or "The camera is not responding. Check its cable."
-        headline, sentence = "NO CAMERA", f"{cause} Press {get_key_label('M')} to use calipers."
+        headline, sentence = (
+            "NO CAMERA",
+            f"{cause} {format_menu_hint('Calipers')} to measure by hand.",
+        )
     elif state.analysis.state is AnalysisState.STOPPED:
         headline, sentence = "NO ANALYSIS", f"The analysis stopped. {restart} Space saves photos."
     elif state.uncalibrated and state.camera is CameraState.READY:
@@ -205,7 +208,7 @@ def _format_next(state: WalkState) -> str:
         tree = ", on the same tree" if is_same else f", on tree {stop.tree}"
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not route.planned:
-        return f"Aim at the next tag. Press {get_key_label('W')} first if it is on another tree."
+        return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
     if state.cluster_state in (ClusterState.UNDECIDED, ClusterState.RETAKE):
         return f"Press {get_key_label('Enter')} to finish the walk."
     return build_end_band(state).sentence
