@@ -1,0 +1,44 @@
+"""The logs that released versions wrote. Add one for each release, and never change one."""
+
+from datetime import date
+from pathlib import Path
+
+import pytest
+
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry
+from fieldcam.journal.fold import fold
+from fieldcam.store.journal import iter_log
+from fieldcam.types import Presence
+
+LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
+
+
+def read_log(path: Path) -> list[Entry]:
+    lines = list(iter_log(path))
+    assert None not in lines
+    return [each.verify() for each in lines if each is not None]
+
+
+@pytest.mark.parametrize("path", LOGS, ids=lambda path: path.stem)
+def test_log_still_gives_its_season(path: Path) -> None:
+    entries = read_log(path)
+    assert not any(each.unknown for each in entries)
+    block = next(each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
+    season = fold(entries, block)
+    assert (season.block.name, season.block.variety) == ("North", "Fuji")
+    assert list(season.visits) == [date(2026, 5, 21), date(2026, 5, 26)]
+    assert list(season.route) == [21, 11, 12, 22] and len(season.captures) == 5
+    assert [each.product for each in season.sprays] == ["NAA"]
+    (sighting,) = season.get_scan(12, date(2026, 5, 26)).caliper_sheet.values()
+    assert (sighting.presence, sighting.diameter_mm) == (Presence.SIZED, 14.0)
+
+
+def test_first_log_has_every_kind_of_event_of_its_version() -> None:
+    """Later kinds belong in the next release's log; see `support.walks.eventful`."""
+    found = {type(event) for each in read_log(LOGS[0]) for event in each.events}
+    classes = (each for each in vars(events).values() if isinstance(each, type))
+    kinds = {each for each in classes if issubclass(each, events.Event)}
+    assert found == {each for each in kinds if not kinds.intersection(each.__subclasses__())}, len(
+        found
+    )
