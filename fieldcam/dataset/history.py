@@ -13,7 +13,7 @@ from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import ClusterState, EntryId, Sighting, VisitTimes
+from fieldcam.types import ClusterState, EntryId, Presence, Sighting, VisitTimes
 from fieldcam.types.scans import FruitletList
 
 
@@ -35,6 +35,8 @@ class BlockDay:
     times: VisitTimes
     questions: frozenset[int] = frozenset()
     """The tags of finished scans that lost sight of a fruitlet, which nobody has explained."""
+    tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
+    """For the tag of each finished scan, its fruitlets with a size and those on the tree."""
 
 
 def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
@@ -52,6 +54,7 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             unanalyzed=sum(each.result is None for each in visit.captures),
             times=visit.compute_times(),
             questions=frozenset(tag_id for tag_id, listed in lists.items() if listed.has_question),
+            tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
         )
         found += [summary] if visit.captures or visit.calipered else []
     return tuple(found)

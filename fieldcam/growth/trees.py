@@ -1,10 +1,11 @@
-"""The crop load of each tree, for the map. A tree has too few clusters for advice of its own."""
+"""The fruit set and crop load of each tree, which has too few clusters for advice of its own."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
 from scipy.special import gammaincinv
 
+from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Counts, Forecast, count_states
 from fieldcam.types import TreeLocation
@@ -27,6 +28,8 @@ class TreeForecast:
     counts: Counts
     set_pct: float | None
     """None if none of its fruitlets has a growth rate or is known to have fallen."""
+    interval90_pct: Interval | None
+    """The 90% confidence interval of `set_pct`."""
     crop: CropForecast | None
     """None without a bloom count, or if the tree was not measured."""
     sizes_mm: tuple[float, ...]
@@ -54,28 +57,34 @@ def compute_tree_forecasts(
         counts = count_states(fruitlets)
         persisting = sum(filter(None, (each.persistence for each in fruitlets)))
         is_judged = forecast.set_pct is not None and counts.not_seen < max(counts.initial, 1)
-        crop = None
-        if is_judged and (plan := plans.get(label)) is not None:
-            crop = _scale_to_tree(plan, persisting, len(tags), counts)
-        set_pct = 100 * persisting / counts.initial if is_judged and counts.initial else None
+        crop = set_pct = interval_pct = None
+        if is_judged:
+            low, high = _compute_interval(persisting, counts)
+            if (plan := plans.get(label)) is not None:
+                scale = plan.bloom_clusters / len(tags)
+                crop = CropForecast.round_outward(
+                    plan, scale * persisting, (scale * low, scale * high)
+                )
+            if counts.initial:
+                set_pct, scale = 100 * persisting / counts.initial, 100 / counts.initial
+                interval_pct = scale * low, min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
         location = locations.get(label)
-        trees.append(TreeForecast(label, len(tags), counts, set_pct, crop, sizes_mm, location))
+        trees.append(
+            TreeForecast(label, len(tags), counts, set_pct, interval_pct, crop, sizes_mm, location)
+        )
     return tuple(trees)
 
 
-def _scale_to_tree(
-    plan: CropPlan, persisting: float, clusters: int, counts: Counts
-) -> CropForecast:
-    """Scale the expected persisting fruitlets of a tree's clusters to its crop load.
+def _compute_interval(persisting: float, counts: Counts) -> Interval:
+    """Return the 90% confidence interval of the persisting fruitlets of a tree's clusters.
 
     A tree has too few clusters to estimate their variance. The count is therefore modeled as
     Poisson with a Jeffreys prior (Brown, Cai and DasGupta 2003). Imputed fruitlets add no evidence.
     """
     judged_fraction = 1 - counts.not_seen / max(counts.initial, 1)
     per_event = DISPERSION / judged_fraction
-    events, multiplier = persisting / per_event, plan.bloom_clusters / clusters
+    events = persisting / per_event
     low, high = (float(gammaincinv(events + 0.5, end)) for end in (0.05, 0.95))
-    limits = multiplier * per_event * min(low, events), multiplier * per_event * max(high, events)
-    return CropForecast.round_outward(plan, multiplier * persisting, limits)
+    return per_event * min(low, events), per_event * max(high, events)

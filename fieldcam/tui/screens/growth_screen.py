@@ -8,7 +8,6 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
-from textual.widgets import Digits
 from textual.worker import get_current_worker
 
 from fieldcam.dataset.forecast import forecast_block
@@ -61,11 +60,13 @@ class ForecastScreen(FullScreen):
         with Vertical(id="summary"):
             with Horizontal(id="tiles"):
                 for title in text.TILES:
-                    yield titled(Vertical(Digits(), PlainText(), classes="tile"), title)
+                    yield titled(PlainText(classes="tile"), title)
             with Horizontal(id="charts"):
-                yield titled(RateHistogram(), "Growth")
-                with Vertical(id="aside"):
+                with Vertical():
+                    yield titled(RateHistogram(), "Growth")
                     yield titled(Table("visits"), "Visits")
+                with Vertical(id="aside"):
+                    yield titled(Table("by-tree"), "Fruit set by tree")
                     yield titled(ScrollPanel(PlainText(id="warnings"), id="check"), "Check")
         with Horizontal(id="details"):
             yield titled(ScrollPanel(PlainText(id="report-lines"), id="report"), "Basis")
@@ -138,11 +139,12 @@ class ForecastScreen(FullScreen):
             self.query_one("#waiting", PlainText).update(hint)
             return
         self.query_one(BandPanel).show(text.build_advice_band(growth))
-        for tile, (value, caption) in zip(
-            self.query(".tile"), text.list_figures(growth), strict=True
-        ):
-            tile.query_one(Digits).update("-" if value is None else f"{value:.0f}")
-            tile.query_one(PlainText).update(caption)
+        tiles = self.query(".tile").results(PlainText)
+        for tile, (figure, caption) in zip(tiles, text.list_figures(growth), strict=True):
+            tile.update(Content.assemble((figure, "bold"), "\n", (caption, "$secondary")))
+        trees, rows = self.query_one("#by-tree", Table), list(text.list_tree_rows(growth))
+        trees.display = bool(rows)
+        trees.fill(text.TREE_HEADINGS, rows)
         chart, found = self.query_one(RateHistogram), growth.forecast
         chart.border_title = (
             f"Growth from {format_day(found.start.first)} to {format_day(found.end.first)}"

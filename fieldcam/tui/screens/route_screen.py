@@ -1,5 +1,6 @@
 """The Route screen, with the state of each cluster today and a summary of each visit."""
 
+from dataclasses import replace
 from functools import partial
 from itertools import groupby
 from statistics import mean
@@ -18,15 +19,16 @@ from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import WalkState
+from fieldcam.session.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import MENU_BINDING
 from fieldcam.tui.screens.base import Page
-from fieldcam.tui.text.walk import Band
+from fieldcam.tui.text.walk import Band, build_end_band
 from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
-from fieldcam.types import ClusterState, WalkRoute
+from fieldcam.types import ClusterState
 from fieldcam.types.blocks import SETTLED_STATES
 
 SYMBOLS = {
@@ -38,6 +40,7 @@ SYMBOLS = {
     ClusterState.SKIPPED: ("-", "$secondary"),
 }
 QUESTION = "?", "$warning"
+MAX_ROW_HEIGHT = 4
 LEGEND = "✓ done  ? question  ● begun  ○ to do  ✗ retake  - skipped"
 VISIT_HEADINGS = (
     "<visit",
@@ -53,7 +56,18 @@ VISIT_HEADINGS = (
 
 
 class Grid(Table, can_focus=True):
-    """A table in which the arrow keys select a cell."""
+    """A table in which the arrow keys select a cell, and whose cells grow to fill it."""
+
+    def on_resize(self) -> None:
+        """Fit the cells to the new size."""
+        self._refill()
+
+    def _refill(self) -> None:
+        (headings, rows), (width, height) = self._content, self.content_size
+        room = width - max((len(row[0][0]) for row in rows), default=0) - 2 * len(headings) - 5
+        row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
+        self.cell_size = room // max(len(headings) - 1, 1), row_height
+        super()._refill()
 
 
 class RouteScreen(Page):
@@ -75,7 +89,7 @@ class RouteScreen(Page):
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
         super().__init__(walk, state)
         self._tags: dict[Coordinate, int] = {}
-        self._questions: frozenset[int] = frozenset()
+        self._today: BlockDay | None = None
 
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
@@ -84,7 +98,7 @@ class RouteScreen(Page):
         grid.border_subtitle = LEGEND
         yield BandPanel()
         with Horizontal(id="findings"):
-            yield titled(grid, "Clusters")
+            yield titled(grid, "Clusters, with sized/all fruitlets")
             with Vertical(id="preview"):
                 yield titled(FruitletTable("fruitlets"), "Fruitlets")
                 with titled(Container(), "Photo"):
@@ -108,25 +122,27 @@ class RouteScreen(Page):
             not self._tags,
             max(map(len, trees), default=0),
         )
-        self._tags, rows = {}, []
+        self._tags, rows, today = {}, [], self._today
+        questions, tallies = (today.questions, today.tallies) if today else (frozenset(), {})
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
-                is_open = stop.state is ClusterState.ACCEPTED and stop.tag_id in self._questions
+                is_open = stop.state is ClusterState.ACCEPTED and stop.tag_id in questions
                 symbol, color = QUESTION if is_open else SYMBOLS[stop.state]
-                style = f"{color} bold underline" if stop.tag_id == state.tag_id else color
+                style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
-                cells.append((f"{symbol} {stop.tag_id:<3}", style))
+                tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
+                cells.append((f"{symbol} {stop.tag_id:<3}{tally}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
         grid.fill(["<tree", *["<"] * longest], rows)
-        self.query_one(BandPanel).show(_build_band(state.route, len(self._questions)))
+        self.query_one(BandPanel).show(_build_band(state, len(questions)))
         if is_first and self._tags:
             here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
             grid.move_cursor(row=here.row, column=here.column)
 
     def _show_days(self, state: WalkState, days: tuple[BlockDay, ...]) -> None:
         self.query_one("#visits", Table).fill(VISIT_HEADINGS, map(_format_visit, days))
-        self._questions = next((e.questions for e in days if e.day == state.day), frozenset())
+        self._today = next((each for each in days if each.day == state.day), None)
         self._fill_grid(state)
 
     @property
@@ -168,8 +184,9 @@ class RouteScreen(Page):
         self.walk.do(undo_last)
 
 
-def _build_band(route: WalkRoute, questions: int) -> Band:
-    """Return the band that says what is left to do on a route."""
+def _build_band(state: WalkState, questions: int) -> Band:
+    """Return the band that says what is left to do. At the end, it is the Walk screen's."""
+    route = state.route
     left = sum(stop.state not in SETTLED_STATES for stop in route.stops)
     asked = f"{format_count(questions, 'cluster')} with an open question: select one and press V."
     if not route.stops:
@@ -177,9 +194,9 @@ def _build_band(route: WalkRoute, questions: int) -> Band:
     if left:
         sentence = asked if questions else "Select a cluster and press Enter to go there."
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
-    if questions:
-        return Band(Tone.ASK, "? QUESTIONS", asked)
-    return Band(Tone.GOOD, "✓ ALL DONE", "No cluster is left on this route.")
+    band = build_end_band(state)
+    sentences = format_unfinished(route), asked if questions else ""
+    return replace(band, sentence=" ".join(filter(None, sentences)) or band.sentence)
 
 
 def _format_visit(day: BlockDay) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from datetime import date
 from statistics import mean
 
-from fieldcam._util.text import format_optional
+from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice
 from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
 from fieldcam.growth.recommendation import RecommendationCode
@@ -18,6 +18,7 @@ from fieldcam.report.growth_text import (
     basis_lines,
     figure_lines,
     format_condition,
+    format_percent,
     format_reason,
 )
 from fieldcam.report.growth_warnings import (
@@ -30,9 +31,12 @@ from fieldcam.report.growth_warnings import (
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.text.walk import Band
+from fieldcam.tui.widgets.basic import Cell
 
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
 MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "<", "sure")
+BAR_CELLS, MAX_TREE_CHARS = 15, 6
+TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
     RecommendationCode.THIN_AGAIN: (Tone.BAD, "!"),
@@ -57,25 +61,44 @@ def build_advice_band(growth: GrowthReport) -> Band:
     return Band(tone, f"{symbol} {HEADLINES[advice.code]}", sentence)
 
 
-def list_figures(growth: GrowthReport) -> Iterator[tuple[float | None, str]]:
-    """Yield the figure of each of the `TILES`, or None if it is unknown, with its caption."""
+def list_figures(growth: GrowthReport) -> Iterator[tuple[str, str]]:
+    """Yield the figure of each of the `TILES` with its unit, and its caption."""
     crop, forecast, evidence = growth.crop, growth.forecast, growth.recommendation.evidence
 
     def likely(interval: tuple[float, float] | None) -> str:
-        return "" if interval is None else f"\nlikely {interval[0]:.0f} to {interval[1]:.0f}"
+        if evidence.is_provisional:
+            return "provisional"
+        return "" if interval is None else f"likely {interval[0]:.0f} to {interval[1]:.0f}"
 
     if crop is None:
-        yield None, "needs a bloom count" if evidence.plan is None else "fruit per tree"
+        yield "unknown", "" if evidence.plan else "no bloom count"
     else:
-        yield crop.fruit, f"fruit per tree{likely(crop.interval90_fruit)}"
-    yield evidence.plan.target_fruit if evidence.plan else None, "fruit per tree"
-    yield forecast.set_pct, f"percent{likely(forecast.interval90_pct)}"
+        yield f"{crop.fruit:.0f} fruit/tree", likely(crop.interval90_fruit)
+    target = evidence.plan.target_fruit if evidence.plan else None
+    bloom = f"{evidence.plan.bloom_clusters:.0f} clusters/tree" if evidence.plan else ""
+    yield "not set" if target is None else f"{target:.0f} fruit/tree", bloom
+    yield format_percent(forecast.set_pct), likely(forecast.interval90_pct)
     if (window := evidence.window) is None:
-        yield None, "more days"
+        yield "unknown", ""
     else:
         now = max(evidence.visits[1], evidence.today or date.min)
         days = max(((window.closes_on or now) - now).days, 0)
-        yield days, f"more {'day' if days == 1 else 'days'}\nfruit now {window.diameter_mm:.1f} mm"
+        yield format_count(days, "more day"), f"fruit is {window.diameter_mm:.1f} mm"
+
+
+def list_tree_rows(growth: GrowthReport) -> Iterator[tuple[Cell, ...]]:
+    """Yield each tree's fruit set under `TREE_HEADINGS`, with its interval drawn to scale."""
+    from fieldcam.growth.trees import compute_tree_forecasts  # This loads SciPy.
+
+    for tree in compute_tree_forecasts(growth.forecast, {}, {}):
+        if tree.set_pct is None or tree.interval90_pct is None:
+            yield tree.label[:MAX_TREE_CHARS], "-", "", ""
+            continue
+        low, high = tree.interval90_pct
+        first, at, last = (round(k / 100 * (BAR_CELLS - 1)) for k in (low, tree.set_pct, high))
+        bar = f"{' ' * first}{'─' * (at - first)}■{'─' * (last - at)}"
+        likely = f"{low:.0f}\N{EN DASH}{high:.0f}"
+        yield tree.label[:MAX_TREE_CHARS], f"{tree.set_pct:.0f}%", likely, (bar, "$primary")
 
 
 def list_visit_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:

@@ -40,8 +40,10 @@ class PlainText(Static):
     new content can change its size.
     """
 
-    def __init__(self, content: VisualType = "", *, id: str | None = None) -> None:
-        super().__init__(content, id=id, markup=False)
+    def __init__(
+        self, content: VisualType = "", *, id: str | None = None, classes: str = ""
+    ) -> None:
+        super().__init__(content, id=id, classes=classes, markup=False)
 
     def update(self, content: VisualType = "", *, layout: bool = True) -> None:
         """Replace the content if it has changed."""
@@ -80,6 +82,8 @@ class Table(DataTable[Text], can_focus=False):
 
     def __init__(self, id: str) -> None:
         super().__init__(id=id, cursor_type="row", show_cursor=False)
+        self.cell_size = 0, 1
+        """The least width of the columns after the first, and the height of the rows."""
         self._content: tuple[Sequence[str], Sequence[Sequence[Cell]]] = (), ()
 
     def on_mount(self) -> None:
@@ -108,9 +112,11 @@ class Table(DataTable[Text], can_focus=False):
         self.clear(columns=True)
         for index, heading in enumerate(headings):
             cells = [heading.removeprefix("<"), *(row[index] for row in rows)]
-            width = max(self._to_text(cell, heading).cell_len for cell in cells)
+            lines = (line for cell in cells for line in self._to_text(cell, heading).split())
+            width = max(0, self.cell_size[0] if index else 0, *(line.cell_len for line in lines))
             self.add_column(self._to_text(cells[0], heading), width=width)
-        self.add_rows(list(map(self._to_text, row, headings)) for row in rows)
+        for row in rows:
+            self.add_row(*map(self._to_text, row, headings), height=self.cell_size[1])
         self.cursor_coordinate = cursor
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
