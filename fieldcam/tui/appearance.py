@@ -6,6 +6,7 @@ unset, the terminal is asked whether it can show pixels.
 Color marks state only. Green is good, amber needs the operator, red is bad, and blue is selected or
 in progress. Text has a contrast of at least 7:1, and so has black on the band's fills, which are
 the same by day and by night. The grays are nearly neutral, so that they stay gray with 256 colors.
+`contrast.py` adapts them to terminals with fewer.
 """
 
 from collections.abc import Callable, Mapping
@@ -20,11 +21,9 @@ from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
-from fieldcam.tui.pixels import Framebuffer
+from fieldcam.tui.pixels import SIXEL_COLORS, Framebuffer
 from fieldcam.tui.terminal import DEFAULT_CELL_PX, Graphics, has_utf8
 
-XTERM_MAX_PX = 1000
-"""By default, xterm draws nothing of a sixel picture with a longer side."""
 IMAGE_STYLE_VARIABLE = "FIELDCAM_IMAGES"
 
 
@@ -117,8 +116,9 @@ class Appearance:
     color: bool = True
     cell_px: tuple[int, int] = DEFAULT_CELL_PX
     framebuffer: Framebuffer | None = None
-    max_side_px: int | None = None
+    max_px: tuple[int, int] | None = None
     """The largest width and height of a picture that the terminal shows, if it has a limit."""
+    sixel_colors: int = SIXEL_COLORS
 
 
 def _ask_terminal() -> Graphics:
@@ -153,8 +153,12 @@ def choose_appearance(
         style = ImageStyle.KITTY if graphics.has_kitty else ImageStyle.BLOCKS
     if style is ImageStyle.BLOCKS and not has_utf8(environ):
         style = ImageStyle.CELLS
-    limit_px = XTERM_MAX_PX if style is ImageStyle.SIXEL and "XTERM_VERSION" in environ else None
-    return Appearance(style, cell_px=graphics.cell_px or DEFAULT_CELL_PX, max_side_px=limit_px)
+    return Appearance(
+        style,
+        cell_px=graphics.cell_px or DEFAULT_CELL_PX,
+        max_px=graphics.max_px if style is ImageStyle.SIXEL else None,
+        sixel_colors=min(max(graphics.sixel_colors or SIXEL_COLORS, 8), SIXEL_COLORS),
+    )
 
 
 class Switch(StrEnum):

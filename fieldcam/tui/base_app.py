@@ -9,7 +9,7 @@ import math
 import os
 import signal
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -24,6 +24,7 @@ from textual.binding import Binding
 from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Paste
+from textual.filter import LineFilter
 from textual.keys import _character_to_key
 from textual.message import Message
 from textual.widgets import Input
@@ -32,7 +33,9 @@ from textual.worker import WorkerFailed
 from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
 from fieldcam.tui.appearance import DARK, LIGHT, Appearance, Switch, load_switches, save_switches
+from fieldcam.tui.contrast import Readable
 from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, Burst
+from fieldcam.tui.terminal import LINK
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
@@ -181,6 +184,12 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         """Return the style sheet's own variables, which it needs before a theme is set."""
         return DARK.variables
 
+    def get_line_filters(self) -> Sequence[LineFilter]:
+        """Return Textual's filters, and then the one that keeps text readable."""
+        readable = Readable(self.console.color_system, self.current_theme.dark)
+        has_colors = self.appearance.color and not self.is_headless
+        return [*super().get_line_filters(), *([readable] if has_colors else [])]
+
     def toggle(self, switch: Switch) -> bool:
         """Turn a switch on or off, remember that, and return whether it is now on."""
         self.switches ^= {switch}
@@ -207,10 +216,10 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         return "enter" if binding.key == "enter" else super().get_key_display(binding)
 
     def write_pixels(self, text: str, may_drop: bool = False) -> None:
-        """Send a picture to the terminal, unless it `may_drop` and the terminal is behind."""
+        """Send a picture to the terminal, unless it `may_drop` and the last one is under way."""
         driver = self._driver
-        if driver is not None and not (may_drop and getattr(driver, "is_behind", False)):
-            driver.write(text)
+        if driver is not None and not (may_drop and LINK.is_busy):
+            driver.write(text if self.is_headless else LINK.stamp(text))
             driver.flush()
 
     def get_driver_class(self) -> type[Driver]:

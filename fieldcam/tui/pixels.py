@@ -18,16 +18,16 @@ from PIL import Image
 from fieldcam.types import ImageU8
 
 SIXEL_COLORS = 224
-"""Terminals have at least 256 color registers."""
+"""Most terminals have at least 256 color registers."""
 KITTY_CHUNK = 4096
 
 
-def encode_sixel(image: ImageU8) -> str:
+def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS) -> str:
     """Encode an (h, w, 3) image, dropping the rows that do not fill a band of six."""
     image = image[: len(image) // 6 * 6]
     height, width = image.shape[:2]
-    reduced = Image.fromarray(image).quantize(SIXEL_COLORS, Image.Quantize.FASTOCTREE)
-    palette = np.reshape(reduced.getpalette() or (), (-1, 3))[:SIXEL_COLORS] * (100 / 255)
+    reduced = Image.fromarray(image).quantize(colors, Image.Quantize.FASTOCTREE)
+    palette = np.reshape(reduced.getpalette() or (), (-1, 3))[:colors] * (100 / 255)
     registers = (f"#{k};2;{r:.0f};{g:.0f};{b:.0f}" for k, (r, g, b) in enumerate(palette))
     lines, columns, sixels, lengths = _find_runs(np.asarray(reduced))
     # A run is up to four parts, each with its digits. Zeros mark what it does not need.

@@ -4,10 +4,13 @@ import fcntl
 import os
 import select
 import struct
+import subprocess
 import sys
 import termios
 import tty
+from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from time import monotonic
 from typing import Any, TextIO, cast
 
@@ -18,7 +21,10 @@ from fieldcam.tui.terminal import (
     ANSWER_START,
     ATTRIBUTES,
     CONSOLE_TABLE,
+    LINK,
     QUERIES,
+    STATUS,
+    STATUS_OK,
     TIMEOUT_S,
     Graphics,
     KeyDecoder,
@@ -44,7 +50,24 @@ def query_graphics() -> Graphics:
             answers = _read_answers(keyboard)
         finally:
             termios.tcsetattr(keyboard, termios.TCSANOW, settings)
-    return Graphics.parse(answers, cell_px)
+    LINK.has_answers = STATUS_OK in answers
+    found = Graphics.parse(answers, cell_px)
+    return replace(found, has_sixel=found.has_sixel and _reaches_screen(os.environ))
+
+
+def _reaches_screen(environ: Mapping[str, str]) -> bool:
+    """Return whether sixels get through tmux, which claims them whatever its own terminal can do.
+
+    A tmux at the other end of an ssh connection can't be asked.
+    """
+    if "TMUX" not in environ:
+        return not environ.get("TERM", "").startswith(("tmux", "screen"))
+    with suppress(OSError, subprocess.SubprocessError):
+        command = "tmux", "display-message", "-p", "#{client_termfeatures}"
+        return (
+            b"sixel" in subprocess.run(command, capture_output=True, timeout=2, check=True).stdout
+        )
+    return False
 
 
 def _read_answers(keyboard: int) -> str:
@@ -75,6 +98,8 @@ class SafeOutput:
         text = text.translate(CONSOLE_TABLE) if self._is_console else text
         with suppress(OSError):
             self._terminal.write(text if self._has_utf8 else to_ascii(text))
+        if text.endswith(STATUS) and not LINK.has_answers:
+            LINK.arrive()
 
     def flush(self) -> None:
         """Flush the terminal, ignoring errors."""
@@ -98,9 +123,3 @@ class TerminalDriver(LinuxDriver):
         assert sys.__stderr__ is not None  # The app always runs in a terminal.
         self._file = cast(Any, SafeOutput(sys.__stderr__))
         super().start_application_mode()  # type: ignore[no-untyped-call]
-
-    @property
-    def is_behind(self) -> bool:
-        """Whether output is waiting for the terminal, so that more video would only lag."""
-        writer = self._writer_thread
-        return writer is not None and not writer._queue.empty()  # noqa: SLF001 (it has no accessor)

@@ -2,15 +2,24 @@
 
 from dataclasses import replace
 from pathlib import Path
+from subprocess import CompletedProcess
 
 import cv2
 import numpy as np
 import pytest
+from rich.segment import Segment
+from rich.style import Style
 from support.factories.states import AIM, live_frame, verdict
 from support.screens import SMALL, AppDriver, drive
+from textual.color import Color
 from textual.renderables.digits import DIGITS3X3_BOLD
+from textual.theme import Theme
 
+from fieldcam.tui import terminal
 from fieldcam.tui.appearance import (
+    DARK,
+    FILLS,
+    LIGHT,
     Appearance,
     ImageStyle,
     Switch,
@@ -18,7 +27,8 @@ from fieldcam.tui.appearance import (
     load_switches,
     save_switches,
 )
-from fieldcam.tui.terminal import CONSOLE_TABLE, Graphics, KeyDecoder, to_ascii
+from fieldcam.tui.contrast import Readable, compute_contrast
+from fieldcam.tui.terminal import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
 from fieldcam.tui.widgets.histogram import EIGHTHS
 from fieldcam.types import PixelFormat, Status
 
@@ -146,11 +156,80 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
 
 
 def test_video_stays_within_the_size_that_xterm_draws() -> None:
-    environ = {"TERM": "xterm", "XTERM_VERSION": "XTerm(379)", "FIELDCAM_IMAGES": "sixel"}
+    environ = {"TERM": "xterm", "FIELDCAM_IMAGES": "sixel"}
+    answers = "\x1b[?1;0;16S\x1b[?2;0;800;600S\x1b[?2;0;1000;1000S\x1b[?63;4c"
 
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         await driven.send(live_frame())
         assert '"1;1;1000;' in str(driven.get_drawn("#main").pixels)[:40]
+        assert "#16" not in str(driven.get_drawn("#main").pixels)
 
-    drive((200, 50), script, choose_appearance(environ, Graphics))
+    drive((200, 50), script, choose_appearance(environ, lambda: Graphics.parse(answers)))
+
+
+def test_diagram_replaces_the_video_while_the_link_is_slow(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        for is_slow in (False, True, False):
+            monkeypatch.setattr(terminal.LINK, "is_slow", is_slow)
+            await driven.send(live_frame())
+            assert (driven.get_drawn("#main").pixels is None) is is_slow
+
+    drive(SMALL, script, Appearance(ImageStyle.SIXEL))
+
+
+def test_link_is_judged_by_the_answer_after_each_picture(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock_s = [0.0]
+    monkeypatch.setattr(terminal, "monotonic", lambda: clock_s[0])
+    monkeypatch.setattr(terminal, "LINK", link := terminal.Link())
+    link.has_answers, picture = True, "#" * 400_000
+    steps = (picture, 0.1, False), (picture, 3.2, True), (PROBE, 0.3, True), (PROBE, 0.01, False)
+    for text, took_s, is_slow in steps:
+        assert link.stamp(text).endswith(terminal.STATUS) and link.is_busy
+        clock_s[0] += took_s
+        assert KeyDecoder().decode(b"a\x1b[0nb") == "ab"
+        assert (link.is_slow, link.is_busy) == (is_slow, False)
+
+
+@pytest.mark.parametrize(
+    ("environ", "features", "works"),
+    [
+        ({"TERM": "xterm"}, "", True),
+        ({"TERM": "tmux-256color"}, "sixel", False),
+        ({"TMUX": "socket"}, "RGB,sixel", True),
+        ({"TMUX": "socket"}, "RGB,title", False),
+    ],
+)
+def test_sixels_in_tmux_need_a_client_that_has_them(
+    monkeypatch: pytest.MonkeyPatch, environ: dict[str, str], features: str, works: bool
+) -> None:
+    from fieldcam.tui.posix_terminal import _reaches_screen
+
+    monkeypatch.setattr(
+        "subprocess.run", lambda *_, **__: CompletedProcess((), 0, features.encode())
+    )
+    assert _reaches_screen(environ) is works
+
+
+XTERM_COLORS = ("#000", "#cd0000", "#00cd00", "#cdcd00", "#0000ee", "#cd00cd", "#00cdcd", "#e5e5e5")
+
+
+@pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)
+@pytest.mark.parametrize("color_system", ["standard", "256", "truecolor"])
+def test_all_text_is_readable_with_any_number_of_colors(theme: Theme, color_system: str) -> None:
+    def measure(ink: str, fill: str) -> float:
+        segment = Segment("a", Style(color=ink, bgcolor=fill, bold=True))
+        ((_, style, _),) = Readable(color_system, theme.dark).apply([segment], Color(0, 0, 0))
+        assert style and style.color and style.bgcolor
+        both = style.color, style.bgcolor
+        if color_system != "standard":
+            return compute_contrast(*(Color(*each.get_truecolor()) for each in both))
+        assert not style.bold or style.bgcolor.number == 0  # xterm brightens bold text.
+        return compute_contrast(*(Color.parse(XTERM_COLORS[each.number or 0]) for each in both))
+
+    names = "primary", "secondary", "success", "warning", "error", "foreground"
+    inks = [*(getattr(theme, name) for name in names), theme.variables["line"], "#303030"]
+    fills = str(theme.background), str(theme.panel), *FILLS.values()
+    assert min(measure(ink, fill) for ink in inks for fill in fills) >= 4.5
+    assert min(measure("#000000", fill) for fill in FILLS.values()) >= 7

@@ -23,7 +23,9 @@ from textual.widget import Widget
 from fieldcam.errors import ImageReadError
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.base_app import BaseApp
+from fieldcam.tui.contrast import Readable
 from fieldcam.tui.pixels import encode_kitty, encode_sixel, erase_kitty
+from fieldcam.tui.terminal import LINK, PROBE
 from fieldcam.tui.widgets.drawing import (
     INK,
     Placed,
@@ -238,8 +240,10 @@ class MosaicPicture(Picture):
         return Drawn([Strip(line, cells[0]) for line in grid], placed=placed, crop=crop)
 
     def get_line_filters(self) -> Sequence[LineFilter]:
-        """Return the line filters, without the slow one that converts named colors."""
-        return [f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor)]
+        """Return the line filters, without those for text, which are slow on a photo."""
+        return [
+            f for f in super().get_line_filters() if not isinstance(f, ANSIToTruecolor | Readable)
+        ]
 
 
 def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) -> None:
@@ -261,18 +265,19 @@ def _make_color(*values: int) -> Color:
     return Color("", ColorType.TRUECOLOR, triplet=ColorTriplet(*values))
 
 
-class PixelPicture(Picture):
-    """A picture in true pixels.
+class PixelPicture(DiagramPicture):
+    """A picture in true pixels, or the diagram while the link to the terminal is slow.
 
     Textual draws only blank cells here. Pictures go to the terminal directly, so that video does
     not flicker, and are sent again whenever Textual has painted over them.
     """
 
-    def __init__(self, id: str, appearance: Appearance) -> None:
+    def __init__(self, id: str, appearance: Appearance, needs_photo: bool = False) -> None:
         super().__init__(id)
+        self._needs_photo = needs_photo
         self._appearance, self._image_id = appearance, next(_image_ids)
         self._is_kitty = appearance.image_style is ImageStyle.KITTY
-        self.cell_px = KITTY_CELL_PX if self._is_kitty else appearance.cell_px
+        self._true_cell_px = KITTY_CELL_PX if self._is_kitty else appearance.cell_px
         self._is_due = False
 
     def on_mount(self) -> None:
@@ -280,13 +285,16 @@ class PixelPicture(Picture):
         self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
         if (screen := self._appearance.framebuffer) is not None:
             (width, height), (columns, rows) = screen.size_px, self.app.size
-            self.cell_px = max(width // columns, 1), max(height // rows, 1)
+            self._true_cell_px = max(width // columns, 1), max(height // rows, 1)
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Render and encode the picture with all its marks."""
-        size, line_px = (cells[0] * self.cell_px[0], cells[1] * self.cell_px[1]), self.cell_px[1]
-        if limit_px := self._appearance.max_side_px:
-            size = min(size[0], limit_px), min(size[1], limit_px)
+        if self._is_too_slow:
+            return super().prepare(sketch, cells)
+        width_px, line_px = self._true_cell_px
+        size = cells[0] * width_px, cells[1] * line_px
+        if limit_px := self._appearance.max_px:
+            size = min(size[0], limit_px[0]), min(size[1], limit_px[1])
         image, crop = sketch.render(size)
         marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
         draw_lines(image, marks, crop, line_px / 9)
@@ -296,12 +304,17 @@ class PixelPicture(Picture):
         if self._is_kitty:
             pixels = encode_kitty(image, self._image_id, cells)
         elif self._appearance.framebuffer is None:
-            pixels = encode_sixel(image)
+            pixels = encode_sixel(image, self._appearance.sixel_colors)
         return Drawn(pixels=pixels, placed=placed, crop=crop)
 
     def present(self, before: Drawn) -> None:
         """Send the picture, or repaint the cells if there is or was text."""
-        if self._drawn.pixels is None or before.pixels is None:
+        self.cell_px = Picture.cell_px if self._drawn.strips else self._true_cell_px
+        if self._drawn.pixels is None and before.pixels is None:
+            super().present(before)
+            if LINK.needs_probe:
+                self._owner.write_pixels(PROBE, may_drop=True)
+        elif self._drawn.pixels is None or before.pixels is None:
             self._erase()
             self.refresh()
         else:
@@ -320,7 +333,9 @@ class PixelPicture(Picture):
         self._is_due, pixels, (x, y, width, _) = False, self._drawn.pixels, self.region
         if pixels is None or not width or not self.screen.is_active:
             return
-        if isinstance(pixels, str):
+        if self._is_too_slow:
+            self._redraw()
+        elif isinstance(pixels, str):
             self._owner.write_pixels(f"\x1b7\x1b[{y + 1};{x + 1}H{pixels}\x1b8", may_drop)
         elif self._appearance.framebuffer is not None:
             self._appearance.framebuffer.draw(pixels, x * self.cell_px[0], y * self.cell_px[1])
@@ -336,6 +351,10 @@ class PixelPicture(Picture):
     on_hide = on_unmount = _erase
 
     @property
+    def _is_too_slow(self) -> bool:
+        return LINK.is_slow and not self._needs_photo
+
+    @property
     def _owner(self) -> BaseApp[Any]:
         return cast(BaseApp[Any], self.app)
 
@@ -343,7 +362,7 @@ class PixelPicture(Picture):
 def create_picture(appearance: Appearance, id: str, needs_photo: bool = False) -> Picture:
     """Create the best view for a terminal. Without pixels, a mosaic is the last resort."""
     if appearance.image_style.has_pixels:
-        return PixelPicture(id, appearance)
+        return PixelPicture(id, appearance, needs_photo)
     if needs_photo:
         return MosaicPicture(id, appearance.image_style is ImageStyle.BLOCKS)
     return DiagramPicture(id)
