@@ -61,7 +61,6 @@ WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "log", "rest
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
-WARNINGS_EVERY_S = 2.0
 ScrollBar.renderer = PlainScrollBar
 
 
@@ -311,7 +310,6 @@ class FieldcamApp(NavigationApp):
                 self.action_walk()
         if self.log_lines:
             self.push_screen(NoticeDialog(self.log_lines))
-        self.set_interval(WARNINGS_EVERY_S, self._show_warnings)
         self._start_systemd_timers()
 
     def _handle_walk_message(self, event: messages.Message) -> None:
@@ -495,9 +493,11 @@ class FieldcamApp(NavigationApp):
     def warn(self, text: str) -> None:
         """Show a problem with the computer, once a screen can. Any thread may call this."""
         self._warnings.append(text)
+        if self.is_running:
+            self.call_later(self._show_warnings)
 
     def _show_warnings(self) -> None:
-        if self._warnings and self.mounted_screens:
+        if self._warnings and self.state is not None:
             texts = [self._warnings.popleft() for _ in range(len(self._warnings))]
             self._announce(Notice(" ".join(texts), bad=True))
 
@@ -524,6 +524,7 @@ class FieldcamApp(NavigationApp):
         for page in self.mounted_screens:
             if isinstance(page, Page):
                 page.show(state)
+        self._show_warnings()
 
     def _announce(self, notice: Notice) -> None:
         """Log a notice, play its sound and show it on all open screens."""

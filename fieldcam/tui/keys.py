@@ -76,12 +76,12 @@ class KeyCommand:
 
 def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
     """Return the commands that have a tooltip, the screen's before the app's."""
-    found: dict[tuple[str, str], KeyCommand] = {}
+    found: dict[str, KeyCommand] = {}
     for active in screen.active_bindings.values():
         binding = active.binding
         if not binding.tooltip:
             continue
-        about = binding.tooltip, binding.action
+        about = binding.action.removeprefix("app.")
         if about not in found:
             has_key = not binding.key.startswith(_NO_KEY)
             key = (binding.key_display or format_key(binding.key)) if has_key else ""

@@ -28,6 +28,7 @@ from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE
 from fieldcam.tui.palette import ExtraCommand
+from fieldcam.tui.screens import walk_screen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
 from fieldcam.tui.widgets.pictures import Drawn, Picture
@@ -100,6 +101,7 @@ async def settled(pilot: Pilot[Any]) -> None:
 _cache_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = wait_until_idle
+walk_screen.HEARING_S = 0.0
 basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 
@@ -223,7 +225,8 @@ def drive(
 
     async def run() -> AppDriver:
         driven = AppDriver(setup, lines, look, create)
-        driven.app.custom_keymap = own_keymap or {}
+        if own_keymap is not None:
+            driven.app.custom_keymap = own_keymap
         async with driven.app.run_test(size=size) as pilot:
             driven.pilot = pilot
             await driven.settle()

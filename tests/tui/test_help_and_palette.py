@@ -24,7 +24,7 @@ PLAIN = (
     "Quit",
     "Theme: day or night",
     "Reject the last photo",
-    "Add a note to the photo",
+    "Note on the photo",
     "Cluster",
 )
 

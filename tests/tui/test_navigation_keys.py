@@ -99,7 +99,7 @@ def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkStat
         await driven.send(state)
         await driven.press("o", "enter", "enter", "n", "down", "enter")
         assert isinstance(driven.app.screen, ConfirmDialog) and take_changes(driven) == []
-        await driven.press("y", "enter")
+        await driven.press("y", "y", "enter", "y")  # The scan is not complete.
         assert take_changes(driven) == [do(finish_scan)] * 2
 
     drive(SMALL, script, NO_IMAGES)
@@ -112,7 +112,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         await driven.send(state)
         await driven.press("o", "enter", "space")
         await driven.send(saved)
-        await driven.press("enter")
+        await driven.press("enter", "y")  # The scan is not complete.
         assert isinstance(driven.app.screen, WalkScreen)
         assert take_changes(driven) == [SHOOT, do(finish_scan)]
 
@@ -125,7 +125,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
         ('cluster = "f"\nfallen = "f3"', "f f"),
         ('route = "u"\nundo = "f3"', "u U"),
         ('retake = "o"\nroute = "f3"', "f3 o o"),
-        ('capture = "b"\nroute = "f3"', "f3 b b"),
+        ('capture = "o"\nroute = "f3"', "f3 o o"),
     ],
 )
 @pytest.mark.integration

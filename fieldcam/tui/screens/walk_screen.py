@@ -231,7 +231,11 @@ class WalkScreen(RoutePage):
 
         Some Bluetooth shutters send Enter.
         """
-        finish, state = lambda: self.walk.do(scans.finish_scan), self.state
+
+        def finish() -> None:
+            self.walk.do(scans.finish_scan)
+
+        state = self.state
         is_open = state is not None and state.cluster_state is not ClusterState.ACCEPTED
         if state and is_open and state.fruitlets.used and state.fruitlets.next_step in UNFINISHED:
             self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
