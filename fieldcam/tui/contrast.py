@@ -60,15 +60,14 @@ class Readable(LineFilter):
             names = self._choose_basic(ink, fill)
             is_bold = bool(style.bold) and names[1] == "black"  # Bold brightens the first 8 colors.
             return style + Style(color=names[0], bgcolor=names[1], bold=is_bold, reverse=False)
-        fill, extreme = (
-            self._reduce(fill),
-            max(BLACK, WHITE, key=lambda k: compute_contrast(k, fill)),
-        )
-        steps = (self._reduce(ink.blend(extreme, tenths / 10)) for tenths in range(11))
-        ink = next(
-            (k for k in steps if not is_text or compute_contrast(k, fill) >= MIN_CONTRAST), extreme
-        )
-        return style + Style(color=self._encode(ink), bgcolor=self._encode(fill), reverse=False)
+        bgcolor = self._reduce(fill)
+        fill = Color(*bgcolor.get_truecolor())
+        extreme = max(BLACK, WHITE, key=lambda each: compute_contrast(each, fill))
+        for tenths in range(11):
+            color = self._reduce(ink.blend(extreme, tenths / 10))
+            if not is_text or compute_contrast(Color(*color.get_truecolor()), fill) >= MIN_CONTRAST:
+                break
+        return style + Style(color=color, bgcolor=bgcolor, reverse=False)
 
     def _choose_basic(self, ink: Color, fill: Color) -> tuple[str, str]:
         """Return the names of the ink and the fill among the 8 basic colors."""
@@ -83,10 +82,7 @@ class Readable(LineFilter):
         plain = "white" if ground == "black" else "black"
         return on_ground.get(ground, {}).get(_name_hue(ink), plain), ground
 
-    def _reduce(self, color: Color) -> Color:
-        return Color(*self._encode(color).get_truecolor())
-
-    def _encode(self, color: Color) -> RichColor:
+    def _reduce(self, color: Color) -> RichColor:
         exact = RichColor.from_rgb(*color.rgb)
         return exact.downgrade(ColorSystem.EIGHT_BIT) if self.color_system == "256" else exact
 

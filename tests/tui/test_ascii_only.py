@@ -68,7 +68,7 @@ def test_app_runs_in_a_non_utf8_locale(tmp_path: Path, monkeypatch: pytest.Monke
         terminal.wait_for("+- Fruitlets -")
         assert terminal.seen.isascii()
         terminal.press(UMLAUT_IN_LATIN_1)
-        terminal.press("l")
-        terminal.wait_for("Log")
+        terminal.press("o")
+        terminal.wait_for("TO GO")
         terminal.press("\x11")
         assert terminal.ended() == 0

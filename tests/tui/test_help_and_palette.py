@@ -36,7 +36,7 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
         own = {binding.tooltip for binding in vars(type(screen))["BINDINGS"] if binding.tooltip}
-        assert own - {"Measure with calipers"} <= set(commands)
+        assert own - {"Measure with calipers", "Menu: all other commands"} <= set(commands)
         for name in PLAIN[:3]:
             commands[name].callback()
             await driven.settle()

@@ -62,14 +62,16 @@ def test_screen_and_its_help_fit_the_smallest_window(tmp_path: Path, key: str) -
     async def script(driven: AppDriver) -> None:
         block = replace(state.season.block, name="Row 5, walked without a screen")
         await driven.send(in_folder(with_season(state, block=block), kind=DataKind.SIMULATED))
-        await driven.press(*key)
+        await driven.press(*key.split())
         assert driven.title == SCREENS[key]
         check_nothing_is_cut_off(driven)
         commands = list_key_commands(driven.app.screen)
         await driven.press("question_mark")
         check_nothing_is_cut_off(driven)
         shown = driven.read(".box")
-        assert [each for each in commands if f"{each.key} {each.name}" not in shown] == []
+        assert [
+            each for each in commands if each.key and f"{each.key} {each.name}" not in shown
+        ] == []
         await driven.press("escape")
         for event in (CameraFailed(FORBIDDEN), CameraReady("It was too slow.", NOTES)):
             await driven.send(event)

@@ -223,7 +223,7 @@ def test_pasted_readings_count_as_typed_but_sentences_are_no_shortcuts(state: Wa
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await paste(driven, "run for it")
-        await paste(driven, "m")
+        await driven.press("f2")
         await paste(driven, "8.52\r\n9,1 mm\n")
         await driven.click_ring("#photo", "3")
         await paste(driven, "7.5\t")

@@ -534,7 +534,7 @@ def test_walk_past_its_date_needs_confirmation(
         )
         assert question in driven.read(".box")
         await driven.press("enter", "space", "n")
-        assert "Continuing the visit. You can correct visit dates in Setup (E)." in driven.text
+        assert "Continuing the visit. You can correct visit dates in Setup." in driven.text
         driven.app.check_calendar()
         await driven.settle()
         assert isinstance(driven.app.screen, WalkScreen)

@@ -50,7 +50,7 @@ def test_screen_crash_is_logged(
     def defect() -> None:
         raise ZeroDivisionError("a bug")
 
-    def skip(screen: WalkScreen) -> None:
+    def undo(screen: WalkScreen) -> None:
         if in_a_thread:
             screen.run_worker(defect, thread=True)
         else:
@@ -58,10 +58,10 @@ def test_screen_crash_is_logged(
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, parser: walk_in(data))
-    monkeypatch.setattr(WalkScreen, "action_skip", skip)
+    monkeypatch.setattr(WalkScreen, "action_undo", undo)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
-        terminal.press("k")
+        terminal.press("u")
         assert terminal.ended() == ExitCode.INTERNAL
         assert terminal.left_on() == []
         assert "Traceback" not in terminal.seen and "fieldcam.log" in terminal.seen

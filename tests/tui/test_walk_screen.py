@@ -82,7 +82,7 @@ def test_top_bar_names_only_what_is_unusual() -> None:
 
 KEYS = {
     "space": SHOOT,
-    "enter": do(finish_scan),
+    "enter y": do(finish_scan),
     "r": do(retake),
     "backspace": do(retake),
     "plus": do(add_by_hand, 6),
@@ -162,7 +162,7 @@ def test_confirmation_ignores_keys_meant_for_walk() -> None:
     async def script(driven: AppDriver) -> None:
         for answer in ("Y", "n", "escape"):
             await driven.send(AIM, doubt)
-            for key in ("enter", "space", "r", "backspace"):
+            for key in ("u", "f", "r", "backspace"):
                 await driven.press(key)
                 assert "Keep it anyway?" in driven.text
             await driven.press(answer)

@@ -62,11 +62,10 @@ class ForecastScreen(FullScreen):
                 for title in text.TILES:
                     yield titled(PlainText(classes="tile"), title)
             with Horizontal(id="charts"):
-                with Vertical():
-                    yield titled(RateHistogram(), "Growth")
-                    yield titled(Table("visits"), "Visits")
+                yield titled(RateHistogram(), "Growth")
                 with Vertical(id="aside"):
                     yield titled(Table("by-tree"), "Fruit set by tree")
+                    yield titled(Table("visits"), "Visits")
                     yield titled(ScrollPanel(PlainText(id="warnings"), id="check"), "Check")
         with Horizontal(id="details"):
             yield titled(ScrollPanel(PlainText(id="report-lines"), id="report"), "Basis")
@@ -116,7 +115,8 @@ class ForecastScreen(FullScreen):
         panel.scroll_relative(y=by * max(1, panel.size.height - 1), animate=False)
 
     def action_choose(self, by: int) -> None:
-        """Select the previous or next row of the details' list."""
+        """Select the previous or next row of the details' list, or scroll the trees."""
+        self.query_one("#by-tree", Table).scroll_relative(y=by, animate=False)
         table = self.query_one("#clusters", Table)
         table.select(max(table.cursor_row + by, 0))
 

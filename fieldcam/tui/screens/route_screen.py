@@ -6,6 +6,7 @@ from itertools import groupby
 from statistics import mean
 from typing import ClassVar
 
+from rich.text import Text
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container, Horizontal, Vertical
@@ -68,6 +69,12 @@ class Grid(Table, can_focus=True):
         row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
         self.cell_size = room // max(len(headings) - 1, 1), row_height
         super()._refill()
+
+    def _to_text(self, cell: Cell, heading: str) -> Text:
+        (width, height), text = self.cell_size, super()._to_text(cell, heading)
+        beside = text.plain.replace("\n ", "")
+        text.plain = beside if height == 1 and len(beside) <= width else text.plain
+        return text
 
 
 class RouteScreen(Page):
