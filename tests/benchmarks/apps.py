@@ -13,6 +13,7 @@ from support.walks.live import ScriptedCamera
 from torture.long_row import open_row
 
 from export.simulator import BlockPlan, render_capture
+from fieldcam._util.atomic import write_durably
 from fieldcam.session.messages import (
     AnalysisFailed,
     Changed,
@@ -23,6 +24,7 @@ from fieldcam.session.messages import (
 )
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import Store
+from fieldcam.tui import base_app
 from fieldcam.tui.runner import run_app
 from fieldcam.types import Calibration, EntryId, PixelFormat, RawPair
 from fieldcam.types.images import to_bayer
@@ -139,8 +141,16 @@ def run_instrumented_app(
     os.close(reader)
 
 
+def give_right_arrow_to_next_tag(folder: Path) -> None:
+    """Make the app in this process use a `keys.toml` in a folder."""
+    os.environ["XDG_CONFIG_HOME"] = str(folder.with_name("config"))
+    write_durably(folder.with_name("config") / "fieldcam/keys.toml", b'next_tag = "right"')
+
+
 def _screens(folder: Path, scenery: Scenery, child: Sequence[str], send: int) -> None:
     store, visit = open_row(folder)
+    base_app.REPEAT_S = 0.0  # The benchmarks press Space faster than any operator.
+    give_right_arrow_to_next_tag(folder)
     os.write(send, f"app {os.getpid()}\n".encode())
     with store:
         run_app(partial(_start, store, visit, scenery, child, send), ())

@@ -22,6 +22,7 @@ from support.terminals import ESCAPE, Terminal
 from support.walks.stored import forget_caches, raw_pair, small_store
 
 import fieldcam
+from benchmarks.apps import give_right_arrow_to_next_tag
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.journal import events
 from fieldcam.session.actions.scans import to_pixel
@@ -98,6 +99,7 @@ def measure(data: Path) -> list[float]:
     compile_dir(Path(fieldcam.__file__).parent, quiet=1)  # An installed package has its bytecode.
     command = [sys.executable, "-m", "fieldcam", "--data", str(data)]
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
+    give_right_arrow_to_next_tag(data)
     started_s, answers_s, keys_s = perf_counter(), [], []
     with Terminal(partial(os.execv, sys.executable, command), (120, 36)) as terminal:
         first_s = time_until(terminal, f"Tag {TAGS[0]}", started_s)
