@@ -264,7 +264,7 @@ def _account_for(
     codes = ledger.read_codes(table, roles)
     for cell in product(rows, labeled) if formats else ():
         meanings = {roles.get(name) or IGNORE for name in formats.get(cell, ())} - {IGNORE}
-        codes |= {cell[0]: each for each in meanings}
+        codes |= {cell[0]: min(meanings)} if meanings else {}
     groups = [[each.address for each in cells], list(product(header[-1:], sized))]
     ledger.close_formats([*groups, *(list(product(rows, [k])) for k in labeled)], roles)
     _leave_out_notes(table, ledger)

@@ -1,5 +1,7 @@
 """Names for the colors and strikes of workbook cells. Black text on white has no format."""
 
+# ruff: noqa: ANN401 (openpyxl's type stubs don't describe its styles as they are)
+
 from __future__ import annotations
 
 from colorsys import rgb_to_hsv

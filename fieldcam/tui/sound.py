@@ -2,7 +2,6 @@
 
 import shutil
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -13,13 +12,14 @@ from typing import Protocol
 
 import numpy as np
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam.tui.speaker import HEADER, RATE_HZ
 
 VARIABLE = "FIELDCAM_SOUND"
 CHOICES = ("tones", "bell", "none")
-BACKENDS = {"win32": ("wasapi",), "darwin": ("coreaudio",)}.get(
-    sys.platform, ("pulseaudio", "alsa")
+BACKENDS = (
+    ("pulseaudio", "alsa") if system.IS_LINUX else ("wasapi" if system.IS_WINDOWS else "coreaudio",)
 )
 """The sound systems to try, by miniaudio's names. PipeWire serves PulseAudio's clients too."""
 SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.tui.speaker", each) for each in BACKENDS)

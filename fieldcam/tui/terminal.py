@@ -33,7 +33,7 @@ _ANSWER = re.compile(
 )
 ANSWER_START = re.compile(r"\x1b(?:\[\?[\d;]*|\[0|\[6;[\d;]*|(?:P>\||_G)[^\x1b]{0,200}\x1b?)\Z")
 SLOW_S, FAST_S = 0.9, 0.4
-"""Pictures stop if one takes longer than the first time, and resume if they would take the second."""
+"""Pictures stop if one takes the first time, and resume once they would take the second."""
 PROBE, PROBE_EVERY_S = "\x1b[0m" * 10_000, 10.0
 """What is sent in place of pictures, to notice when the link has recovered."""
 MIN_TIMED_CHARS = 8_000

@@ -15,7 +15,7 @@ def tree(label: str, east_m: float, north_m: float, fruit: float = 100.0) -> Tre
     at = GATE.translate(east_m, north_m)
     crop = CropForecast(CropPlan(70, 100), fruit, (fruit - 20, fruit + 20))
     place = TreeLocation(at.latitude_deg, at.longitude_deg, 2.5, 1.0, 4)
-    return TreeForecast(label, 5, Counts(25, 10, 10, 5, 5), 40.0, crop, (9.0,), place)
+    return TreeForecast(label, 5, Counts(25, 10, 10, 5, 5), 40.0, None, crop, (9.0,), place)
 
 
 ROWS = [

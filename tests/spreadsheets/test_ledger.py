@@ -484,7 +484,14 @@ def test_only_new_content_is_asked_about_again(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("note", "unread"), [("russet", 0), ("dropped", 1)])
 def test_the_blank_workbook_has_places_for_notes(tmp_path: Path, note: str, unread: int) -> None:
     book = load_workbook(BytesIO(build_blank_workbook([("1", 1)])))
-    cells = {"C1": "Gala north", "D3": DAYS[0], "E3": DAYS[1], "D4": 7.5, "E4": "x", "K4": note}
+    cells: dict[str, Any] = {
+        "C1": "Gala north",
+        "D3": DAYS[0],
+        "E3": DAYS[1],
+        "D4": 7.5,
+        "E4": "x",
+        "K4": note,
+    }
     for name, value in cells.items():
         book.worksheets[0][name] = value
     book.save(path := tmp_path / "filled.xlsx")

@@ -8,6 +8,7 @@ from queue import SimpleQueue
 
 import numpy as np
 import pytest
+from psutil import Process
 
 from fieldcam.tui import sound
 from fieldcam.tui.sound import (
@@ -71,20 +72,23 @@ def test_new_sound_cuts_the_old_one_short(capfd: pytest.CaptureFixture[str]) -> 
 
 
 def test_first_working_speaker_stays_open_and_is_replaced_if_it_dies() -> None:
+    before = set(Process().children())
     with closing(
         Output([("/no/such/speaker",), (sys.executable, "-c", ""), NULL_SPEAKER])
     ) as output:
         assert output.play(synthesize(Tune.LEFT)) and output.speakers[0] == NULL_SPEAKER
-        process = output._process
-        assert output.play(synthesize(Tune.DONE)) and output._process is process is not None
+        (process,) = set(Process().children()) - before
+        assert output.play(synthesize(Tune.DONE)) and set(Process().children()) - before == {
+            process
+        }
         process.kill()
         assert output.play(synthesize(Tune.DONE))
 
 
 def test_hung_speaker_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sound, "OPEN_S", 0.1)
-    output = Output([HUNG])
-    assert not output.play(bytes(1_000_000)) and output._process is None
+    before = set(Process().children())
+    assert not Output([HUNG]).play(bytes(1_000_000)) and set(Process().children()) <= before
 
 
 def test_speaker_ends_with_its_parent() -> None:

@@ -21,7 +21,7 @@ OFF = "Off"
 USER_OUTPUT = "UserOutput"
 EXPOSURE_ACTIVE = "ExposureActive"
 EXPOSURE_SIGNALS = (EXPOSURE_ACTIVE, "ExposureStartActive", "FlashActive", "FlashWindow", "Strobe")
-"""The standard's name for a line source that rises with the exposure, then those of some vendors."""
+"""The standard's name for a line source that rises with the exposure, then some vendors'."""
 
 
 class Need(Enum):
