@@ -14,7 +14,7 @@ from statistics import median
 import numpy as np
 
 from fieldcam.errors import InputError
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 MIN_DAYS = 3
 """Growth over a shorter interval is within caliper error (paper, Data Collection)."""
@@ -28,6 +28,9 @@ MAX_SEASON = timedelta(days=150)
 """A longer gap between visits means that they are in different seasons."""
 MIN_CLUSTERS = 30
 """With fewer clusters, the 20 fastest fruitlets often include ones that are about to drop."""
+Days = tuple[date, ...]
+Schedule = tuple[Days, ...]
+"""A cluster's rounds. Each is the days that it took to measure its fruitlets once."""
 
 
 @dataclass(frozen=True)
@@ -62,36 +65,37 @@ class BlockVisit:
         return f"{first}/{last[shared:]}"
 
     def sighting(self, fruitlet: FruitletRecord) -> tuple[date, Sighting] | None:
-        """Return a fruitlet's last sized sighting on this visit, or else its last sighting."""
+        """Return a fruitlet's last size on this visit, or else its fall or its last sighting."""
         days = self.days_of.get(fruitlet.tag_id, self.days)
         if len(days) == 1:  # Fast path for the common case.
             seen = fruitlet.sightings.get(days[0])
             return None if seen is None else (days[0], seen)
         known = [(day, fruitlet.sightings[day]) for day in days if day in fruitlet.sightings]
         sized = [entry for entry in known if entry[1].presence is Presence.SIZED]
-        return next(reversed(sized or known), None)
+        fallen = [entry for entry in known if entry[1].presence is Presence.FALLEN]
+        return next(reversed(sized or fallen or known), None)
 
 
 def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
     """Group a block's measurements into visits, in date order.
 
-    The days that most clusters share are one visit each. The days of the other clusters are
-    paired with those visits, and a day that is left over begins another visit.
+    The rounds that most clusters share are one visit each. The rounds of the other clusters are
+    paired with those visits. One that is left over repeats the visit at that time, if there is
+    one, and otherwise begins another.
     """
-    schedules: dict[int, tuple[date, ...]] = {}
-    for day in block.visits:
-        for tag in block.visited.get(day, ()):
-            schedules[tag] = (*schedules.get(tag, ()), day)
+    schedules = _list_rounds(block)
     counts = Counter(schedules.values())
-    visits: list[dict[tuple[date, ...], tuple[date, ...]]] = []
+    visits: list[dict[Schedule, Days]] = []
     for schedule in sorted(counts, key=lambda each: (-counts[each], -len(each), each)):
         spans = [sorted({day for days in each.values() for day in days}) for each in visits]
-        paired = _pair_days(schedule, spans)
-        for day in schedule:
-            during = (k for k, days in enumerate(spans) if days[0] <= day <= days[-1])
-            if (index := paired.get(day, next(during, len(visits)))) == len(visits):
+        paired = _pair_days([days[0] for days in schedule], spans)
+        for days in schedule:
+            day = days[0]
+            during = [k for k, span in enumerate(spans) if span[0] <= day <= span[-1]]
+            during += [k for other, k in paired.items() if abs((day - other).days) < MIN_DAYS]
+            if (index := paired.get(day, [*during, len(visits)][0])) == len(visits):
                 visits.append({})
-            visits[index][schedule] = (*visits[index].get(schedule, ()), day)
+            visits[index][schedule] = (*visits[index].get(schedule, ()), *days)
         visits.sort(key=lambda each: min(each.values()))
     return tuple(
         BlockVisit(
@@ -100,6 +104,26 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
         )
         for each in visits
     )
+
+
+def _list_rounds(block: BlockRecord) -> dict[int, Schedule]:
+    """Return each cluster's days, joining those on which calipers measured the rest of its fruit."""
+    sized: dict[tuple[int, date], set[str]] = {}
+    for each in block.fruitlets if block.source is SizeSource.CALIPERS else ():
+        for day, seen in each.sightings.items():
+            if seen.diameter_mm is not None:
+                sized.setdefault((each.tag_id, day), set()).add(each.fruitlet)
+    rounds: dict[int, Schedule] = {}
+    for day in block.visits:
+        for tag in block.visited.get(day, ()):
+            *earlier, last = rounds.get(tag, ((),))
+            before = set[str]().union(*(sized.get((tag, each), ()) for each in last))
+            now = sized.get((tag, day))
+            is_rest = last and now and not before & now and (day - last[0]).days <= MIN_DAYS
+            rounds[tag] = (
+                (*earlier, (*last, day)) if is_rest or not last else (*earlier, last, (day,))
+            )
+    return rounds
 
 
 def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[date, int]:

@@ -103,8 +103,11 @@ def _find_ending(
 ) -> list[FruitOnDay]:
     """Return a fruitlet's cells on the visits after the one with its last size."""
     cluster = next(iter(cells.values())).cluster
-    later = (visit for visit in visits if visit.get_day(cluster) > last_sized)
-    days = {day for visit in later for day in visit.days if day > last_sized}
+    days = set[date]()
+    for visit in (each for each in visits if each.get_day(cluster) > last_sized):
+        # A mark in the column of the other trees' day says nothing more.
+        own = [day for day in visit.days_of.get(cluster, ()) if day in cells and cells[day].text]
+        days.update(own or (day for day in visit.days if day > last_sized))
     return [cells[day] for day in sorted(days & cells.keys())]
 
 

@@ -153,3 +153,21 @@ def test_moving_some_trees_keeps_the_forecast(tmp_path: Path, source: SizeSource
         withheld.append(has_none and not had_none)
     assert max(changes) <= 0.05
     assert sum(withheld) <= 0.1 * len(withheld)
+
+
+@pytest.mark.parametrize("late_clusters", [3, 40])
+@pytest.mark.parametrize(("late_days", "mark"), [(1, ""), (2, "x"), (2, "?"), (3, "")])
+@pytest.mark.parametrize("late_fruitlets", [(1,), (1, 2, 3)])
+def test_part_of_a_cluster_may_be_measured_later(
+    tmp_path: Path, late_clusters: int, late_days: int, mark: str, late_fruitlets: tuple[int, ...]
+) -> None:
+    lines = [f"tree,cluster,fruit,{on(0)},{on(4)},{on(8)},{on(8 + late_days)}"]
+    for tag in range(60):
+        for fruit, rate in enumerate((0.8, 0.9, 0.1), 1):
+            is_late = tag < late_clusters and fruit in late_fruitlets
+            last = f"{mark},{7 + rate * (8 + late_days)}" if is_late else f"{7 + rate * 8},{mark}"
+            lines.append(f"{tag // 10},{tag},{fruit},7,{7 + rate * 4},{last}")
+        lines.append(f"{tag // 10},{tag},4,7,x,x,{mark}")
+    (path := tmp_path / "late.csv").write_text("\n".join(lines))
+    found = compute_forecast(read_calipers(path).observed)
+    assert (found.set_pct, len(found.growth)) == (50.0, 180)
