@@ -668,6 +668,11 @@ def read_calipers(
         roles={str(part): str(role) for part, role in (roles or {}).items()},
         assumptions=_check_assumptions(None if blank is None else {"blank": blank}),
     )
+    if table.unused_roles:  # A mistyped role must not pass for an answer.
+        raise InputError(
+            f"The file has no {' and no '.join(table.unused_roles)}.",
+            "Name each part as it is listed, or leave out its role.",
+        )
     return Calipers(table.confirm() if ignore_unread else table)
 
 

@@ -82,6 +82,8 @@ class CaliperTable:
     """The user's answers about the table."""
     summary: TableSummary | None = None
     """None unless the table is from a file."""
+    unused_roles: tuple[str, ...] = ()
+    """The parts that were given a role, but that the file lacks."""
 
     @property
     def record(self) -> BlockRecord:
@@ -157,9 +159,6 @@ def read_calipers(
         problems.add(*(InputError(f"{each}: no fruitlet has this size.") for each in listed))
     problems.raise_if_any()
     notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
-    notes += [
-        f"The file has no {part}, so that role was not used." for part in given.unused.values()
-    ]
     marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
     parts = (part for each in ledgers.values() for part in each.left_out)
     summary = TableSummary(
@@ -167,7 +166,13 @@ def read_calipers(
         summarize_marks(record, marks),
         tuple(sorted(parts, key=lambda each: not each.is_prominent)),
     )
-    read = CaliperTable(record, tuple(dict.fromkeys(filter(None, notes))), assumptions, summary)
+    read = CaliperTable(
+        record,
+        tuple(dict.fromkeys(filter(None, notes))),
+        assumptions,
+        summary,
+        (*given.unused.values(),),
+    )
     return read.confirm(frozenset())
 
 
@@ -265,10 +270,11 @@ def _account_for(
     for cell in product(rows, labeled) if formats else ():
         meanings = {roles.get(name) or IGNORE for name in formats.get(cell, ())} - {IGNORE}
         codes |= {cell[0]: min(meanings)} if meanings else {}
+    others = {index for _, index in formats} - sized
     groups = [[each.address for each in cells], list(product(header[-1:], sized))]
-    ledger.close_formats([*groups, *(list(product(rows, [k])) for k in labeled)], roles)
+    ledger.close_formats([*groups, *(list(product(rows, [k])) for k in sorted(others))], roles)
     _leave_out_notes(table, ledger)
-    questions.add(*ledger.close_table(table, sized, table.column(FRUIT) is not None))
+    questions.add(*ledger.close_table(table, sized, labeled, table.column(FRUIT) is not None))
     states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
     return (
         [replace(each, code=states.get(each.address[0])) for each in cells] if codes else [*cells]

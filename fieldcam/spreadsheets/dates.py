@@ -61,9 +61,9 @@ _UNAMBIGUOUS = (
     _ISO,
     _COMPACT,
     re.compile(rf"(?P<day>\d{{1,2}})(?:\.|st|nd|rd|th)?[-/ ]?{_MONTH},?[-/ ]?{_YEAR}"),
-    re.compile(rf"{_MONTH}[-/ ]?(?P<day>\d{{1,2}})(?:st|nd|rd|th)?,?[-/ ]{_YEAR}"),
+    re.compile(rf"{_MONTH}(?! \d+-\d\d$)[-/ ]?(?P<day>\d{{1,2}})(?:st|nd|rd|th)?,?[-/ ]{_YEAR}"),
 )
-"""Unambiguous date formats."""
+"""Unambiguous date formats. May 18-20 is a range of days, and not in 2020."""
 _DAY = r"\d{1,2}(?:st|nd|rd|th)?"
 _NO_YEAR = re.compile(
     rf"{_DAY}[-./ ]*{_NAME}|{_NAME}[-/ ]*{_DAY}|\d{{1,2}}(?:[-/]\d{{1,2}}|\.\d{{1,2}}\.)"

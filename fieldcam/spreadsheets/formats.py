@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+import re
 from colorsys import rgb_to_hsv
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
 _HUES_DEG = {"red": 15, "orange": 45, "yellow": 70, "green": 165, "blue": 260, "purple": 335}
 """The upper limit of each hue."""
+_TELLING_FORMAT = re.compile(r'^[^;]*(?:\[[A-Za-z]{3,}\d*\]|"(?! ?mm")[^"]*[A-Za-z*?][^"]*")')
+"""A number format that adds a color or a word to positive numbers."""
 _PLAIN = {"text": ("000000", "theme 1", "index 8", "index 64"), "fill": ("FFFFFF", "theme 0")}
 
 
@@ -50,7 +53,15 @@ def name_xlsx_formats(cell: Any) -> set[str]:
     if cell.font is None:
         return set()
     fill = cell.fill.fgColor if getattr(cell.fill, "patternType", None) else None
-    return _name_fonts(cell.value, cell.font) | _name_xlsx_color("fill", fill)
+    names = _name_fonts(cell.value, cell.font) | _name_xlsx_color("fill", fill)
+    others = {
+        "gradient fill": cell.fill.tagname == "gradientFill",
+        STRUCK: cell.border.diagonalUp or cell.border.diagonalDown,
+        f"number format {cell.number_format}": _TELLING_FORMAT.search(cell.number_format),
+        "bold": cell.font.bold,
+        "italic": cell.font.italic,
+    }
+    return names.union(name for name, is_used in others.items() if is_used)
 
 
 def read_xlsx_extras(

@@ -582,8 +582,10 @@ def _parse_size(
         role = roles.get(f"remark {note[2][:MAX_QUOTED_CHARS]}") or meaning
         meaning = note[1] if role == IGNORE else role
     formats = table.sheet.formats.get((row.number, row.columns[column.name]), ())
-    by_format = (role for name in sorted(formats) if (role := roles.get(name) or IGNORE) != IGNORE)
-    size = parse_size_cell(next(by_format, meaning), location)
+    for name in sorted(formats):
+        if (role := roles.get(name) or IGNORE) != IGNORE:
+            text, meaning = f"({name})", role
+    size = parse_size_cell(meaning, location)
     if size.diameter_mm is not None and (unit := _OTHER_UNIT.search(column.name)):
         size = replace(size, diameter_mm=round(size.diameter_mm * UNITS[unit[1]], 3))
     if column.state:

@@ -228,12 +228,12 @@ class Ledger:
         self.leave_out(self.find(), part, Reason.UNREAD)
 
     def close_table(
-        self, table: Table, sized: Set[int], has_fruit_rows: bool
+        self, table: Table, sized: Set[int], labeled: Set[int], has_fruit_rows: bool
     ) -> Iterator[OpenPartsError]:
         """Leave out the rest of a table's sheet, and yield an error for each part with sizes.
 
-        `sized` has the indices of the columns of sizes. With `has_fruit_rows`, a row is one
-        fruitlet, and so a column of sizes is a visit.
+        `sized` and `labeled` are the indices of the columns of sizes and of labels. With
+        `has_fruit_rows`, a row is one fruitlet, and so a column of sizes is a visit.
         """
         above = [row.number for row in self.sheet.rows[: table.header.start]]
         body = {row.number for row in table.rows}
@@ -245,11 +245,11 @@ class Ledger:
             # A size that was typed one cell too far pushes the next one out of the table.
             is_overflow = index == len(table.names) and any(map(_is_likely, _parse_numbers(texts)))
             is_summary = not has_fruit_rows and SUMMARY.search(heading.replace("_", " "))
-            is_free = index not in sized and self.find(body, index)
+            is_free = index not in sized | labeled and self.find(body, index)
             if is_free and not is_summary and (is_overflow or _may_be_sizes(texts, heading)):
                 location = f"{self.sheet.name}, {part.removesuffix(f' of {self.sheet.title}')}"
                 problem = "it would be left out, but has numbers that may be sizes."
-                roles = ("DATE",) if has_fruit_rows else (LATERAL, "DATE")
+                roles = ("DATE", "diameter") if has_fruit_rows else (LATERAL, "DATE")
                 yield ask_for_role(location, problem, part, *roles, IGNORE)
         for index in self._list_columns([*header, *body]):
             heading_texts = self.claim(self.find(header, index))
@@ -284,7 +284,10 @@ class Ledger:
                 is_data |= any(map(is_date_like, texts))
             if is_data and not SUMMARY.search(" ".join(cells.values())):
                 part = name_position(self.sheet, f"row {number}")[0]
-                problem = "this row belongs to no fruitlet, but may have sizes or dates."
+                problem = (
+                    "this row belongs to no fruitlet, but may have sizes or dates. Sizes of another"
+                    " date need a column of their own."
+                )
                 yield ask_for_role(self.sheet.row_location(number), problem, part, IGNORE)
 
     def _list_columns(self, rows: Iterable[int]) -> dict[int, list[str]]:

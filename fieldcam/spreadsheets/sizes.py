@@ -54,7 +54,7 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
     coded = sorted((day, cell.tree.location) for cell, tree, day in rows if (tree, day) in measured)
     last_day = {row: day for day, row in coded}
     cells = [
-        replace(cell, size=cell.code)
+        replace(cell, size=cell.code, text="(code)")
         if cell.code and last_day.get(cell.tree.location) == day
         else cell
         for cell, _, day in rows

@@ -15,7 +15,7 @@ from openpyxl import Workbook, load_workbook
 from openpyxl.cell.rich_text import CellRichText, TextBlock
 from openpyxl.cell.text import InlineFont
 from openpyxl.comments import Comment
-from openpyxl.styles import Font, PatternFill
+from openpyxl.styles import Border, Font, GradientFill, PatternFill, Side
 
 import fieldcam
 from fieldcam.errors import InputError, OpenPartsError
@@ -107,6 +107,7 @@ def test_a_date_is_found_in_a_heading(tmp_path: Path, heading: str) -> None:
         "26.5",
         "5/26 (predicted)",
         "5/26 (growth)",
+        "May 26-28",
         "Day 8",
         "3rd visit",
         "growth 5/26",
@@ -496,3 +497,27 @@ def test_the_blank_workbook_has_places_for_notes(tmp_path: Path, note: str, unre
         book.worksheets[0][name] = value
     book.save(path := tmp_path / "filled.xlsx")
     assert len(find_unread(path)) == unread
+
+
+@pytest.mark.parametrize(
+    ("cell", "name", "style"),
+    [
+        ("F2", "number_format", "[Red]0.0"),
+        ("F2", "number_format", '0.0" dropped"'),
+        ("F2", "fill", GradientFill(stop=("FF0000", "FFFFFF"))),
+        ("F2", "border", Border(diagonal=Side("thin"), diagonalUp=True)),
+        ("F2", "font", Font(bold=True)),
+        ("G2", "fill", PatternFill("solid", "FF0000")),
+    ],
+)
+def test_other_markings_are_unread(tmp_path: Path, cell: str, name: str, style: object) -> None:
+    book = load_workbook(path := save(tmp_path, make_rows()))
+    setattr(book.worksheets[0][cell], name, style)
+    book.worksheets[0]["E2"].number_format = '0.0" mm"'
+    book.save(path)
+    assert len(find_unread(path)) == 1
+
+
+def test_a_role_for_a_missing_part_is_an_error(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="text y"):
+        fieldcam.read_calipers(save(tmp_path, make_rows()), roles={"text y": "unmeasured"})

@@ -162,7 +162,7 @@ async def _ask_unread(
     app: App[object], sheet: Spreadsheet, summary: TableSummary, today: date
 ) -> Spreadsheet | None:
     """Ask about the unread content. Return `sheet` itself to go on provisionally, or None."""
-    marks = dict.fromkeys(f"text {each.text}" for each in summary.marks)
+    marks = dict.fromkeys(f"text {each.text}" for each in summary.marks if each.text[0] != "(")
     parts = [*(code for each in summary.unread for code in each.codes), *marks]
     while True:
         choices = ["Decide later, without a recommendation", "None of it matters"]
