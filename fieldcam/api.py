@@ -339,8 +339,8 @@ class Scan:
     ) -> SizeResult:
         """Analyze one more view, and update the list and the next step.
 
-        A view that is unusable, repeated or of another cluster changes no fruitlet. The next step
-        is then "retake".
+        A view that is unusable, repeated or recognized as another cluster's changes no fruitlet.
+        The next step is then "retake". About one in five of the latter goes unnoticed.
 
         Args:
             left: The left image, as for `size`.
@@ -368,6 +368,14 @@ class Scan:
         if self.tag is None and view.id in self._listed.used and view.result.tag is not None:
             self.tag = view.result.tag.id
         return result
+
+    @property
+    def ambiguity(self) -> str | None:
+        """Why this may be the wrong cluster, or None.
+
+        It is "which_cluster", "unlike_last_visit" or "mixed_views". Check the tag and the images.
+        """
+        return self._listed.ambiguity
 
     @property
     def next_step(self) -> NextStep:

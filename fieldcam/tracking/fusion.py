@@ -245,16 +245,17 @@ def list_distinct(views: Sequence[View]) -> list[View]:
 def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
-    Their order changes no spot. If they show two clusters, the one with more views counts, or else
-    the one that was seen first.
+    Their order changes no spot. If they show two clusters, the one that was seen first counts,
+    unless it has only one view and the other has more.
     """
-    return _fuse_larger_group(tuple(list_distinct([view for view in views if is_sound(view)])))
+    return _fuse_first_group(tuple(list_distinct([view for view in views if is_sound(view)])))
 
 
 @lru_cache(maxsize=32)
-def _fuse_larger_group(views: tuple[View, ...]) -> Survey:
+def _fuse_first_group(views: tuple[View, ...]) -> Survey:
     def rank(survey: Survey) -> tuple[int, int]:
-        return len(survey.poses), -min((views.index(view) for view, _ in survey.poses), default=0)
+        first = min((views.index(view) for view, _ in survey.poses), default=0)
+        return min(len(survey.poses), 2), -first
 
     survey = _fuse(views)
     rest = [view for view in views if view not in dict(survey.poses)]

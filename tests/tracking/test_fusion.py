@@ -168,9 +168,10 @@ def test_appearance_tells_apart_twins_that_the_arrangement_cannot(kinds: list[in
 
 
 @pytest.mark.parametrize(
-    ("names", "used"), [("ax", "a"), ("xa", "x"), ("xab", "ab"), ("axyb", "ab"), ("axy", "xy")]
+    ("names", "used"),
+    [("ax", "a"), ("xa", "x"), ("xab", "ab"), ("axyb", "ab"), ("axy", "xy"), ("abxyz", "ab")],
 )
-def test_two_clusters_under_one_tag_keep_the_one_seen_more_often_or_first(
+def test_two_clusters_under_one_tag_keep_the_first_that_is_seen_twice(
     names: str, used: str
 ) -> None:
     views = [
