@@ -32,6 +32,7 @@ from export.evaluate.study_captures import expect_view, get_cache_name, load_pip
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
 from fieldcam._util.atomic import write_durably
+from fieldcam.cli.arguments import parse_count, parse_positive_count
 from fieldcam.cli.console import show_progress
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import compute_forecast
@@ -161,16 +162,23 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 def main() -> None:
     """Print the figures of the passes that the command line describes."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--seed", type=int, required=True, help="the tracker was tuned on 101")
     parser.add_argument(
-        "--clusters", type=int, default=40, choices=range(1, MAX_CLUSTERS + 1), metavar="N"
+        "--seed", type=parse_count, required=True, help="the tracker was tuned on 101"
+    )
+    parser.add_argument(
+        "--clusters",
+        type=parse_positive_count,
+        default=40,
+        help=f"default: 40; at most {MAX_CLUSTERS}",
     )
     parser.add_argument(
         "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.FLASH_RIG
     )
     parser.add_argument("--uncached", action="store_true", help="analyze the views as a walk does")
-    parser.add_argument("--processes", type=int, default=2)
+    parser.add_argument("--processes", type=parse_positive_count, default=2)
     arguments = parser.parse_args()
+    if arguments.clusters > MAX_CLUSTERS:
+        parser.error(f"--clusters can be at most {MAX_CLUSTERS}")
     block = plan_block(arguments.seed, arguments.camera)
     folder = FOLDER / f"{arguments.camera}-{arguments.seed}"
     with ProcessPoolExecutor(arguments.processes) as pool:
@@ -179,9 +187,14 @@ def main() -> None:
         )
         clusters = [
             load_cluster(each, block)
-            for each in show_progress(paths, arguments.clusters, "clusters")
+            for each in show_progress(paths, arguments.clusters, "cluster")
         ]
-    print(*format_report(clusters), sep="\n")
+    analysis = "uncached" if arguments.uncached else "cached"
+    print(
+        f"Seed {arguments.seed}, {arguments.camera}, {analysis}:",
+        *format_report(clusters),
+        sep="\n",
+    )
 
 
 if __name__ == "__main__":
