@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -16,8 +17,8 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
 from fieldcam.cli.imports import add_video_options
 from fieldcam.cli.launcher import launch
-from fieldcam.errors import InputError
-from fieldcam.store.folder import find_database, resolve_data_path
+from fieldcam.errors import DatabaseVersionError, InputError
+from fieldcam.store.folder import find_database, read_data_kind, resolve_data_path
 from fieldcam.types import DataKind, Presence
 
 if TYPE_CHECKING:
@@ -66,10 +67,24 @@ def _run_demo(arguments: argparse.Namespace) -> None:
         from fieldcam.demo.app import run_demo
 
         load_verified_models(arguments.data)
-        path = resolve_data_path(arguments.data, DataKind.SIMULATED)
+        path = _prepare_folder(arguments.data)
         launch(partial(run_demo, path, resolve_data_path(arguments.data)))
     else:
         _run_headless(arguments)
+
+
+def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
+    """Return the demo's data folder, after setting aside a default one of another version."""
+    path = resolve_data_path(given, DataKind.SIMULATED)
+    if given is not None:
+        return path
+    path = path.with_name(path.name + suffix)
+    try:
+        read_data_kind(path)
+    except DatabaseVersionError:
+        with suppress(OSError):  # Opening the folder then explains the problem.
+            narrate(f"Moved another version's demo to {path.rename(f'{path}-old')}.")
+    return path
 
 
 def _run_headless(arguments: argparse.Namespace) -> None:
@@ -84,7 +99,7 @@ def _run_headless(arguments: argparse.Namespace) -> None:
     if sys.stdout.isatty() and not (arguments.headless or arguments.json):
         emit(NO_SCREEN_NOTICE)
     narrate("Playing two recorded visits to three clusters …")
-    path = resolve_data_path(arguments.data, DataKind.SIMULATED)
+    path = _prepare_folder(arguments.data)
     with open_with_tables(path, DataKind.SIMULATED) as store:
         block = create_block(store)
         for scan in walk_block(store, block, resolve_data_path(arguments.data)):
@@ -104,8 +119,7 @@ def _run_season(arguments: argparse.Namespace, is_interactive: bool) -> None:
     """Walk the demo once without a screen, and open the result in the app or name its folder."""
     from fieldcam.demo.headless import write_season
 
-    path = resolve_data_path(arguments.data, DataKind.SIMULATED)
-    path = path if arguments.data is not None else path.with_name(f"{path.name}-season")
+    path = _prepare_folder(arguments.data, "-season")
     load_verified_models(arguments.data)
     if not find_database(path).exists():
         narrate("Measuring the two recorded visits, which takes up to a minute …")

@@ -183,7 +183,8 @@ def make_version_error(place: Path | str, *, is_newer: bool) -> DatabaseVersionE
     if is_newer:
         message = f"{place} was written by a newer version of fieldcam."
         return DatabaseVersionError(message, "Update fieldcam on this machine.")
-    return DatabaseVersionError(f"{place} is in an old format, which only fieldcam 0.4.0 reads.")
+    message = f"{place} is in an old format, which only fieldcam 0.4.0 reads."
+    return DatabaseVersionError(message, "Keep it for that version, and choose a new location.")
 
 
 def check_pages(database: Database, *, is_thorough: bool = False) -> None:
