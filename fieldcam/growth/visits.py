@@ -107,7 +107,7 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
 
 
 def _list_rounds(block: BlockRecord) -> dict[int, Schedule]:
-    """Return each cluster's days, joining those on which calipers measured the rest of its fruit."""
+    """Return each cluster's days, joining those on which calipers sized its other fruit."""
     sized: dict[tuple[int, date], set[str]] = {}
     for each in block.fruitlets if block.source is SizeSource.CALIPERS else ():
         for day, seen in each.sightings.items():
