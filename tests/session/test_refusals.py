@@ -11,14 +11,15 @@ from fieldcam.tui.text.notices import to_notice
 
 SENTENCES = {
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
-        "This photo's tag is not known yet. Press T to set the tag or R to retake the photo."
+        "This photo's tag is not known yet."
+        " Press M and choose Tag to set the tag, or press R to retake the photo."
     ),
     ("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG): (
-        "Found tag 12 but expected 11. Press R to retake the photo or T to set the tag."
+        "Found tag 12 but expected 11."
+        " Press R to retake the photo, or press M and choose Tag to set the tag."
     ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
-        "These tags are not assigned to trees."
-        " Press E for Setup, then choose Route to import a CSV file."
+        "These tags are not assigned to trees. Choose Route in Setup to import a CSV file."
     ),
     ("No fruit was found there.", Alternative.MARK_EDGES): (
         "No fruit was found there. While zoomed in, press E to mark its edges."
