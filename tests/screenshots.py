@@ -105,7 +105,7 @@ def save_screens(folder: Path) -> None:
     record(lambda: has_scanned(1, RECORDED + 1))
     sleep(12)
     save("growth.png")
-    press("Escape", "m", *"calipers", "Return", "1", "1", "period", "4")
+    press("Escape", "m", "1", "1", "period", "4")
     sleep(2)
     save("calipers.jpg")
     save_recording(frames)

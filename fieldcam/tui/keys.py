@@ -40,6 +40,7 @@ _KEY_NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
     "plus": "+",
+    "slash": "/",
     **{name: name.capitalize() for name in ("up", "down", "left", "right", "tab")},
 }
 _REMAPPED: ContextVar[Mapping[str, str]] = ContextVar("moved", default=MappingProxyType({}))
@@ -48,7 +49,7 @@ MAX_PROBLEMS = 5
 """The limit on reported problems, since an unrelated file has one on every line."""
 SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
-MENU_BINDING = Binding("m", "app.command_palette", "Menu", tooltip="Menu: all other commands")
+MENU_BINDING = Binding("slash", "app.command_palette", "Menu", tooltip="Menu: all other commands")
 _NO_KEY = "menu_"
 """The prefix of the key that stands in for a command's until `keys.toml` gives it one."""
 DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
@@ -107,9 +108,9 @@ def bind_to_menu(name: str, action: str, tooltip: str) -> Binding:
 
 
 def format_menu_hint(name: str) -> str:
-    """Return how to run a command of `bind_to_menu`, such as "Press M and choose Device"."""
+    """Return how to run a command of `bind_to_menu`, such as "Press / and choose Device"."""
     custom = _REMAPPED.get().get(_NO_KEY + _to_command_id(name))
-    return f"Press {custom}" if custom else f"Press {get_key_label('M')} and choose {name}"
+    return f"Press {custom}" if custom else f"Press {get_key_label('/')} and choose {name}"
 
 
 def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:

@@ -12,11 +12,11 @@ from fieldcam.tui.text.notices import to_notice
 SENTENCES = {
     ("This photo's tag is not known yet.", Alternative.SET_TAG_OR_RETAKE): (
         "This photo's tag is not known yet."
-        " Press M and choose Tag to set the tag, or press R to retake the photo."
+        " Press / and choose Tag to set the tag, or press R to retake the photo."
     ),
     ("Found tag 12 but expected 11.", Alternative.RETAKE_OR_SET_TAG): (
         "Found tag 12 but expected 11."
-        " Press R to retake the photo, or press M and choose Tag to set the tag."
+        " Press R to retake the photo, or press / and choose Tag to set the tag."
     ),
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
         "These tags are not assigned to trees. Choose Route in Setup to import a CSV file."

@@ -42,7 +42,7 @@ MAX_FRAMES = 30
 MENU_KEYS = {
     **dict(zip("visel", ("cluster", "device", "sound", "setup", "log"), strict=True)),
     **dict(zip("dkwtc", ("theme", "skip", "next_tree", "tag", "target"), strict=True)),
-    **{"x": "strike", "n": "note", "a": "automatic", "f2": "calipers"},
+    **{"x": "strike", "n": "note", "a": "automatic"},
     **{"left": "previous_tag", "right": "next_tag"},
     **{"up": "previous_fruitlet", "down": "next_fruitlet"},
 }

@@ -41,7 +41,7 @@ SCREENS = {
     "g": "Growth",
     "i": "Device",
     "l": "Log",
-    "f2": "Calipers",
+    "m": "Calipers",
     "z": "Photo",
 }
 

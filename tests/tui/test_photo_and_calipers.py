@@ -156,7 +156,7 @@ def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) ->
 def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        for keys in ((), ("v",), ("escape", "f2")):
+        for keys in ((), ("v",), ("escape", "m")):
             await driven.press(*keys)
             found = re.findall(r"(?:^| )(\d) (\d+)\.0", driven.read("Table"))
             assert found == list(zip("12345", ("13", "12", "11", "10", "9"), strict=True))
@@ -167,7 +167,7 @@ def test_a_fruitlet_has_the_same_number_on_every_screen(state: WalkState) -> Non
 def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        await driven.press("f2", *"14.x7", "backspace", "2")
+        await driven.press("m", *"14.x7", "backspace", "2")
         check_golden("calipers-80x24", driven.text)
         await driven.press("enter", *"+013,25mm", "tab", "f", "h", *"1..2", "enter")
         await driven.press("down", *"12", "enter", "enter")
@@ -197,7 +197,7 @@ def test_keyboard_and_usb_calipers_enter_sizes(state: WalkState) -> None:
 def test_readings_of_usb_calipers(state: WalkState, typed: str, expected: Request | None) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        await driven.press("f2", *typed, "enter", "tab")
+        await driven.press("m", *typed, "enter", "tab")
         assert driven.app.screen.title == "Calipers"
 
     asked = drive(SMALL, script).walk.asked
@@ -207,7 +207,7 @@ def test_readings_of_usb_calipers(state: WalkState, typed: str, expected: Reques
 def test_only_an_integer_may_be_a_tag(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(replace(state, tag_id=None, shown=None, learning=True))
-        await driven.press("f2", *"9.5", "enter", *"17", "enter")
+        await driven.press("m", *"9.5", "enter", *"17", "enter")
 
     assert drive(SMALL, script).walk.asked[-2:] == [
         enter(9.5),
@@ -223,7 +223,7 @@ def test_pasted_readings_count_as_typed_but_sentences_are_no_shortcuts(state: Wa
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
         await paste(driven, "run for it")
-        await driven.press("f2")
+        await paste(driven, "m")
         await paste(driven, "8.52\r\n9,1 mm\n")
         await driven.click_ring("#photo", "3")
         await paste(driven, "7.5\t")

@@ -34,11 +34,8 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
     data = ["--data", str(tmp_path / "data")]
     assert main([*data, "route", "import", str(route), "--block", "South"]) == 0
 
-    (tmp_path / "fieldcam").mkdir()
-    (tmp_path / "fieldcam/keys.toml").write_text('calipers = "c"')
-
     def run() -> None:
-        os.environ.update(TERM="xterm-256color", LANG="C.UTF-8", XDG_CONFIG_HOME=str(tmp_path))
+        os.environ.update(TERM="xterm-256color", LANG="C.UTF-8")
         os.execv(sys.executable, [sys.executable, "-m", "fieldcam", *data])
 
     with Terminal(run) as terminal:
@@ -46,7 +43,7 @@ def test_only_sizes_arrive_from_calipers_on_a_slow_terminal(tmp_path: Path) -> N
         terminal.wait_for("Who is the operator")
         terminal.press("\x1b[?62;4;22cAnn\r")
         terminal.wait_for("Tag 31")
-        terminal.press("c")
+        terminal.press("m")
         for number, reading in enumerate(["8.52\t\r", "IN 0.3583\r\x1b[C", "+007,350 mm\r\n"], 1):
             terminal.wait_for(f"diameter of fruitlet {number}")
             terminal.press(reading)

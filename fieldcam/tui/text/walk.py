@@ -127,7 +127,7 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline, sentence = (
             "NO CAMERA",
-            f"{cause} {format_menu_hint('Calipers')} to measure by hand.",
+            f"{cause} Press {get_key_label('M')} to use calipers.",
         )
     elif state.analysis.state is AnalysisState.STOPPED:
         headline, sentence = "NO ANALYSIS", f"The analysis stopped. {restart} Space saves photos."
