@@ -300,9 +300,7 @@ class WalkScreen(RoutePage):
         """Mark the selected row as not being a fruitlet."""
         table = self.query_one(ScanPanel).table
         if (picked := table.picked) is None:
-            self.show_notice(
-                Notice("Click a fruitlet first, or strike it on the Cluster screen.", bad=True)
-            )
+            self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
         else:
             self.walk.do(fruitlets.strike, self._to_pick(picked))
             table.pick(None)
