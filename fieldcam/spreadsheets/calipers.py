@@ -276,9 +276,7 @@ def _account_for(
     _leave_out_notes(table, ledger)
     questions.add(*ledger.close_table(table, sized, labeled, table.column(FRUIT) is not None))
     states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
-    return (
-        [replace(each, code=states.get(each.address[0])) for each in cells] if codes else [*cells]
-    )
+    return [replace(k, code=states[k.address[0]]) if k.address[0] in states else k for k in cells]
 
 
 def _has_remark(label: str, ledger: Ledger) -> bool:
@@ -291,11 +289,12 @@ def _leave_out_notes(table: Table, ledger: Ledger) -> None:
     rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
     columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
     below = ledger.find(row.number for row in sheet.rows[table.header.start :])
-    places = [*ledger.find(rows), *(k for k in below if k[1] in columns or is_field_book(table))]
+    is_export = is_field_book(table)
+    places = [*ledger.find(rows), *(k for k in below if is_export or k[1] in columns)]
     ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
     still_open = set(ledger.find()).intersection(places)
     notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))
-    ledger.leave_out(notes, "other fields" if is_field_book(table) else "notes", Reason.NOTES)
+    ledger.leave_out(notes, "other fields" if is_export else "notes", Reason.NOTES)
 
 
 def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Calendar:

@@ -101,7 +101,7 @@ def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
 def _with_section_column(table: Table, wanted: str | None) -> Table:
     """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column.
 
-    Unless `wanted` asks for a block, that takes several names, and one above the first row.
+    This applies if `wanted` is one of the names, or if the table begins with one of several.
     """
 
     def title(row: TableRow) -> str:

@@ -146,7 +146,7 @@ def ask_for_role(location: str, problem: str, part: str, *roles: str) -> OpenPar
 class Ledger:
     """The cells of one sheet that have not been read."""
 
-    def __init__(self, sheet: Sheet, marks: Set[str] = frozenset()) -> None:
+    def __init__(self, sheet: Sheet, marks: Set[str]) -> None:
         self.sheet = sheet
         self.marks = set(marks)
         """What stands for a missing size, in lowercase. Unread text with one may be a legend."""

@@ -48,17 +48,8 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
     """Resolve the dates and tree names of the cells, and return a note on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
     trees, note = make_tree_names([each.tree for each in cells])
-    days = [calendar.days[cell.day.text] for cell in cells]
-    rows = list(zip(cells, trees, days, strict=True))
-    measured = {(tree, day) for cell, tree, day in rows if cell.size.diameter_mm}
-    coded = sorted((day, cell.tree.location) for cell, tree, day in rows if (tree, day) in measured)
-    last_day = {row: day for day, row in coded}
-    cells = [
-        replace(cell, size=cell.code, text="(code)")
-        if cell.code and last_day.get(cell.tree.location) == day
-        else cell
-        for cell, _, day in rows
-    ]
+    if any(each.code for each in cells):
+        cells = _apply_codes(cells, trees, calendar)
     sizes = [
         FruitOnDay(
             cell.location,
@@ -76,6 +67,22 @@ def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[lis
         for cell, tree in zip(cells, trees, strict=True)
     ]
     return sizes, note
+
+
+def _apply_codes(
+    cells: Sequence[CaliperCell], trees: Sequence[str], calendar: Calendar
+) -> list[CaliperCell]:
+    """Replace each coded row's cell for the last date on which its tree was measured."""
+    rows = [(k, tree, calendar.days[k.day.text]) for k, tree in zip(cells, trees, strict=True)]
+    measured = {(tree, day) for cell, tree, day in rows if cell.size.diameter_mm}
+    coded = sorted((day, cell.tree.location) for cell, tree, day in rows if (tree, day) in measured)
+    last_day = {row: day for day, row in coded}
+    return [
+        replace(cell, size=cell.code, text="(code)")
+        if cell.code and last_day.get(cell.tree.location) == day
+        else cell
+        for cell, _, day in rows
+    ]
 
 
 def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:

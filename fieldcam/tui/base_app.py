@@ -43,7 +43,7 @@ PASTED_KEYS = {"\r": "enter", "\t": "tab"}
 KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
 REPEAT_S = 0.8
-"""A button that comes again sooner has bounced or is held. X repeats a key after 0.66 s."""
+"""A button that repeats within this time has bounced or is held. X11 auto-repeats after 0.66 s."""
 DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
 

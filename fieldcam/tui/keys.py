@@ -51,7 +51,7 @@ SHUTTER_KEYS_VARIABLE = "FIELDCAM_SHUTTER_KEYS"
 """Holds additional shutter keys, separated by commas, named as in `Learn a remote key`."""
 MENU_BINDING = Binding("slash", "app.command_palette", "Menu", tooltip="Menu: all other commands")
 _NO_KEY = "menu_"
-"""The prefix of the key that stands in for a command's until `keys.toml` gives it one."""
+"""The prefix of a placeholder key, for a command that `keys.toml` has not given a real one."""
 DEFAULT_SHUTTER_KEYS = "space,pageup,pagedown,raise_volume,lower_volume"
 SHUTTER_BINDING = Binding(
     DEFAULT_SHUTTER_KEYS,

@@ -48,8 +48,7 @@ REMOTE_ANSWERS = {
 """A remote's two buttons during a question. One with a single button gives the harmless answer."""
 PROBLEM_S = 10.0
 HEARING_S = 0.8
-"""A remote's button that comes sooner after a question was pressed for a photo."""
-UNFINISHED = frozenset(NextStep) - {NextStep.DONE}
+"""The time needed to hear a question. A remote's button is ignored until then."""
 NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
@@ -237,7 +236,8 @@ class WalkScreen(RoutePage):
 
         state = self.state
         is_open = state is not None and state.cluster_state is not ClusterState.ACCEPTED
-        if state and is_open and state.fruitlets.used and state.fruitlets.next_step in UNFINISHED:
+        listed = state.fruitlets if state else FruitletList()
+        if is_open and listed.used and listed.next_step is not NextStep.DONE:
             self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
         else:
             finish()
