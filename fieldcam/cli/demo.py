@@ -15,9 +15,8 @@ from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
-from fieldcam.cli.imports import add_video_options
 from fieldcam.cli.launcher import launch
-from fieldcam.errors import DatabaseVersionError, InputError
+from fieldcam.errors import DatabaseVersionError
 from fieldcam.store.folder import find_database, read_data_kind, resolve_data_path
 from fieldcam.types import DataKind, Presence
 
@@ -39,14 +38,9 @@ def register(commands: Subparsers[Parser]) -> None:
     demo.add_argument(
         "--headless", action="store_true", help="print the sizes beside the true ones instead"
     )
-    source = demo.add_mutually_exclusive_group()
-    source.add_argument(
+    demo.add_argument(
         "--season", action="store_true", help="skip the walk, and open its finished season"
     )
-    source.add_argument(
-        "--replay", type=Path, metavar="VIDEO", help="play your own side-by-side video instead"
-    )
-    add_video_options(demo)
     demo.epilog = (
         "The demo uses a separate data folder: the one given with --data, or FIELDCAM_DATA with"
         " -demo appended, or else fieldcam-demo in the user's data folder."
@@ -57,11 +51,7 @@ def register(commands: Subparsers[Parser]) -> None:
 def _run_demo(arguments: argparse.Namespace) -> None:
     """Run `fieldcam demo` in the app if there is a terminal, and otherwise without a screen."""
     is_interactive = not (arguments.headless or arguments.json) and is_terminal()
-    if arguments.replay is not None:
-        _run_replay(arguments, is_interactive)
-    elif arguments.calibration or arguments.date:
-        raise InputError("--calibration and --date are only for --replay.")
-    elif arguments.season:
+    if arguments.season:
         _run_season(arguments, is_interactive)
     elif is_interactive:
         from fieldcam.demo.app import run_demo
@@ -132,23 +122,6 @@ def _run_season(arguments: argparse.Namespace, is_interactive: bool) -> None:
     command = f"fieldcam --data {quote(str(path))} growth"
     line = f"The season is in {path}. For its forecast, run: {command}"
     emit_either(arguments.json, {"simulated": True, "data": str(path)}, [line])
-
-
-def _run_replay(arguments: argparse.Namespace, is_interactive: bool) -> None:
-    """Open the app on the user's video, in a data folder of its own unless one is given."""
-    from fieldcam.dataset.videos import check_video
-    from fieldcam.demo.app import run_replay
-
-    data = resolve_data_path(arguments.data)
-    video = check_video(arguments.replay, arguments.calibration, arguments.date, data)
-    if not is_interactive:
-        raise InputError(
-            "--replay needs a terminal.",
-            "Use `fieldcam import` to analyze a video without it.",
-        )
-    load_verified_models(arguments.data)
-    path = data if arguments.data is not None else data.with_name(f"{data.name}-replay")
-    launch(partial(run_replay, path, data, video))
 
 
 def _format_scan(scan: ComparedScan) -> list[str]:

@@ -1,10 +1,10 @@
-"""The app on a recording: the demo's two visits, its finished season, or any video of a walk."""
+"""The app on a recording: the demo's two visits, or its finished season."""
 
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import date
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -12,19 +12,15 @@ from textual import work
 from textual.binding import Binding, BindingType
 
 from fieldcam.camera.gps import GPS_VARIABLE
-from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.dataset.videos import Video
+from fieldcam.camera.recording import Playback
 from fieldcam.demo.block import (
     OPERATOR,
     VISITS,
-    choose_new_name,
-    configure_video_walk,
     count_sample_clusters,
     create_block,
     open_visit,
 )
 from fieldcam.demo.headless import finish_visit
-from fieldcam.journal.events import BlockCreated
 from fieldcam.session import messages
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
@@ -46,7 +42,6 @@ from fieldcam.vision.model_registry import find_models
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Three clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or Ctrl+R to start again."
-ENDED = "The video has ended."
 
 
 @dataclass(slots=True)
@@ -203,24 +198,6 @@ def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
         run.resume_season() if is_season else run.begin(0)
         create = partial(DemoApp, run, is_season)
         run_app(run.start_walk, lines, (), find_models(networks), run.setup, create=create)
-
-
-def run_replay(path: Path, networks: Path, video: Video) -> None:
-    """Play any video into the walk of a new block that is named after it, until the user quits."""
-    with open_with_tables(path, DataKind.FIELD) as store:
-        lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
-        store.operator = OPERATOR
-        name = choose_new_name(store, f"Replay of {video.path.stem}")
-        visit = store.ensure_visit(store.ensure_block(BlockCreated(name)), video.day)
-
-        def start(listener: Listener) -> LiveWalk:
-            # The end is reported for each preview after the last, and is announced only once.
-            playback = Playback(on_end=cache(partial(listener, messages.Done(ENDED))))
-            camera = partial(RecordedCamera, video.path, video.started_at, playback)
-            config = configure_video_walk(store, camera, video.calibration, networks)
-            return config.start_walk(store, visit, listener)
-
-        run_app(start, lines, models=find_models(networks))
 
 
 def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:

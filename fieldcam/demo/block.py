@@ -4,7 +4,7 @@
 """
 
 import csv
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from functools import partial
@@ -53,33 +53,20 @@ class RecordedVisit:
     def configure_walk(self, store: Store, networks: Path, playback: Playback) -> WalkConfig:
         """Return a walk whose camera is the video. `networks` may hold custom networks."""
         camera = partial(RecordedCamera, self.video, self.started_at, playback, simulated=True)
-        return configure_video_walk(store, camera, CALIBRATION, networks)
+        stored = store_fixed_calibration(store, CALIBRATION)
+        analysis = WorkerConfig(CALIBRATION, data=networks)
+        # A video sets its own frame rate.
+        return WalkConfig(camera, analysis, calibration=stored, frame_s=0.0)
 
 
 VISITS = tuple(map(RecordedVisit, DAYS))
 
 
-def configure_video_walk(
-    store: Store, open_camera: Callable[[], RecordedCamera], calibration: Path, networks: Path
-) -> WalkConfig:
-    """Return a walk on a video, which has a fixed calibration and sets its own frame rate."""
-    stored = store_fixed_calibration(store, calibration)
-    analysis = WorkerConfig(calibration, data=networks)
-    return WalkConfig(open_camera, analysis, calibration=stored, frame_s=0.0)
-
-
-def choose_new_name(store: Store, name: str) -> str:
-    """Return a block name that is not in use, by adding a number if necessary.
-
-    Nothing is ever deleted from a data folder, so each run of a video gets a block of its own.
-    """
-    names = (name if run == 1 else f"{name} {run}" for run in count(1))
-    return next(each for each in names if store.load_catalog().find_block(each) is None)
-
-
 def create_block(store: Store) -> EntryId:
     """Create a new block with the route, the crop plan and the spray."""
-    name = choose_new_name(store, NAME)
+    # Nothing is ever deleted from a data folder, so each run gets a block of its own.
+    names = (NAME if run == 1 else f"{NAME} {run}" for run in count(1))
+    name = next(each for each in names if store.load_catalog().find_block(each) is None)
     recorded = (PlannedStop("1", tag_id) for tag_id in VISITS[0].tag_ids)
     sampled = (PlannedStop(row["tree"], int(row["tag"])) for row in _read_samples())
     route = PlannedRoute(tuple(dict.fromkeys((*recorded, *sampled))), ())

@@ -83,7 +83,7 @@ def test_invalid_pairs_give_one_line_error(
         ["disparity", "a", "b"],
         ["disparity", "a", "b", "c", "--max-disparity", "0"],
         ["disparity", "a", "b", "c", "--max-disparity", "9" * 30],
-        ["demo", "--season", "--replay", "walk.mp4"],
+        ["demo", "walk.mp4"],
         ["import", "walk.mp4", "--block", "North", "--date", "May"],
         ["models"],
         ["models", "add", "magic", "file"],

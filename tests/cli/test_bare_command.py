@@ -21,7 +21,6 @@ from support.walks.stored import (
 
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli import console, launcher, main
-from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
 from fieldcam.journal.events import BlockCreated
 from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
@@ -394,14 +393,6 @@ def test_writing_action_needs_dedicated_key(
         return offer.return_value
 
     assert asyncio.run(press()) is wanted
-
-
-@pytest.mark.parametrize(("name", "sentence"), [("none.mp4", "not a file"), ("", "a terminal")])
-def test_replay_checks_video_before_terminal(capsys: Capture, name: str, sentence: str) -> None:
-    video = name or str(VISITS[0].video)
-    assert main(["demo", "--replay", video, "--calibration", str(CALIBRATION)]) == 2
-    out, err = capsys.readouterr()
-    assert out == "" and sentence in err and len(err.splitlines()) == 1
 
 
 def test_deleted_database_is_rebuilt_without_a_question(
