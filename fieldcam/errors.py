@@ -171,6 +171,10 @@ class UnsupportedCameraError(DeviceError):
     """The camera reports properties or image formats that fieldcam does not support."""
 
 
+class GenicamLibraryError(DeviceError):
+    """The library that evaluates a camera's feature file is missing or can't be loaded."""
+
+
 class UsbMemoryError(DeviceError):
     """The kernel's memory limit for USB transfers is too low."""
 

@@ -16,7 +16,7 @@ import sys
 import threading
 import traceback
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from queue import SimpleQueue
@@ -127,16 +127,26 @@ class Subprocess:
     """
 
     def __init__(
-        self, command: Sequence[str], log: Path | None = None, wakeup: Wakeup | None = None
+        self,
+        command: Sequence[str],
+        log: Path | None = None,
+        wakeup: Wakeup | None = None,
+        environment: Mapping[str, str] | None = None,
     ) -> None:
         """Start a command that calls `serve`, appending this process's ID to its arguments.
+
+        Without an `environment`, the process inherits this one's.
 
         Raises:
             OSError: If the process cannot be started.
         """
         with open_log(log) as output:
             self._process = Popen(
-                [*command, str(os.getpid())], stdin=PIPE, stdout=PIPE, stderr=output
+                [*command, str(os.getpid())],
+                stdin=PIPE,
+                stdout=PIPE,
+                stderr=output,
+                env=environment,
             )
         assert self._process.stdin and self._process.stdout  # Both are pipes.
         self._requests = self._process.stdin

@@ -92,6 +92,7 @@ def run_checks(data: Path) -> Iterator[Check]:
         yield check_accuracy(data)
     if system.IS_LINUX:
         yield from check_cameras(data)
+        yield from check_genicam()
     yield check_sound()
     yield check_sleep()
     yield from check_gps()
@@ -256,6 +257,16 @@ def check_cameras(data: Path | None = None) -> Iterator[Check]:
         text = "none attached; libusb works (see `fieldcam camera probe` for details)"
         yield Check("camera", Health.WARNING, text)
     yield from map(_check_camera, cameras)
+
+
+def check_genicam() -> Iterator[Check]:
+    """Yield a warning with the reason if the library that USB3 Vision cameras need won't load."""
+    from fieldcam.camera.genapi.library import start_evaluator
+
+    try:
+        start_evaluator().close()
+    except FieldcamError as error:
+        yield Check("genicam", Health.WARNING, str(error))
 
 
 def _check_uvc(device: UvcDevice, data: Path | None) -> Check:

@@ -79,6 +79,9 @@ class Evaluator:
         self._faults: dict[str, str] = {}
         """Why each faulty node was left out."""
 
+    def check(self, name: str) -> None:
+        """Do nothing. The reply tells the parent that the library has loaded."""
+
     def load(self, xml: str, ports: Sequence[str]) -> None:
         """Parse a feature file without its faulty nodes, and connect its ports to the camera."""
         try:
@@ -238,7 +241,7 @@ def _translate_error(error: Exception, method: str, name: str) -> FieldcamError:
     return FeatureAccessError(f"{name} cannot be used: {reason}.")
 
 
-def main() -> None:
+def serve_parent() -> None:
     """Serve the parent until it closes the pipe."""
     # `prepare_child` would end this process with the thread that happened to open the camera.
     system.make_expendable()
@@ -253,7 +256,3 @@ def main() -> None:
         return pickle.dumps(port.replies.get())
 
     serve(relay)
-
-
-if __name__ == "__main__":
-    main()

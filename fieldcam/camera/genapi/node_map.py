@@ -7,17 +7,16 @@ camera, and asks this one to read and write each register.
 
 import pickle
 import time
-from importlib.util import find_spec
 from typing import Any, Protocol, cast
 
-from fieldcam._util.subprocesses import PYTHON, ProtocolError, Subprocess, SubprocessExitedError
+from fieldcam._util.subprocesses import ProtocolError, Subprocess, SubprocessExitedError
 from fieldcam.camera.genapi.feature_file import ASK_MANUFACTURER_HINT, FeatureFile
+from fieldcam.camera.genapi.library import start_evaluator
 from fieldcam.errors import (
     CameraUnresponsiveError,
     FeatureAccessError,
     FeatureFileError,
     FieldcamError,
-    UnsupportedCameraError,
 )
 
 Value = int | float | bool | str
@@ -50,20 +49,15 @@ class NodeMap:
     """
 
     def __init__(self, document: FeatureFile, registers: Registers) -> None:
-        """Start the subprocess, raising FeatureFileError if the library rejects the file."""
-        if find_spec("genicam") is None:
-            raise UnsupportedCameraError(
-                "The package genicam, which USB3 Vision cameras need, is not installed.",
-                "Install fieldcam on Linux on x86-64, and connect the camera there.",
-            )
-        self.document, self._registers = document, registers
-        command = (*PYTHON, "-m", f"{__package__}.evaluator")
-        try:
-            self._process: Subprocess | None = Subprocess(command)
-        except OSError as error:
-            raise CameraUnresponsiveError(
-                f"Cannot start the GenICam library: {error.strerror}.", "Close other programs."
-            ) from error
+        """Start the subprocess.
+
+        Raises:
+            GenicamLibraryError: If the library can't be loaded.
+            FeatureFileError: If the library rejects the file.
+        """
+        self.document = document
+        self._registers = registers
+        self._process: Subprocess | None = start_evaluator()
         try:
             self._call("load", document.xml, document.device_ports)
         except FeatureFileError as error:

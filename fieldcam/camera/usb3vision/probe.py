@@ -41,6 +41,7 @@ from fieldcam.errors import (
     CameraUnpluggedError,
     DeviceError,
     FeatureFileError,
+    GenicamLibraryError,
     UnsupportedCameraError,
 )
 
@@ -242,7 +243,12 @@ def _record_problems(report: CameraReport) -> Iterator[None]:
     """Record camera and feature file errors of a `with` block in the report, not raising."""
     try:
         yield
-    except (CameraRefusedError, UnsupportedCameraError, FeatureFileError) as error:
+    except (
+        CameraRefusedError,
+        UnsupportedCameraError,
+        FeatureFileError,
+        GenicamLibraryError,
+    ) as error:
         report.problems.append(str(error))
 
 
