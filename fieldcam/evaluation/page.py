@@ -50,8 +50,9 @@ PAPER_FORECASTS = (
 )
 METHOD = (
     "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
-    " never by size. If two photos from one day show a fruit, the size with the smaller"
-    " standard deviation is used. If neither has one, the larger size is used.",
+    " never by size. If several photos from one day size a fruit, their mean is used, weighted"
+    " by the inverse of each size's variance. A size that disagrees with most of the others is left"
+    " out. If a size has no standard deviation, the plain mean of all is used.",
     f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
     " excluded from all statistics except the percentage sized.",
     "R² is for a linear fit of camera sizes against caliper sizes, as in the paper. It"

@@ -84,6 +84,10 @@ def test_page_states_the_statistics(page: str) -> None:
     assert "Simulated" not in text
 
 
+def test_page_states_how_views_are_combined(page: str) -> None:
+    assert "their mean is used, weighted by the inverse" in extract_page_text(page)
+
+
 def test_unsupported_conclusions_are_withheld() -> None:
     why = "The forecasts by camera and by calipers are not compared."
     refusing = replace(FOUND, withheld=(why,), persist_pct=None)
