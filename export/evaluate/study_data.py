@@ -10,7 +10,9 @@ import numpy as np
 
 from export.evaluate.study_captures import DAYS, Job, StudySet, to_study_date
 from export.simulator import ClusterPlan, FruitletPlan
-from fieldcam.evaluation.scores import NamedCluster
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+)
 from fieldcam.growth.rates import NOISE
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (

@@ -23,7 +23,8 @@ from fieldcam.growth.assumptions import Assumptions, Question
 
 if TYPE_CHECKING:
     from fieldcam.evaluation.blocks import Reanalyzer
-    from fieldcam.evaluation.scores import Evaluation, NamedCluster
+    from fieldcam.evaluation.clusters import NamedCluster
+    from fieldcam.evaluation.scores import Evaluation
     from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.store.seasons import StoredSeason
 

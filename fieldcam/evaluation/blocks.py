@@ -1,25 +1,23 @@
 """Evaluation of a stored block against caliper measurements."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import replace
 from datetime import date
 
 from fieldcam.errors import InputError
 from fieldcam.evaluation.agreement import MIN_CLUSTERS
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+    iter_named_clusters,
+)
 from fieldcam.evaluation.notes import (
     explain_unmatched_days,
     explain_withheld_forecasts,
     explain_withheld_sizes,
     format_year_hint,
 )
-from fieldcam.evaluation.scores import (
-    Evaluation,
-    NamedCluster,
-    Timing,
-    score_results,
-    summarize_times,
-)
+from fieldcam.evaluation.scores import Evaluation, Timing, score_results, summarize_times
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
@@ -160,25 +158,6 @@ class _Forecasts:
             if error.message not in self.reasons:
                 self.reasons.append(error.message)
             return None
-
-
-def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
-    """Yield a block's clusters, with the numbers that the operator confirmed as the truth.
-
-    The tracker gets no stored numbers, because it is what is being judged.
-    """
-    for tag_id in season.clusters:
-        scans = [scan for scan in season.load_scans(tag_id) if scan.calipers is None]
-        rows = (
-            each
-            for listed in season.load_lists(tag_id).by_day.values()
-            for each in listed.fruitlets
-        )
-        names = {ref: str(each.number) for each in rows if each.is_confirmed for ref in each.refs}
-        if scans:
-            yield NamedCluster(
-                tag_id, tuple(replace(s, numbers={}, added={}) for s in scans), names
-            )
 
 
 def _describe_entered_sizes(season: Season, table: BlockRecord) -> str:

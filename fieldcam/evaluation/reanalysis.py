@@ -7,7 +7,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.evaluation.scores import NamedCluster
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+)
 from fieldcam.journal.events import CaptureEvent
 from fieldcam.store.seasons import StoredSeason, apply_corrections
 from fieldcam.tracking.tracks import View

@@ -17,23 +17,24 @@ from fieldcam.evaluation.agreement import (
     reportable_pct,
     score_sizes,
 )
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+    build_ground_truth_records,
+    get_caliper_fruit,
+)
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import (
     Association,
-    ScanInput,
     Track,
     build_block_record,
-    combine_views,
 )
 from fieldcam.types import (
     BlockRecord,
-    Detection,
     DetectionRef,
     FruitletRecord,
     Presence,
-    Sighting,
 )
 from fieldcam.types.scans import FruitletList
 
@@ -41,68 +42,6 @@ CALIPERS_S = 30.0
 """The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""
 PersistPct = Callable[[BlockRecord], float | None]
 """A function that returns a block's predicted fruit set in percent, or None."""
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class NamedCluster:
-    """A cluster whose detections are labeled with the caliper table's fruit names."""
-
-    tag_id: int
-    visits: tuple[ScanInput, ...]
-    names: Mapping[DetectionRef, str]
-    """Labels from a person or the simulator.
-
-    In a labeled capture, an unlabeled detection is none of the named fruit.
-    """
-
-    @property
-    def unnamed(self) -> int:
-        """The number of detections that have no name."""
-        views = (view for visit in self.visits for view in visit.views)
-        return sum(
-            DetectionRef(v.id, each.id) not in self.names for v in views for each in v.target
-        )
-
-    def seen_on(self, day: date) -> dict[str, list[Detection]]:
-        """Return the detections of each named fruit on one day."""
-        found: dict[str, list[Detection]] = {}
-        for view in (view for visit in self.visits if visit.day == day for view in visit.views):
-            for each in view.fruitlets:
-                if (name := self.names.get(DetectionRef(view.id, each.id))) is not None:
-                    found.setdefault(name, []).append(each)
-        return found
-
-
-def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletRecord]:
-    """Return the caliper records of one cluster by fruit name."""
-    return {f.fruitlet: f for f in calipers.fruitlets if f.tag_id == tag_id}
-
-
-def build_ground_truth_records(
-    cluster: NamedCluster, calipers: Mapping[str, FruitletRecord]
-) -> tuple[FruitletRecord, ...]:
-    """Build a cluster's camera records, matching fruitlets by their hand-assigned names.
-
-    Each visit uses the weighted mean of its views. A fruit that no capture shows is fallen if the
-    calipers say so, and otherwise not seen.
-    """
-    sightings: dict[str, dict[date, Sighting]] = {}
-    for visit in cluster.visits:
-        shown = cluster.seen_on(visit.day)
-        for name in sorted({*sightings, *shown}):
-            sightings.setdefault(name, {})[visit.day] = (
-                combine_views(shown[name])
-                if name in shown
-                else Sighting(_true_absence(calipers.get(name), visit.day))
-            )
-    return tuple(FruitletRecord(cluster.tag_id, name, days) for name, days in sightings.items())
-
-
-def _true_absence(fruit: FruitletRecord | None, day: date) -> Presence:
-    """Return FALLEN if the calipers record the fruit as fallen on `day`, else NOT_SEEN."""
-    known = None if fruit is None else fruit.sightings.get(day)
-    fallen = known is not None and known.presence is Presence.FALLEN
-    return Presence.FALLEN if fallen else Presence.NOT_SEEN
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,8 +13,10 @@ from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
 from fieldcam.errors import ExitCode, StorageError
 from fieldcam.evaluation import reanalysis
-from fieldcam.evaluation.blocks import iter_named_clusters
-from fieldcam.evaluation.scores import NamedCluster
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+    iter_named_clusters,
+)
 from fieldcam.store.store import StoreReader, open_read_only
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 

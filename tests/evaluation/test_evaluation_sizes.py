@@ -18,7 +18,10 @@ from fieldcam.evaluation.agreement import (
     pair_sizes,
     score_sizes,
 )
-from fieldcam.evaluation.scores import build_ground_truth_records, get_caliper_fruit
+from fieldcam.evaluation.clusters import (
+    build_ground_truth_records,
+    get_caliper_fruit,
+)
 from fieldcam.types import Presence
 
 NAN = float("nan")

@@ -5,11 +5,13 @@ from datetime import date
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+)
 from fieldcam.evaluation.scores import (
     NO_MATCHES,
     AssociationScore,
     FateScore,
-    NamedCluster,
     aapd,
     score_association,
     score_fates,

@@ -3,7 +3,9 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.evaluation.scores import NamedCluster
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
+)
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import BlockRecord, DetectionRef, FruitletRecord, Presence, Sighting, SizeSource
 from support.factories.clusters import FIRST_DAY, made_view, made_visit, ring
