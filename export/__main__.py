@@ -56,6 +56,7 @@ COMMANDS = {
         "evaluate.study",
         "reproduce the paper's tables on the simulated growth study",
     ),
+    "evaluate-block": ("evaluate.block", "reproduce the paper's tables on a stored block"),
     "tune-uncertainty": ("evaluate.tune_uncertainty", "fit the size uncertainty model"),
 }
 """The module and summary of each command. Modules load on demand, since many need PyTorch."""

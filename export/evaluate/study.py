@@ -13,14 +13,14 @@ from itertools import repeat
 from pathlib import Path
 from statistics import mean
 
+from export.evaluate.paper.page import render_evaluation_page
+from export.evaluate.paper.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
 from export.evaluate.study_captures import DAYS, STUDY, Job, StudySet, make_parser, to_study_date
 from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam.errors import InputError
 from fieldcam.evaluation.clusters import (
     NamedCluster,
 )
-from fieldcam.evaluation.page import render_evaluation_page
-from fieldcam.evaluation.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets

@@ -1,9 +1,8 @@
-"""`fieldcam evaluate`: a comparison of the camera's sizes and forecasts with calipers."""
+"""`fieldcam evaluate`: a comparison of the camera's sizes with calipers."""
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,17 +15,13 @@ from fieldcam.cli.arguments import (
     add_question,
     add_roles,
 )
-from fieldcam.cli.common import choose_season, load_verified_models, open_data, warn_about_gaps
-from fieldcam.cli.console import emit_either, narrate, show_progress
-from fieldcam.errors import InputError
-from fieldcam.growth.assumptions import Assumptions, Question
+from fieldcam.cli.common import choose_season, open_data, warn_about_gaps
+from fieldcam.cli.console import emit_either, narrate
+from fieldcam.growth.assumptions import Question
 
 if TYPE_CHECKING:
-    from fieldcam.evaluation.blocks import Reanalyzer
-    from fieldcam.evaluation.clusters import NamedCluster
-    from fieldcam.evaluation.scores import Evaluation
+    from fieldcam.evaluation.blocks import Comparison
     from fieldcam.spreadsheets.calipers import CaliperTable
-    from fieldcam.store.seasons import StoredSeason
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -35,7 +30,7 @@ CSV_REASON = "the table is written as CSV"
 def register(commands: Subparsers[Parser]) -> None:
     """Register the `evaluate` command."""
     parser = add_command(
-        commands, "evaluate", "compare sizes and forecasts with calipers", _run_evaluate
+        commands, "evaluate", "compare the camera's sizes with calipers", _run_evaluate
     )
     add_block(parser, "the block", required=True)
     parser.add_argument(
@@ -46,81 +41,42 @@ def register(commands: Subparsers[Parser]) -> None:
     )
     add_question(parser, Question.BLANK)
     add_roles(parser)
-    parser.add_argument(
-        "--sgbm",
-        action="store_true",
-        help="also reanalyze every photo with SGBM stereo, about 1 s each",
-    )
     parser.add_argument("--csv", type=Path, metavar="FILE", help="write the metrics as a table")
     parser.add_argument(
-        "--report", type=Path, metavar="HTML", help="write an HTML report with tables and plots"
+        "--report", type=Path, metavar="HTML", help="write an HTML report with a Bland-Altman plot"
     )
     add_json(parser)
 
 
 def _run_evaluate(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam evaluate`: compare a block with a caliper table and print the scores.
+    """Run `fieldcam evaluate`: compare a block with a caliper table and print the agreement.
 
     The `--csv` and `--report` files are also written if requested.
     """
-    from fieldcam.evaluation.blocks import evaluate_block
-    from fieldcam.evaluation.documents import evaluation_report
-    from fieldcam.evaluation.text import format_evaluation
+    from fieldcam.evaluation.blocks import compare_block
+    from fieldcam.evaluation.documents import comparison_document
+    from fieldcam.evaluation.text import format_comparison
 
     _check_targets(arguments)
     table = None if arguments.calipers is None else _read_table(arguments)
     with open_data(arguments.data) as store:
         season = choose_season(store, arguments.block)
     warn_about_gaps(season)
-    by_sgbm = _make_sgbm_reanalyzer(arguments.data, season) if arguments.sgbm else None
-    found = evaluate_block(season, table, by_sgbm)
+    found = compare_block(season, table)
     _write_files(arguments, found)
-    emit_either(arguments.json, evaluation_report(found), format_evaluation(found))
+    emit_either(arguments.json, comparison_document(found), format_comparison(found))
 
 
 def _read_table(arguments: argparse.Namespace) -> CaliperTable:
     """Read the table given with `--calipers`, which must hold named caliper sizes."""
+    from fieldcam.evaluation.blocks import read_caliper_table
     from fieldcam.report.growth_text import unread_lines
-    from fieldcam.spreadsheets.calipers import read_calipers
-    from fieldcam.types import SizeSource
 
-    answers = frozenset([Question.BLANK.answers[arguments.blank]] if arguments.blank else ())
-    table = read_calipers(
-        arguments.calipers,
-        block=arguments.block,
-        roles=dict(arguments.roles),
-        assumptions=Assumptions(answers),
-    )
-    if not table.observed.table.is_numbered:
-        raise InputError(
-            f"{arguments.calipers.name} has no fruit names. Camera and caliper sizes are"
-            " matched by name, never by size.",
-            "Fill in the `fruit` column.",
-        )
-    if table.record.source is SizeSource.CAMERA:
-        raise InputError(
-            f"{arguments.calipers.name} contains sizes measured by the camera, from"
-            " `fieldcam export wide`.",
-            "Specify a table of caliper sizes.",
-        )
+    roles = dict(arguments.roles)
+    table = read_caliper_table(arguments.calipers, arguments.block, roles, arguments.blank)
     for line in unread_lines(table.summary) if table.summary and table.summary.unread else ():
         narrate(line)
     return table
-
-
-def _make_sgbm_reanalyzer(data: Path | None, season: StoredSeason) -> Reanalyzer:
-    """Return a function that reanalyzes clusters with the SGBM stereo matcher."""
-    from fieldcam.evaluation.reanalysis import reanalyze_clusters
-    from fieldcam.types import Matcher, Settings
-    from fieldcam.vision.pipeline import Pipeline
-
-    pipeline = Pipeline.from_models(load_verified_models(data))
-
-    def reanalyze(clusters: Iterable[NamedCluster], count: int) -> Iterator[NamedCluster]:
-        found = reanalyze_clusters(season, clusters, pipeline, Settings(stereo=Matcher.SGBM))
-        return show_progress(found, count, "cluster")
-
-    return reanalyze
 
 
 def _check_targets(arguments: argparse.Namespace) -> None:
@@ -133,14 +89,14 @@ def _check_targets(arguments: argparse.Namespace) -> None:
         check_target(arguments.report, ".html", HTML_REASON)
 
 
-def _write_files(arguments: argparse.Namespace, found: Evaluation) -> None:
+def _write_files(arguments: argparse.Namespace, found: Comparison) -> None:
     from fieldcam._util.atomic import write_target
-    from fieldcam.evaluation.documents import evaluation_csv
-    from fieldcam.evaluation.page import render_evaluation_page
+    from fieldcam.evaluation.documents import comparison_csv
+    from fieldcam.evaluation.page import render_comparison_page
 
     if arguments.csv is not None:
-        write_target(arguments.csv, evaluation_csv(found).encode())
+        write_target(arguments.csv, comparison_csv(found).encode())
         narrate(f"Wrote {arguments.csv}.")
     if arguments.report is not None:
-        write_target(arguments.report, render_evaluation_page([found]).encode())
+        write_target(arguments.report, render_comparison_page(found).encode())
         narrate(f"Wrote {arguments.report}.")

@@ -1,1 +1,1 @@
-"""The camera against calipers: the figures, their plots, and their text and page."""
+"""The camera against calipers: the bias, the limits of agreement and their plot."""

@@ -1,4 +1,4 @@
-"""Agreement between camera and caliper sizes (Bland and Altman 1986; paper Table 2)."""
+"""Agreement between camera and caliper sizes (Bland and Altman 1986)."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -18,9 +18,6 @@ NORMAL95 = 1.96
 OUTLIER_Z = 3.0
 """The z-score within a visit at which a size is excluded (paper, "Fruitlet Sizing")."""
 Key = TypeVar("Key")
-MIN_CLUSTERS = 10
-"""The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
-"""
 NEARBY_DAYS = 3
 """Caliper sizes within this many days of a walk were probably meant for comparison with it."""
 
@@ -54,11 +51,6 @@ class Agreement:
 def if_reportable(figure: float | None, cases: int) -> float | None:
     """Return a statistic, or None if it is based on fewer than `MIN_CASES` cases."""
     return None if cases < MIN_CASES else figure
-
-
-def reportable_pct(right: int, cases: int) -> float | None:
-    """Return a percentage, or None if it is based on fewer than `MIN_CASES` cases."""
-    return if_reportable(100.0 * right / max(cases, 1), cases)
 
 
 def compute_agreement(camera_mm: Sequence[float], calipers_mm: Sequence[float]) -> Agreement | None:
@@ -97,27 +89,25 @@ class SizePair:
 
 @dataclass(frozen=True, slots=True)
 class SizingScore:
-    """The camera's sizing accuracy. A statistic is None if there are too few pairs."""
+    """How many fruit the camera sized, and how well its sizes agree with calipers."""
 
     measured: int
     """The number of fruit measured with calipers."""
     sized: int
     """The number of those that the camera also sized, including outliers."""
     outliers: int
-    mae_mm: float | None
-    mape_pct: float | None
-    """The mean absolute error as a percentage of the caliper size."""
-    r2: float | None
-    """The R² of a linear fit of camera on caliper sizes, as in the paper.
-
-    It ignores bias and scale.
-    """
     agreement: Agreement | None
+    """None if no fruit has both sizes."""
 
     @property
-    def sized_pct(self) -> float | None:
-        """The percentage of caliper-measured fruit that the camera sized."""
-        return reportable_pct(self.sized, self.measured)
+    def bias_mm(self) -> float | None:
+        """The bias, or None with too few pairs."""
+        return None if self.agreement is None else self.agreement.reportable_bias_mm
+
+    @property
+    def limits_mm(self) -> tuple[float, float] | None:
+        """The 95% limits of agreement, or None with too few pairs."""
+        return None if self.agreement is None else self.agreement.limits_mm
 
 
 def pair_sizes(
@@ -147,16 +137,20 @@ def score_sizes(pairs: Sequence[SizePair]) -> SizingScore:
     measured = [p for p in pairs if p.calipers_mm is not None]
     sized = [p for p in measured if p.camera_mm is not None]
     camera, calipers = get_paired_sizes(pairs)
-    errors = camera - calipers
     return SizingScore(
         len(measured),
         len(sized),
         sum(p.outlier for p in sized),
-        mae_mm=_reportable_mean(np.abs(errors)),
-        mape_pct=_reportable_mean(100.0 * np.abs(errors / calipers)),
-        r2=line_r2(calipers, camera),
-        agreement=compute_agreement(camera.tolist(), calipers.tolist()),
+        compute_agreement(camera.tolist(), calipers.tolist()),
     )
+
+
+def group_by_day(pairs: Iterable[SizePair]) -> dict[date, list[SizePair]]:
+    """Group pairs by their day, earliest first."""
+    by_day: dict[date, list[SizePair]] = {}
+    for pair in sorted(pairs, key=lambda pair: pair.day):
+        by_day.setdefault(pair.day, []).append(pair)
+    return by_day
 
 
 def get_paired_sizes(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
@@ -164,18 +158,6 @@ def get_paired_sizes(pairs: Iterable[SizePair]) -> tuple[Floats, Floats]:
     both = [(p.camera_mm, p.calipers_mm) for p in pairs if p.error_mm is not None]
     sizes = np.array(both, np.float64).reshape(-1, 2)
     return sizes[:, 0], sizes[:, 1]
-
-
-def line_r2(x: Floats, y: Floats) -> float | None:
-    """Return the R² of a linear fit of (N,) y on (N,) x."""
-    if not len(x) or np.ptp(x) == 0 or np.ptp(y) == 0:
-        return None
-    return if_reportable(float(np.corrcoef(x, y)[0, 1] ** 2), len(x))
-
-
-def _reportable_mean(errors: Floats) -> float | None:
-    """Return the mean error, or None if there are fewer than `MIN_CASES` values."""
-    return if_reportable(float(errors.mean()), len(errors)) if len(errors) else None
 
 
 def only_by_camera(pairs: Iterable[SizePair]) -> tuple[SizePair, ...]:

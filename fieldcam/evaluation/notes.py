@@ -6,7 +6,6 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.evaluation.agreement import (
     MIN_CASES,
-    MIN_CLUSTERS,
     MIN_PAIRS_FOR_LIMITS,
     SizingScore,
     find_nearby_days,
@@ -24,15 +23,6 @@ def explain_withheld_sizes(score: SizingScore) -> Iterator[str]:
         yield (
             f"The 95% limits of agreement are not reported: {shared}, and {MIN_PAIRS_FOR_LIMITS}"
             " are needed."
-        )
-
-
-def explain_withheld_forecasts(clusters: int) -> Iterator[str]:
-    """Yield a note if the camera and calipers share too few clusters to compare forecasts."""
-    if clusters < MIN_CLUSTERS:
-        yield (
-            "The camera and caliper forecasts are not compared: they have"
-            f" {format_count(clusters, 'cluster')} in common, and {MIN_CLUSTERS} are needed."
         )
 
 

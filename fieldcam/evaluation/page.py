@@ -1,4 +1,4 @@
-"""The HTML report of camera versus calipers, with the paper's figures for comparison."""
+"""The HTML report of `fieldcam evaluate`."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
@@ -10,271 +10,85 @@ from fieldcam.evaluation.agreement import (
     OUTLIER_Z,
     SizePair,
     SizingScore,
+    group_by_day,
     only_by_calipers,
     only_by_camera,
-    reportable_pct,
+    score_sizes,
 )
-from fieldcam.evaluation.plots import (
-    Sets,
-    plot_bland_altman,
-    plot_line_fits,
-    plot_size_boxes,
-    plot_size_cdfs,
-)
-from fieldcam.evaluation.scores import (
-    CALIPERS_S,
-    Evaluation,
-    FateScore,
-    ResultSetScore,
-    TrackingScore,
-    aapd,
-)
+from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.plots import plot_bland_altman
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
-from fieldcam.tracking.tracks import Association
 
 NO_VALUE = "\N{EN DASH}"
-METHOD_LABELS = {
-    Association.GEOMETRY: "matched by 3D position (fieldcam)",
-    Association.PAPER: "matched by ICP registration (paper)",
-    Association.SIZE_ORDER: "matched by size order",
-}
-PAPER_SIZES = (
-    "The paper reports these ranges over six data sets and all days: MAE 0.597–0.739 mm, MAPE"
-    " 7.9–10.2%, 84.9–95.7% of fruitlets sized, and R² 0.724–0.899."
-)
-PAPER_FORECASTS = (
-    "Averaged over six data sets, the paper reports an AAPD of 3.75 points with fruitlets"
-    " matched by name and 3.33 with automatic matching, whose precision is 92.2% and recall"
-    " 76.1%. Matching by size order gives 4.52 points, 46.1% and 43.6%. SGBM stereo gives 10.5"
-    " and 10.9 points, 83.6% and 47.6%."
-)
 METHOD = (
     "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
     " never by size. If several photos from one day size a fruit, their mean is used, weighted"
     " by the inverse of each size's variance. A size that disagrees with most of the others is left"
     " out. If a size has no standard deviation, the plain mean of all is used.",
     f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
-    " excluded from all statistics except the percentage sized.",
-    "R² is for a linear fit of camera sizes against caliper sizes, as in the paper. It"
-    " ignores bias and scale, so also check the bias and the limits of agreement.",
-    "Matching is scored between consecutive visits, for fruitlets that were sized on both."
-    " Precision is the percentage of matches that are correct. Recall is the percentage of"
-    " possible matches that were found.",
-    "Matching by name (the paper's known association) takes dropped fruit from the caliper"
-    " table. Automatic matching (the paper's end-to-end method) uses only the photos.",
-    "AAPD is the absolute difference between the camera's and the calipers' drop"
-    " rates, in percentage points.",
+    " excluded from all statistics except the count of sized fruit.",
     f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
 )
 
 
-def render_evaluation_page(found: Sequence[Evaluation]) -> str:
-    """Render the evaluation of one block, or of several data sets side by side."""
-    title = f"Camera vs. calipers: {', '.join(each.block for each in found)}"
-    parts = [element("h1", title), *map(_summary, found), *_size_sections(found)]
-    parts += [_forecast_section(found), _fate_section(found), _time_section(found)]
-    parts.append(_unmatched_section(found))
-    notes = [note for each in found for note in each.notes]
-    if refused := [note for each in found for note in each.withheld]:
-        parts.append(section("Not reported", bullet_list(refused)))
-    parts.append(section("Method", bullet_list([*METHOD, *notes])))
-    return render_page(title, parts, any(each.simulated for each in found))
-
-
-def _summary(found: Evaluation) -> Html:
-    """Return a paragraph summarizing how well a block's camera and caliper sizes agree."""
-    if not found.result_sets:
-        return element("p", f"{found.block}: no photos.", "verdict open")
-    first = found.result_sets[0]
-    score = first.all_days
-    if score.agreement is None:
-        text = f"{found.block}: no fruit was measured with both the camera and calipers."
-        return element("p", text, "verdict open")
-    bias_mm = score.agreement.reportable_bias_mm
-    text = f"{found.block}: {format_count(score.agreement.n, 'size')} compared"
-    if score.mae_mm is not None and bias_mm is not None:
-        text += f", mean absolute error {score.mae_mm:.2f} mm, bias {format_signed(bias_mm)} mm"
-    text += "."
-    points = aapd(first.tracking[0].persist_pct, found.persist_pct) if first.tracking else None
-    if points is not None:
-        text += f" The camera and caliper forecasts differ by {points:.1f} points."
-    return element("p", text, "verdict open")
-
-
-def _size_sections(found: Sequence[Evaluation]) -> Iterator[Html]:
-    """Yield the page sections with the table and plots of camera versus caliper sizes."""
-    head = ["Visit", "By calipers", "Sized", "Outliers", "MAE mm", "MAPE", "R²", "Bias mm"]
-    rows = [row for each in found for row in _size_rows(each)]
-    yield section(
-        "Sizes",
-        table([*head, "95% limits"], rows, "<>>>>>>>>"),
-        element("p", PAPER_SIZES, "quiet"),
-    )
-    sets: Sets = {each.block: each.result_sets[0].pairs for each in found if each.result_sets}
-    if any(p.error_mm is not None for pairs in sets.values() for p in pairs):
-        yield section(
-            "Distribution of sizes",
-            figure(plot_size_boxes(sets), "Crosses are means, and bars are medians."),
-            figure(
-                plot_size_cdfs(sets),
-                "Cumulative fraction of fruitlets by size. Later days have bolder lines.",
-            ),
-        )
-        yield section(
-            "Agreement",
-            *(part for name, pairs in sets.items() for part in _agreement_figures(name, pairs)),
-        )
-
-
-def _agreement_figures(name: str, pairs: Sequence[SizePair]) -> Iterator[Html]:
-    """Yield the linear fit and Bland-Altman figures, with captions that start with `name`."""
-    caption = f"{name}: the dotted line marks equality, and the solid line is the linear fit."
-    yield figure(plot_line_fits(pairs), caption)
-    yield figure(
-        plot_bland_altman(pairs), f"{name}: Bland-Altman plot of difference against mean size."
-    )
-
-
-def _size_rows(found: Evaluation) -> Iterator[list[str]]:
-    """Yield size error table rows for each result set: a title, each day and all days."""
-    for each in found.result_sets:
-        yield [f"{found.block}, {each.name}"]
-        for day, score in each.by_day.items():
-            yield _size_row(_format_date(day), score)
-        yield _size_row("all", each.all_days)
-
-
-def _size_row(visit: str, score: SizingScore) -> list[str]:
-    """Return the table cells of size error statistics for the row labeled `visit`."""
-    agreed = score.agreement
-    limits = None if agreed is None else agreed.limits_mm
-    return [
-        visit,
-        f"{score.measured:,}",
-        _format_number(score.sized_pct, 1, "%"),
-        f"{score.outliers:,}",
-        _format_number(score.mae_mm, 3),
-        _format_number(score.mape_pct, 1, "%"),
-        _format_number(score.r2, 3),
-        NO_VALUE
-        if agreed is None or agreed.reportable_bias_mm is None
-        else format_signed(agreed.bias_mm),
-        NO_VALUE if limits is None else " to ".join(map(format_signed, limits)),
-    ]
-
-
-def _forecast_section(found: Sequence[Evaluation]) -> Html:
-    """Return the page section that compares forecasts and fruitlet matching accuracy."""
-    head = ["Method", "Set", "Drop", "AAPD", "Precision", "Recall"]
-    rows = [row for each in found for row in _forecast_rows(each)]
-    return section(
-        "Forecast and association",
-        table(head, rows, "<>>>>>"),
-        element("p", PAPER_FORECASTS, "quiet"),
-    )
-
-
-def _forecast_rows(found: Evaluation) -> Iterator[list[str]]:
-    """Yield a block's forecast table rows: calipers, matched by name and each method."""
-    yield [found.block]
-    yield ["calipers", *_format_set_and_drop(found.persist_pct), "", "", ""]
-    for each in found.result_sets:
-        affix = f", {each.name}" if len(found.result_sets) > 1 else ""
-        known = aapd(each.known_persist_pct, found.persist_pct)
-        yield [
-            f"matched by name{affix}",
-            *_format_set_and_drop(each.known_persist_pct),
-            _format_number(known, 1),
-            "",
-            "",
-        ]
-        yield from (_end_to_end_row(found, run, affix) for run in each.tracking)
-
-
-def _end_to_end_row(found: Evaluation, run: TrackingScore, affix: str) -> list[str]:
-    """Return the table row for one tracking method's forecast and matching accuracy.
-
-    `affix` is appended to the method's label.
-    """
-    return [
-        f"{METHOD_LABELS[run.method]}{affix}",
-        *_format_set_and_drop(run.persist_pct),
-        _format_number(aapd(run.persist_pct, found.persist_pct), 1),
-        _format_number(run.association.precision_pct, 1, "%"),
-        _format_number(run.association.recall_pct, 1, "%"),
-    ]
-
-
-def _format_set_and_drop(pct: float | None) -> tuple[str, str]:
-    if pct is None:
-        return NO_VALUE, NO_VALUE
-    return f"{pct:.1f}%", f"{100 - pct:.1f}%"
-
-
-def _fate_section(found: Sequence[Evaluation]) -> Html:
-    """Return the section on how often missing fruitlets were classified correctly.
-
-    The two classes are fallen and still on the tree. The section is empty if there are no cases.
-    """
-    rows: list[list[str]] = []
-    for each in found:
-        for scores in each.result_sets:
-            for run in scores.tracking:
-                # The other methods do not classify missing fruitlets.
-                if run.method is Association.GEOMETRY and run.fates.cases:
-                    rows += [[f"{each.block}, {scores.name}"], *_fate_rows(run.fates)]
-    if not rows:
-        return Html("")
-    about = (
-        "This table checks the fruitlets missing from a visit's photos against the caliper table."
-    )
-    head = ["Classified as", "Cases", "Correct", "Accuracy"]
-    return section("Fallen or not seen", element("p", about, "quiet"), table(head, rows, "<>>>"))
-
-
-def _fate_rows(fates: FateScore) -> Iterator[list[str]]:
-    """Yield rows of cases, correct cases and accuracy for "fallen" and "not seen"."""
-    for label, right, wrong in (
-        ("fallen", fates.fallen, fates.fallen_but_hangs),
-        ("not seen (still on the tree)", fates.not_seen, fates.not_seen_but_fell),
-    ):
-        accuracy = reportable_pct(right, right + wrong)
-        yield [label, str(right + wrong), str(right), _format_number(accuracy, 1, "%")]
-
-
-def _time_section(found: Sequence[Evaluation]) -> Html:
-    """Return the page section on time per cluster, or empty HTML if there are no times."""
-    head = ["Time per cluster", "Clusters", "Mean", "Median", "Calipers take"]
+def render_comparison_page(found: Comparison) -> str:
+    """Render a block's bias, limits of agreement and Bland-Altman plot as an HTML document."""
+    title = f"Camera vs. calipers: {found.block}"
+    overall = score_sizes(found.pairs)
+    head = ["Visit", "By calipers", "Sized", "Outliers", "Bias mm", "95% limits"]
     rows = [
-        [
-            f"{each.block}: {what}" if len(found) > 1 else what,
-            f"{seconds.n:,}",
-            f"{seconds.mean_s:.1f} s",
-            f"{seconds.median_s:.1f} s",
-            _format_number(seconds.times_faster, 1, " times as long"),
-        ]
-        for each in found
-        for what, seconds in each.seconds.items()
+        _format_row(format_date(day), score_sizes(pairs))
+        for day, pairs in group_by_day(found.pairs).items()
     ]
-    if not rows:
-        return Html("")
-    about = (
-        f"Growers report about {CALIPERS_S:g} s per cluster with calipers. The paper's"
-        " pipeline is 6 times faster, counting only its 4.7 s of computation."
+    rows.append(_format_row("all", overall))
+    parts = [
+        element("h1", title),
+        element("p", _summarize(found.block, overall), "verdict open"),
+        section("Sizes", table(head, rows, "<>>>>>")),
+    ]
+    if overall.agreement is not None:
+        parts.append(section("Agreement", render_bland_altman(found.block, found.pairs)))
+    parts.append(
+        section("Measured by only one method", *list_unmatched(found.pairs, found.unnamed))
     )
-    return section("Speed", table(head, rows, "<>>>>"), element("p", about, "quiet"))
+    if found.withheld:
+        parts.append(section("Not reported", bullet_list(found.withheld)))
+    parts.append(section("Method", bullet_list([*METHOD, *found.notes])))
+    return render_page(title, parts, found.simulated)
 
 
-def _unmatched_section(found: Sequence[Evaluation]) -> Html:
-    """Return the section listing fruit measured by only the camera or only calipers."""
-    parts: list[Html] = []
-    for each in found:
-        for scores in each.result_sets[:1]:
-            parts += _unmatched(each.block if len(found) > 1 else "", scores)
-    return section("Measured by only one method", *parts)
+def _summarize(block: str, score: SizingScore) -> str:
+    if score.agreement is None:
+        return f"{block}: no fruit was measured with both the camera and calipers."
+    bias, limits = format_agreement_cells(score)
+    text = f"{block}: {format_count(score.agreement.n, 'size')} compared"
+    if score.bias_mm is not None:
+        text += f", bias {bias} mm"
+    if score.limits_mm is not None:
+        text += f", 95% limits of agreement {limits} mm"
+    return f"{text}."
 
 
-def _unmatched(block: str, scores: ResultSetScore) -> Iterator[Html]:
+def _format_row(visit: str, score: SizingScore) -> list[str]:
+    counts = [f"{count:,}" for count in (score.measured, score.sized, score.outliers)]
+    return [visit, *counts, *format_agreement_cells(score)]
+
+
+def format_agreement_cells(score: SizingScore) -> tuple[str, str]:
+    """Format the bias and the limits of agreement as table cells."""
+    bias = NO_VALUE if score.bias_mm is None else format_signed(score.bias_mm)
+    if score.limits_mm is None:
+        return bias, NO_VALUE
+    return bias, " to ".join(map(format_signed, score.limits_mm))
+
+
+def render_bland_altman(block: str, pairs: Sequence[SizePair]) -> Html:
+    """Return the Bland-Altman plot of a block with its caption."""
+    caption = f"{block}: Bland-Altman plot of difference against mean size."
+    return figure(plot_bland_altman(pairs), caption)
+
+
+def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> Iterator[Html]:
     """Yield HTML that counts and lists the sizes measured by only one instrument.
 
     `block` is a name to prefix to the text, or empty.
@@ -282,19 +96,18 @@ def _unmatched(block: str, scores: ResultSetScore) -> Iterator[Html]:
     sides = (
         (
             "measured with calipers but not in any photo from that day",
-            only_by_calipers(scores.pairs),
+            only_by_calipers(pairs),
         ),
         (
             "measured by the camera but not with calipers on that day",
-            only_by_camera(scores.pairs),
+            only_by_camera(pairs),
         ),
     )
     affix = f"{block}: " if block else ""
-    for what, pairs in sides:
-        yield element("p", f"{affix}{format_count(len(pairs), 'size')} {what}.")
-        yield bullet_list(_by_day(pairs))
-    unnamed = f"{affix}{format_count(scores.unnamed, 'unnamed fruitlet')} in the photos."
-    yield element("p", unnamed)
+    for what, only in sides:
+        yield element("p", f"{affix}{format_count(len(only), 'size')} {what}.")
+        yield bullet_list(_by_day(only))
+    yield element("p", f"{affix}{format_count(unnamed, 'unnamed fruitlet')} in the photos.")
 
 
 def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
@@ -302,12 +115,9 @@ def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
     for day, of_day in groupby(pairs, key=lambda pair: pair.day):
         clusters = groupby(of_day, key=lambda pair: pair.tag_id)
         names = [f"tag {tag}: {', '.join(p.fruit for p in of_tag)}" for tag, of_tag in clusters]
-        yield f"{_format_date(day)}: {'; '.join(names)}"
+        yield f"{format_date(day)}: {'; '.join(names)}"
 
 
-def _format_number(value: float | None, digits: int, unit: str = "") -> str:
-    return NO_VALUE if value is None else f"{value:.{digits}f}{unit}"
-
-
-def _format_date(day: date) -> Html:
+def format_date(day: date) -> Html:
+    """Format a date that stays on one line."""
     return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")

@@ -1,114 +1,56 @@
-"""The text output of `fieldcam evaluate`: sizes, forecasts, missing fruitlets and speed."""
+"""The text output of `fieldcam evaluate`."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from fieldcam._util.text import format_count, format_interval, format_optional, format_table
-from fieldcam.evaluation.agreement import SizingScore, only_by_calipers, only_by_camera
-from fieldcam.evaluation.scores import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
+from fieldcam.evaluation.agreement import (
+    SizePair,
+    SizingScore,
+    group_by_day,
+    only_by_calipers,
+    only_by_camera,
+    score_sizes,
+)
+from fieldcam.evaluation.blocks import Comparison
 
-CALIPER_BASELINE = f"the paper's {CALIPERS_S:.0f} s for calipers"
 
-
-def format_evaluation(found: Evaluation) -> Iterator[str]:
-    """Format an evaluation as text."""
-    yield f"Block {found.block}: camera compared with calipers."
-    if found.simulated:
-        yield "The captures are simulated, so these figures do not apply to real fruit."
-    for results in found.result_sets:
-        yield from (
-            "",
-            *_format_sizes(results),
-            "",
-            *_format_forecasts(found, results),
-            "",
+def format_comparison(found: Comparison) -> Iterator[str]:
+    """Yield the lines of a comparison: the agreement of each visit, and what was left out."""
+    visits = {str(day): pairs for day, pairs in group_by_day(found.pairs).items()}
+    visits["all"] = list(found.pairs)
+    rows = [("visit", "by calipers", "sized", "outliers", "bias mm", "95% limits mm")]
+    for visit, pairs in visits.items():
+        score = score_sizes(pairs)
+        bias, limits = format_agreement(score)
+        rows.append(
+            (visit, str(score.measured), str(score.sized), str(score.outliers), bias, limits)
         )
-        yield from _format_missing(results)
-    for what, seconds in found.seconds.items():
-        faster = seconds.times_faster
-        comparison = "" if faster is None else f"; {faster:.1f} times as fast as {CALIPER_BASELINE}"
-        yield (
-            f"Time per cluster {what}: median {seconds.median_s:.1f} s, mean"
-            f" {seconds.mean_s:.1f} s{comparison}."
-        )
+    yield from format_heading(found.block, found.simulated)
+    yield ""
+    yield from format_table(rows, "<>>>>>")
+    yield ""
+    yield from format_unmatched(found.pairs, found.unnamed)
     yield from found.withheld
     yield from found.notes
 
 
-def _format_sizes(results: ResultSetScore) -> list[str]:
-    """Format a table of camera-versus-caliper size errors, per visit and overall."""
-    rows = [
-        ("visit", "by calipers", "sized %", "outliers", "MAE mm", "MAPE %", "R2 of fit",
-         "bias mm", "95% limits mm"),
-        *(_format_size_row(str(day), score) for day, score in results.by_day.items()),
-        _format_size_row("all", results.all_days),
-    ]  # fmt: skip
-    return format_table(rows, "<>>>>>>>>")
+def format_heading(block: str, simulated: bool) -> Iterator[str]:
+    """Yield the lines that name the block, and say if it is simulated."""
+    yield f"Block {block}: camera compared with calipers."
+    if simulated:
+        yield "The captures are simulated, so these figures do not apply to real fruit."
 
 
-def _format_size_row(visit: str, score: SizingScore) -> tuple[str, ...]:
-    """Return the table cells of size error statistics for the row labeled `visit`."""
-    agreed = score.agreement
-    limits = None if agreed is None else agreed.limits_mm
-    return (
-        visit,
-        str(score.measured),
-        format_optional(score.sized_pct, ".1f"),
-        str(score.outliers),
-        format_optional(score.mae_mm, ".3f"),
-        format_optional(score.mape_pct, ".1f"),
-        format_optional(score.r2, ".3f"),
-        "-" if agreed is None else format_optional(agreed.reportable_bias_mm, "+.2f"),
-        "-" if limits is None else format_interval(limits, "+.2f"),
-    )
+def format_agreement(score: SizingScore) -> tuple[str, str]:
+    """Format the bias and the limits of agreement as table cells."""
+    limits = "-" if score.limits_mm is None else format_interval(score.limits_mm, "+.2f")
+    return format_optional(score.bias_mm, "+.2f"), limits
 
 
-def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
-    """Format a table comparing the caliper forecast with each camera tracking method's."""
-    truth_pct, known_pct = found.persist_pct, results.known_persist_pct
-    rows = [
-        ("matched by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
-        ("calipers", *_format_percentages(found.persist_pct), "", "", ""),
-        (
-            "names",
-            *_format_percentages(known_pct),
-            format_optional(aapd(known_pct, truth_pct), ".1f"),
-            "",
-            "",
-        ),
-    ]
-    rows += [
-        (
-            str(run.method),
-            *_format_percentages(run.persist_pct),
-            format_optional(aapd(run.persist_pct, truth_pct), ".1f"),
-            format_optional(run.association.precision_pct, ".1f"),
-            format_optional(run.association.recall_pct, ".1f"),
-        )
-        for run in results.tracking
-    ]
-    return format_table(rows, "<>>>>>")
-
-
-def _format_percentages(persist_pct: float | None) -> tuple[str, str]:
-    abscise_pct = None if persist_pct is None else 100.0 - persist_pct
-    return format_optional(persist_pct, ".1f"), format_optional(abscise_pct, ".1f")
-
-
-def format_fates(fates: FateScore) -> str:
-    """Format how often missing fruitlets were classified correctly."""
-    percentage = "" if fates.right_pct is None else f" ({fates.right_pct:.1f}%)"
-    cases = format_count(fates.cases, "case")
-    return f"Missing fruitlets were classified correctly in {fates.right} of {cases}{percentage}."
-
-
-def _format_missing(results: ResultSetScore) -> Iterator[str]:
-    """Yield lines about missing fruitlets and sizes that only one instrument measured."""
-    for run in results.tracking[:1]:
-        if run.fates.cases:
-            yield format_fates(run.fates)
-    one, other = only_by_calipers(results.pairs), only_by_camera(results.pairs)
-    yield (
-        f"Measured by caliper but not in any photo from that day: {format_count(len(one), 'size')}."
-    )
-    yield f"Measured by camera but not by caliper: {format_count(len(other), 'size')}."
-    yield f"The photos show {format_count(results.unnamed, 'fruitlet')} without a name."
+def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
+    """Yield the counts of sizes that only one instrument measured, and of unnamed fruitlets."""
+    by_calipers = format_count(len(only_by_calipers(pairs)), "size")
+    by_camera = format_count(len(only_by_camera(pairs)), "size")
+    yield f"Measured by caliper but not in any photo from that day: {by_calipers}."
+    yield f"Measured by camera but not by caliper: {by_camera}."
+    yield f"The photos show {format_count(unnamed, 'fruitlet')} without a name."

@@ -24,7 +24,7 @@ def broken_library(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_only_a_static_interpreter_gets_a_stand_in(
     monkeypatch: pytest.MonkeyPatch, is_shared: bool
 ) -> None:
-    links = []
+    links: list[Path] = []
 
     def start(command: tuple[str, ...], environment: dict[str, str]) -> Subprocess:
         *added, own = environment["LD_LIBRARY_PATH"].split(os.pathsep)

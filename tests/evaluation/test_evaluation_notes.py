@@ -5,11 +5,7 @@ from datetime import date
 import pytest
 
 from fieldcam.evaluation.agreement import SizePair, score_sizes
-from fieldcam.evaluation.notes import (
-    explain_unmatched_days,
-    explain_withheld_forecasts,
-    explain_withheld_sizes,
-)
+from fieldcam.evaluation.notes import explain_unmatched_days, explain_withheld_sizes
 
 DAY = date(2026, 5, 14)
 
@@ -29,9 +25,3 @@ def test_calipers_of_another_day_are_not_compared() -> None:
         "The caliper sizes from 2026-05-15 are not compared with the photos from 2026-05-14,"
         " because fruitlets grow from day to day."
     ]
-
-
-def test_forecast_comparison_is_withheld_for_few_clusters() -> None:
-    assert not list(explain_withheld_forecasts(10))
-    (note,) = explain_withheld_forecasts(1)
-    assert "they have 1 cluster in common, and 10 are needed" in note

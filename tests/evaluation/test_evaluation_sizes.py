@@ -2,17 +2,13 @@
 
 from datetime import timedelta
 
-import numpy as np
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
 from fieldcam.evaluation.agreement import (
     SizePair,
     find_nearby_days,
     get_paired_sizes,
-    line_r2,
     only_by_calipers,
     only_by_camera,
     pair_sizes,
@@ -83,28 +79,6 @@ def test_unsized_fruitlet_is_matched_but_not_sized() -> None:
     assert (score_sizes(pairs).measured, score_sizes(pairs).sized) == (2, 1)
 
 
-def test_scores_match_a_hand_calculation() -> None:
-    score = score_sizes(
-        pairs_of(5 * [(10.5, 10.0), (7.6, 8.0), (13.0, 12.5), (None, 9.0), (6.0, None)])
-    )
-    assert (score.measured, score.sized, score.outliers) == (20, 15, 0)
-    assert score.mae_mm == pytest.approx((0.5 + 0.4 + 0.5) / 3)
-    assert score.mape_pct == pytest.approx(100 * (0.05 + 0.05 + 0.04) / 3)
-    assert score.sized_pct == pytest.approx(75.0)
-    assert score.agreement is not None
-    assert score.agreement.bias_mm == pytest.approx(0.2)
-    # Sums of products about the means: Sxy = 12.1167, Sxx = 10.1667, Syy = 14.6067.
-    assert score.r2 == pytest.approx(12.11667**2 / (10.16667 * 14.60667), rel=1e-5)
-
-
-@pytest.mark.parametrize(
-    "sizes", [[], [(None, 9.0)], [(9.0, None)]], ids=["nothing", "not sized", "not measured"]
-)
-def test_empty_comparison_has_no_statistics(sizes: list[tuple[float | None, float | None]]) -> None:
-    score = score_sizes(pairs_of(sizes))
-    assert (score.mae_mm, score.mape_pct, score.r2, score.agreement) == (None,) * 4
-
-
 def test_outliers_are_per_day_and_count_only_as_sized() -> None:
     usual = {str(k): 8.0 + 0.1 * (k % 5) for k in range(40)}
     on = {day(0): usual | {"odd": 30.0}, day(4): {n: mm + 20 for n, mm in usual.items()}}
@@ -123,25 +97,7 @@ def test_outliers_are_per_day_and_count_only_as_sized() -> None:
     score = score_sizes(pairs)
     assert (score.measured, score.sized, score.outliers) == (81, 81, 1)
     assert len(get_paired_sizes(pairs)[0]) == 80
-    assert score.mae_mm is not None and score.mae_mm < 0.3
-
-
-@given(
-    st.lists(st.floats(4, 20), min_size=10, max_size=20, unique=True).filter(
-        lambda sizes: np.ptp(sizes) > 0.1
-    ),
-    st.floats(0.2, 3),
-    st.floats(-5, 5),
-)
-def test_r2_ignores_bias_and_scale(sizes: list[float], scale: float, bias: float) -> None:
-    x = np.array(sizes)
-    assert line_r2(x, scale * x + bias) == pytest.approx(1.0)
-    assert score_sizes(pairs_of([(s + 1.0, s) for s in sizes])).mae_mm == pytest.approx(1.0)
-
-
-@pytest.mark.parametrize("x", [[1.0, 2.0, 3.0], 12 * [1.0]], ids=["few points", "one size"])
-def test_r2_needs_enough_data(x: list[float]) -> None:
-    assert line_r2(np.array(x), np.arange(len(x), dtype=float)) is None
+    assert score.bias_mm == pytest.approx(0.0)
 
 
 def test_walks_on_adjacent_days_are_not_mixed() -> None:

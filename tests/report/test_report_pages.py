@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 from mapped_trees import ROWS
-from support.evaluated_block import FOUND
+from support.evaluated_block import COMPARED, FOUND
 from support.factories.blocks import Measuring, measured_block
 
+from export.evaluate.paper.page import render_evaluation_page
 from export.simulator.plan import BlockPlan
-from fieldcam.evaluation.page import render_evaluation_page
+from fieldcam.evaluation.page import render_comparison_page
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.block_forecast import BlockForecast
@@ -61,15 +62,20 @@ def test_wide_tables_label_each_cell_on_a_phone() -> None:
 
 @pytest.mark.integration
 def test_fruit_fates_use_consistent_terms() -> None:
-    for page in (growth(), render_evaluation_page([FOUND])):
+    for page in (growth(), render_comparison_page(COMPARED), render_evaluation_page([FOUND])):
         phrase = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
         assert not re.search(r"persist|abscis(?!sion\))", phrase, re.IGNORECASE)
 
 
 @pytest.mark.browser
-@pytest.mark.parametrize("name", ["growth", "evaluation"])
+@pytest.mark.parametrize("name", ["growth", "comparison", "evaluation"])
 def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
-    page = growth() if name == "growth" else render_evaluation_page([FOUND])
+    if name == "growth":
+        page = growth()
+    elif name == "comparison":
+        page = render_comparison_page(COMPARED)
+    else:
+        page = render_evaluation_page([FOUND])
     (tmp_path / "page.html").write_text(page, encoding="utf-8")
     frame = tmp_path / "frame.html"
     frame.write_text(

@@ -13,7 +13,7 @@ import fieldcam
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import InputError
-from fieldcam.evaluation.blocks import evaluate_block
+from fieldcam.evaluation.blocks import compare_block
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal.events import BlockCreated, Calipered
@@ -204,11 +204,11 @@ def test_evaluate_uses_the_entered_sizes_without_a_file(made: StoredWalk) -> Non
     for tag_id in made.tags:
         made.accept(visit.id, tag_id)
     with pytest.raises(InputError):
-        evaluate_block(made.season)
+        compare_block(made.season)
     apply(visit, do(go_to, 11))
     for _ in made.tags:
         enter(visit, [size_mm + 0.25 for size_mm in FIRST_MM])
-    pairs = evaluate_block(made.season).result_sets[0].pairs
+    pairs = compare_block(made.season).pairs
     assert len(pairs) == 20
     assert {
         each.calipers_mm - each.camera_mm for each in pairs if each.calipers_mm and each.camera_mm

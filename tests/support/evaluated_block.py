@@ -1,7 +1,13 @@
-"""A sample evaluation for report tests."""
+"""A sample evaluation for report tests, and the command that makes one."""
 
-from fieldcam.evaluation.scores import Evaluation, score_results, summarize_times
+import sys
+from unittest.mock import patch
+
+from export.__main__ import main
+from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
+from fieldcam.evaluation.blocks import Comparison
 from fieldcam.types import BlockRecord, SizeSource
+from support.cli import Capture
 from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
 
 
@@ -27,3 +33,13 @@ def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -
 
 
 FOUND = evaluated()
+COMPARED = Comparison("North", caliper_block([]), FOUND.result_sets[0].pairs, unnamed=8)
+"""The same sizes, as `fieldcam evaluate` compares them."""
+
+
+def run_evaluate_block(capsys: Capture, *arguments: object) -> tuple[int, str, str]:
+    """Run `python -m export evaluate-block`, and return its status, stdout and stderr."""
+    with patch.object(sys, "argv", ["export", "evaluate-block", *map(str, arguments)]):
+        code = main()
+    out, err = capsys.readouterr()
+    return code, out, err

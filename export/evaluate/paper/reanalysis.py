@@ -1,7 +1,4 @@
-"""In-memory reanalysis of a block's captures with other settings, for comparison.
-
-The UI process must not import this module, because it loads the networks.
-"""
+"""In-memory reanalysis of a block's captures with other settings, for comparison."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace

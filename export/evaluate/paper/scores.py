@@ -9,14 +9,8 @@ from itertools import pairwise
 from operator import add
 from statistics import mean, median
 
-from fieldcam.evaluation.agreement import (
-    SizePair,
-    SizingScore,
-    if_reportable,
-    pair_sizes,
-    reportable_pct,
-    score_sizes,
-)
+from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
+from fieldcam.evaluation.agreement import SizePair, group_by_day, if_reportable, pair_sizes
 from fieldcam.evaluation.clusters import (
     NamedCluster,
     build_ground_truth_records,
@@ -206,8 +200,8 @@ class ResultSetScore:
     name: str
     """A label, such as the stereo matcher."""
     pairs: tuple[SizePair, ...]
-    by_day: Mapping[date, SizingScore]
-    all_days: SizingScore
+    by_day: Mapping[date, SizeErrors]
+    all_days: SizeErrors
     unnamed: int
     """The number of target fruitlets that have no name in their capture."""
     known_persist_pct: float | None
@@ -271,12 +265,11 @@ def score_results(
             run.add(cluster, fruit)
     pairs = pair_sizes(known, calipers.fruitlets)
     block = replace(build_block_record(calipers.name, visited), fruitlets=tuple(known))
-    days = sorted({pair.day for pair in pairs})
     return ResultSetScore(
         name,
         pairs,
-        {day: score_sizes([p for p in pairs if p.day == day]) for day in days},
-        score_sizes(pairs),
+        {day: compute_size_errors(of_day) for day, of_day in group_by_day(pairs).items()},
+        compute_size_errors(pairs),
         unnamed,
         persist_pct(block),
         tuple(run.score(calipers.name, persist_pct) for run in runs),

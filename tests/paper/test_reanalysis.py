@@ -7,12 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.cli import Capture, run
+from support.cli import Capture
+from support.evaluated_block import run_evaluate_block
 from support.factories.clusters import made_view, ring
 from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 
+from export.evaluate.paper import reanalysis
 from fieldcam.errors import ExitCode, StorageError
-from fieldcam.evaluation import reanalysis
 from fieldcam.evaluation.clusters import (
     NamedCluster,
     iter_named_clusters,
@@ -99,8 +100,8 @@ def test_captures_with_corrupt_files_are_skipped(
 def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "walked")
     table = caliper_table(tmp_path / "calipers.csv")
-    command = ("evaluate", "--data", field, "--block", "North", "--calipers", table)
-    code, out, _ = run(capsys, *command, "--sgbm", "--json")
+    command = ("--data", field, "--block", "North", "--calipers", table)
+    code, out, _ = run_evaluate_block(capsys, *command, "--sgbm", "--json")
     assert code == ExitCode.OK
     first, second = json.loads(out)["result_sets"]
     assert (first["name"], second["name"]) == ("stored results", "reanalyzed with SGBM")

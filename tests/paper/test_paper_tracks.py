@@ -5,10 +5,7 @@ from datetime import date
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.evaluation.clusters import (
-    NamedCluster,
-)
-from fieldcam.evaluation.scores import (
+from export.evaluate.paper.scores import (
     NO_MATCHES,
     AssociationScore,
     FateScore,
@@ -17,6 +14,9 @@ from fieldcam.evaluation.scores import (
     score_fates,
     score_results,
     summarize_times,
+)
+from fieldcam.evaluation.clusters import (
+    NamedCluster,
 )
 from fieldcam.tracking.tracks import Association, Track, TrackedVisit
 from fieldcam.types import BlockRecord, DetectionRef, Presence, Sighting

@@ -1,0 +1,119 @@
+"""The JSON and CSV output of `python -m export evaluate-block`."""
+
+from collections.abc import Iterator
+from dataclasses import asdict
+
+from export.evaluate.paper.scores import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
+from export.evaluate.paper.sizes import SizeErrors
+from fieldcam.evaluation.documents import (
+    ALL_DAYS,
+    CsvRow,
+    flatten_measures,
+    flatten_sizes,
+    format_measures,
+    pairs_document,
+    score_document,
+)
+from fieldcam.io.output import Json, round_optional
+
+SCHEMA_VERSION = 2
+
+
+def evaluation_report(found: Evaluation) -> Json:
+    """Return the document that `--json` prints, rounded to meaningful precision.
+
+    `r2` is for a linear fit of camera on caliper sizes, as in the paper. Differences are camera
+    minus calipers.
+    """
+    return {
+        "schema": SCHEMA_VERSION,
+        "block": found.block,
+        "simulated": found.simulated,
+        "notes": list(found.notes),
+        "refused": list(found.withheld),
+        "calipers": _forecast(found.persist_pct),
+        "result_sets": [_result_set(each, found.persist_pct) for each in found.result_sets],
+        "seconds_per_cluster": {what: _timing(each) for what, each in found.seconds.items()},
+    }
+
+
+def evaluation_csv(found: Evaluation) -> str:
+    """Return the same statistics as CSV, one per row, omitting unknown ones."""
+    return format_measures(found.block, _csv_rows(evaluation_report(found)))
+
+
+def _csv_rows(document: Json) -> Iterator[CsvRow]:
+    yield from flatten_measures("calipers", "", "", document["calipers"])
+    for each in document["result_sets"]:
+        yield from flatten_sizes(each)
+        yield from flatten_measures(each["name"], "", "known", each["known_association"])
+        for run in each["end_to_end"]:
+            method, figures = run["method"], {k: v for k, v in run.items() if k != "method"}
+            yield from flatten_measures(each["name"], "", method, figures)
+    for what, seconds in document["seconds_per_cluster"].items():
+        yield from flatten_measures(what, "", "", seconds)
+
+
+def _result_set(found: ResultSetScore, truth_pct: float | None) -> Json:
+    """Convert one set of camera results to JSON: size errors, forecasts and size pairs.
+
+    `truth_pct` is the fruit set predicted from the caliper sizes.
+    """
+    days = {day.isoformat(): _sizing(score) for day, score in found.by_day.items()}
+    return {
+        "name": found.name,
+        "sizes": days | {ALL_DAYS: _sizing(found.all_days)},
+        "known_association": _scored_forecast(found.known_persist_pct, truth_pct),
+        "end_to_end": [_tracking(each, truth_pct) for each in found.tracking],
+        **pairs_document(found.pairs, found.unnamed),
+    }
+
+
+def _sizing(score: SizeErrors) -> Json:
+    """Convert camera-versus-caliper size error statistics to JSON."""
+    return score_document(score) | {
+        "sized_pct": round_optional(score.sized_pct, 2),
+        "mae_mm": round_optional(score.mae_mm, 4),
+        "mape_pct": round_optional(score.mape_pct, 3),
+        "r2": round_optional(score.r2, 4),
+    }
+
+
+def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
+    """Convert one tracking method's matching accuracy and forecast to JSON.
+
+    `truth_pct` is the fruit set predicted from the caliper sizes.
+    """
+    matches, fates = run.association, run.fates
+    rates = {
+        "precision_pct": round_optional(matches.precision_pct, 2),
+        "recall_pct": round_optional(matches.recall_pct, 2),
+    }
+    return {
+        "method": run.method.value,
+        "association": asdict(matches) | rates,
+        "fates": asdict(fates) | {"right_pct": round_optional(fates.right_pct, 2)},
+        **_scored_forecast(run.persist_pct, truth_pct),
+    }
+
+
+def _scored_forecast(persist_pct: float | None, truth_pct: float | None) -> Json:
+    return _forecast(persist_pct) | {"aapd_pct": round_optional(aapd(persist_pct, truth_pct), 2)}
+
+
+def _forecast(persist_pct: float | None) -> Json:
+    abscise_pct = None if persist_pct is None else 100.0 - persist_pct
+    return {
+        "persist_pct": round_optional(persist_pct, 2),
+        "abscise_pct": round_optional(abscise_pct, 2),
+    }
+
+
+def _timing(found: Timing) -> Json:
+    """Convert the statistics of time spent per cluster to JSON."""
+    return {
+        "clusters": found.n,
+        "mean_s": round(found.mean_s, 2),
+        "median_s": round(found.median_s, 2),
+        "times_faster_than_calipers": round_optional(found.times_faster, 1),
+    }

@@ -1,0 +1,45 @@
+"""The comparison with calipers as text, JSON, CSV and a page."""
+
+from dataclasses import replace
+
+import pytest
+from support.factories.evaluation import caliper_block, day
+from support.html import extract_page_text
+
+from fieldcam.evaluation.agreement import SizePair
+from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.documents import comparison_csv, comparison_document
+from fieldcam.evaluation.page import render_comparison_page
+from fieldcam.evaluation.text import format_comparison
+
+PAIRS = [SizePair(17, str(k), day(0), 9.1 + k % 2 * 0.2, 9.0, True) for k in range(20)]
+"""Differences of 0.1 and 0.3 mm, whose mean is 0.2 mm and standard deviation 0.1026 mm."""
+HIDDEN = SizePair(18, "z", day(4), None, 7.0, False)
+FOUND = Comparison("North", caliper_block([]), (*PAIRS, HIDDEN), unnamed=3)
+
+
+def test_text_json_and_csv_have_bias_and_limits() -> None:
+    (line,) = (line for line in format_comparison(FOUND) if line.startswith("all"))
+    assert line.split()[:5] == ["all", "21", "20", "0", "+0.20"]
+    assert line.endswith("+0.40")
+    (results,) = comparison_document(FOUND)["result_sets"]
+    assert results["sizes"]["all"]["limits95_mm"] == [-0.0011, 0.4011]
+    assert results["sizes"][str(day(4))]["bias_mm"] is None
+    assert results["only_by_calipers"] == [{"date": str(day(4)), "tag": 18, "fruit": "z"}]
+    assert "North,stored results,all,,limits95_mm_high,0.4011" in comparison_csv(FOUND)
+
+
+@pytest.mark.integration
+def test_page_has_the_agreement_its_plot_and_its_method() -> None:
+    page = render_comparison_page(FOUND)
+    text = extract_page_text(page)
+    assert "20 sizes compared, bias +0.20 mm, 95% limits of agreement" in text
+    assert "tag 18: z" in text
+    assert "their mean is used, weighted by the inverse" in text
+    assert page.count("<svg") == 1
+
+
+def test_page_without_pairs_has_no_plot() -> None:
+    page = render_comparison_page(replace(FOUND, pairs=(HIDDEN,), withheld=("Too few.",)))
+    assert "<svg" not in page
+    assert "Too few." in extract_page_text(page)
