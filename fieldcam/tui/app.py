@@ -1,8 +1,8 @@
-"""The main app, which owns the walk, its latest state and the log, and opens the screens."""
+"""The main app, which owns the walk and its latest state, and opens the screens."""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import date, datetime
+from datetime import date
 from pathlib import Path
 from typing import ClassVar
 
@@ -43,7 +43,6 @@ from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
 from fieldcam.tui.screens.growth_screen import GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
-from fieldcam.tui.screens.log_screen import LogScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
@@ -54,10 +53,9 @@ from fieldcam.tui.widgets.basic import PlainScrollBar
 from fieldcam.types import EntryId
 from fieldcam.vision.model_registry import Models
 
-LOG_LINES = 500
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
-WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "log", "restart_analysis")
+WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_analysis")
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
@@ -120,12 +118,11 @@ class NavigationGuard:
 class NavigationApp(BaseApp[None]):
     """The base of the app, which opens screens over a walk that its subclass manages."""
 
-    def __init__(self, appearance: Appearance, models: Models | None, lines: Iterable[str]) -> None:
+    def __init__(self, appearance: Appearance, models: Models | None) -> None:
         super().__init__(appearance)
         self._models = models
         self.walk: Walk | None = None
         self.state: WalkState | None = None
-        self.log_lines: deque[str] = deque(lines, maxlen=LOG_LINES)
         self._answers: dict[EntryId, Assumptions] = {}
         """The answers on the Growth screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
@@ -185,10 +182,6 @@ class NavigationApp(BaseApp[None]):
         """Open the Device screen."""
         self.open_page(lambda walk, state: DeviceScreen(walk, state, self._models))
 
-    def action_log(self) -> None:
-        """Open the Log screen."""
-        self.open_page(lambda walk, state: LogScreen(walk, state, self.log_lines))
-
     def action_help(self) -> None:
         """Show the purpose and keys of the current screen."""
         screen = self.screen
@@ -243,7 +236,6 @@ class FieldcamApp(NavigationApp):
             bind_to_menu("Device", "device", "Device: camera, disk, sync"),
             bind_to_menu("Sound", "mute", "Sound on, off"),
             bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
-            bind_to_menu("Log", "log", "Log: events of this walk"),
             bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
             Binding(
                 "question_mark",
@@ -269,10 +261,11 @@ class FieldcamApp(NavigationApp):
     ) -> None:
         """Create the app.
 
-        `lines` are the initial log messages, and `extra_commands` are added to the palette. With
+        `lines` are shown at the start, and `extra_commands` are added to the palette. With
         `setup`, `start` creates the walk for its current visit.
         """
-        super().__init__(appearance, models, lines)
+        super().__init__(appearance, models)
+        self._lines = tuple(lines)
         self._start, self._setup = start, setup
         self._walk_key: tuple[EntryId | None, float | None] = (None, None)
         self.sound: Sound = Silence() if sound is None else sound
@@ -308,8 +301,8 @@ class FieldcamApp(NavigationApp):
             )
             if self._setup.block is not None and not self.opens_on_setup:
                 self.action_walk()
-        if self.log_lines:
-            self.push_screen(NoticeDialog(self.log_lines))
+        if self._lines:
+            self.push_screen(NoticeDialog(self._lines))
         self._start_systemd_timers()
 
     def _handle_walk_message(self, event: messages.Message) -> None:
@@ -527,14 +520,11 @@ class FieldcamApp(NavigationApp):
         self._show_warnings()
 
     def _announce(self, notice: Notice) -> None:
-        """Log a notice, play its sound and show it on all open screens."""
-        self.log_lines.append(
-            f"{datetime.now():%H:%M:%S} {'✗' if notice.bad else ' '} {notice.text}"
-        )
+        """Play a notice's sound, and show it on all open screens."""
         if notice.tune is not None:
             self.play(notice.tune)
         for screen in self.mounted_screens:
-            if not notice.is_routine or isinstance(screen, WalkScreen | LogScreen):
+            if not notice.is_routine or isinstance(screen, WalkScreen):
                 screen.show_notice(notice)
 
 

@@ -17,7 +17,6 @@ APP_COMMANDS = (
     ("Report", "Write the block's printable report", "report"),
     ("Device", "Camera, networks, disk, battery, analysis", "device"),
     ("Setup", "Operator, block, trees, sprays, route", "set_up"),
-    ("Log", "Events of this walk", "log"),
     ("Help", "Keys on this screen", "help"),
     ("Theme: day or night", "Switch colors", "switch_theme"),
     ("Sound: on or off", "Tones and speech", "mute"),

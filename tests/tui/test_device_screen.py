@@ -41,7 +41,7 @@ def state(tmp_path: Path) -> Iterator[WalkState]:
 def test_screens_replace_each_other_and_close_by_their_own_key(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        for key, name in [*NAMES.items(), ("l", "Log"), ("l", "Walk")]:
+        for key, name in [*NAMES.items(), ("i", "Walk")]:
             await driven.press(key)
             assert driven.title == name
         for key, name in NAMES.items():

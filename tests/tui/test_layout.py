@@ -40,7 +40,6 @@ SCREENS = {
     "v": "Cluster",
     "g": "Growth",
     "i": "Device",
-    "l": "Log",
     "m": "Calipers",
     "z": "Photo",
 }

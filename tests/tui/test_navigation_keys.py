@@ -23,7 +23,7 @@ from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
 NO_IMAGES = Appearance(ImageStyle.NONE)
-PATHS = ("", "o", "v", "g", "i", "l", "e")
+PATHS = ("", "o", "v", "g", "i", "e")
 """The keys that lead from the Walk screen to each screen."""
 
 

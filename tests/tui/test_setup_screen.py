@@ -94,7 +94,7 @@ def test_settings_are_shown(north: WalkSetup) -> None:
 
 def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.press("o", "l", "escape")
+        await driven.press("o", "i", "escape")
         assert "Choose or create a block first." in driven.text
         await choose(driven, Subject.OPERATOR)
         await driven.type("Ana")
@@ -421,7 +421,7 @@ async def click(driven: AppDriver, label: str) -> None:
 def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        for keys in ("", "o", "l"):
+        for keys in ("", "o", "i"):
             await driven.press(*keys, "e")
             assert "Only the block is required." in driven.text
             await driven.press("e")
@@ -609,9 +609,6 @@ def test_startup_check_findings_are_shown_first(north: WalkSetup) -> None:
         assert all(sentence in driven.text for sentence in found)
         await driven.press("space")
         assert isinstance(driven.app.screen, WalkScreen)
-        await driven.send(AIM)
-        await driven.press("l")
-        assert all(sentence in driven.text for sentence in found)
 
     assert drive(SMALL, script, setup=north, lines=found).walk.asked == []
 

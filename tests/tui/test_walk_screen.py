@@ -26,8 +26,6 @@ from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
     ConfirmationRequested,
-    Done,
-    Refused,
     Saved,
     StorageFailed,
     VerdictReady,
@@ -57,17 +55,6 @@ from fieldcam.types.state import CameraState
 
 pytestmark = pytest.mark.integration
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Exposure(PixelFormat.RGB8, START))
-
-
-def test_log_screen() -> None:
-    async def script(driven: AppDriver) -> None:
-        await driven.send(Done("Tag 11 accepted."), Refused("Not now."), AIM)
-        await driven.press("l")
-        assert re.fullmatch(
-            r"[\d:]{8} Tag 11 accepted\. [\d:]{8} ✗ Not now\.", driven.read("#lines")
-        )
-
-    drive(SMALL, script)
 
 
 def test_top_bar_names_only_what_is_unusual() -> None:
@@ -269,7 +256,7 @@ def test_covered_screen_does_not_repaint_the_top_one(monkeypatch: pytest.MonkeyP
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
         walk_screen = driven.app.screen
-        await driven.press("l")
+        await driven.press("i")
         repaints: list[object] = []
         with monkeypatch.context() as patch:
             patch.setattr(driven.app.screen, "refresh", lambda *_, **__: repaints.append(None))

@@ -21,7 +21,7 @@ class Notice:
     unsaved: bool = False
     """Whether something could not be written."""
     is_routine: bool = False
-    """Whether it is only logged, because the band says the same."""
+    """Whether the band says the same, so that it needs no line of its own."""
 
 
 def to_notice(event: messages.Message) -> Notice | None:
