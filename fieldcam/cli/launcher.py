@@ -38,17 +38,14 @@ def open_app(data: Path | None, parser: Parser) -> None:
 
 
 def _run_app_or_demo(data: Path | None, parser: Parser) -> None:
-    """Launch the terminal app with a callback that lets it start `fieldcam demo`."""
+    """Run the app, and then `fieldcam demo` if the user chose it."""
     from fieldcam.tui.launch import launch_app
 
     path = resolve_data_path(data)
-
-    def demo() -> None:
+    if launch_app(path, *_try_load_models(data)):
         chosen = parser.parse_args(["demo"])
         chosen.data = None if data is None else get_demo_path(path)
         chosen.handler(chosen)
-
-    launch_app(path, partial(_try_load_models, data), demo)
 
 
 def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:

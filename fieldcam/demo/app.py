@@ -99,6 +99,9 @@ class DemoApp(FieldcamApp):
         self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
 
+    def warn(self, text: str) -> None:
+        """Say nothing, because a demo depends neither on sound nor on staying awake."""
+
     def _begin_walk(self) -> None:
         self.opens_on_advice, self._is_changing = self._is_over, False
         super()._begin_walk()
@@ -197,7 +200,7 @@ def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
         run = DemoRun(store, networks)
         run.resume_season() if is_season else run.begin(0)
         create = partial(DemoApp, run, is_season)
-        run_app(run.start_walk, lines, (), find_models(networks), run.setup, create=create)
+        run_app(run.start_walk, lines, find_models(networks), run.setup, create=create)
 
 
 def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:

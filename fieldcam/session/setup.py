@@ -207,6 +207,11 @@ class WalkSetup:
             self.block, self.visit = found.id, None
         return f"Block {name}."
 
+    def leave_block(self) -> None:
+        """Choose no block, as at the start."""
+        self.block = None
+        self.visit = None
+
     def create_block(self, name: str, orchard: str = "", variety: str = "", season: int = 0) -> str:
         """Create a block, switch to it and return a status message.
 

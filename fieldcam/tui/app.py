@@ -1,21 +1,21 @@
-"""The main app, which owns the walk and its latest state, and opens the screens."""
+"""The app, which opens on the Start screen or a walk, and owns that walk and its screens."""
 
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from datetime import date
 from pathlib import Path
 from typing import ClassVar
 
 from textual import work
-from textual.app import App, SystemCommand
-from textual.binding import ActiveBinding, Binding, BindingType
+from textual.app import SystemCommand
+from textual.binding import Binding, BindingType
 from textual.command import CommandPalette
 from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 
 from fieldcam._util.systemd import ServiceManager, ServiceState, pop_unit_messages
 from fieldcam.dataset.forecast import write_block_report
-from fieldcam.errors import StorageError
+from fieldcam.errors import FieldcamError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.session import messages
 from fieldcam.session.interface import Walk
@@ -26,16 +26,17 @@ from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
 from fieldcam.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts, WalkQuestion
+from fieldcam.tui.home import Home, StartWalk
 from fieldcam.tui.keys import (
     SHUTTER_KEYS_VARIABLE,
     bind_to_menu,
-    format_key,
     join_shutter_keys,
     list_key_commands,
     make_configurable,
     set_key_labels,
 )
-from fieldcam.tui.palette import ExtraCommand, iter_palette_commands
+from fieldcam.tui.navigation_guard import NavigationGuard
+from fieldcam.tui.palette import iter_palette_commands
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.base import FullScreen, Page
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
@@ -45,6 +46,7 @@ from fieldcam.tui.screens.growth_screen import GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
+from fieldcam.tui.screens.start_screen import StartScreen, Task
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Silence, Sound, Tune
 from fieldcam.tui.text.notices import Notice, to_notice
@@ -56,79 +58,214 @@ from fieldcam.vision.model_registry import Models
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
 WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_analysis")
+CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute", "start")
+BLOCK_ACTIONS = ("end", "set_up")
+"""The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
 ScrollBar.renderer = PlainScrollBar
 
 
-class NavigationGuard:
-    """A guard that asks before the key that opened a screen runs one of its `DATA_ACTIONS`.
+class FieldcamApp(BaseApp[None]):
+    """The app, for the camera, for calipers and for spreadsheets."""
 
-    Screens reuse keys: Enter goes from the route to the Walk screen and finishes a scan there.
-    Custom keys add more such pairs. A key that bounces, or is pressed again to go back, must not
-    change data unnoticed.
-    """
+    opens_on_advice = False
+    """Whether the Growth screen opens as soon as a walk has started."""
+    BINDINGS: ClassVar[list[BindingType]] = [
+        *make_configurable(
+            Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
+            Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
+            bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
+            bind_to_menu("Device", "device", "Device: camera, disk, sync"),
+            bind_to_menu("Sound", "mute", "Sound on, off"),
+            bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
+            bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
+            Binding(
+                "question_mark",
+                "help",
+                "Help",
+                key_display="?",
+                tooltip="Help: keys on this screen",
+            ),
+        ),
+        Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
+        Binding("ctrl+q", "quit", "Quit", show=False, priority=True),
+    ]
 
-    def __init__(self, app: App[None]) -> None:
-        self._app = app
-        self._last_press: tuple[FullScreen, str] | None = None
-        self._opening_key: str | None = None
+    def __init__(
+        self,
+        start: StartWalk,
+        sound: Sound | None = None,
+        lines: Iterable[str] = (),
+        models: Models | None = None,
+        appearance: Appearance = DEFAULT_APPEARANCE,
+        setup: WalkSetup | None = None,
+        home: Home | None = None,
+    ) -> None:
+        """Create the app.
 
-    def intercept(self, key: str) -> bool:
-        """Record a key press, and return True if it was held back to ask for confirmation.
-
-        This happens when the key that just opened a screen is pressed again and would change data
-        on that screen.
+        Args:
+            start: Starts a walk with the camera. With `setup`, it is that of the current visit.
+            sound: Plays the tunes, or None for silence.
+            lines: Messages to show first.
+            models: The networks that the Device screen names.
+            appearance: What the terminal can display.
+            setup: The choice of the block, or None if the app has only one walk.
+            home: What the Start screen needs, or None if the app has none. It needs `setup`.
         """
-        screen = self._app.screen
-        if not isinstance(screen, FullScreen):
-            return False
-        if self._last_press is not None and self._last_press[0] is not screen:
-            self._opening_key = self._last_press[1]
-        self._last_press = screen, key
-        if key != self._opening_key:
-            return False
-        active = screen.active_bindings.get(key)
-        if active is None or not screen.is_data_action(active.binding.action):
-            return False
-        self._ask(active)
-        return True
-
-    def reset(self) -> None:
-        """Let all keys act directly until a key opens another screen."""
-        self._last_press = self._opening_key = None
-
-    def _ask(self, active: ActiveBinding) -> None:
-        """Ask whether to run a key binding's action, and run it if confirmed."""
-        binding = active.binding
-
-        def run_if_confirmed(confirmed: bool | None) -> None:
-            if confirmed:
-                self.reset()
-                self._app.call_later(self._app.run_action, binding.action, active.node)
-
-        question = (
-            f"{binding.tooltip or binding.description}?\nYou pressed {format_key(binding.key)} to"
-            " open this screen, but here that key changes data."
-        )
-        self._app.push_screen(ConfirmDialog(question), run_if_confirmed)
-
-
-class NavigationApp(BaseApp[None]):
-    """The base of the app, which opens screens over a walk that its subclass manages."""
-
-    def __init__(self, appearance: Appearance, models: Models | None) -> None:
         super().__init__(appearance)
+        self._start = start
+        self._lines = tuple(lines)
         self._models = models
+        self._setup = setup
+        self._home = home
+        self.has_camera = home is None or home.opens_with_camera
+        self.equip: Callable[[bool], None] = lambda has_camera: None
+        """Prepares the computer for work with or without the camera."""
+        self.wants_demo = False
+        """Whether the user left the app to see the demo."""
         self.walk: Walk | None = None
         self.state: WalkState | None = None
+        self.base_page: Page | None = None
+        """The screen under all others during a walk."""
+        self._is_closing_walk = False
         self._answers: dict[EntryId, Assumptions] = {}
         """The answers on the Growth screen by block. They may not hold for the next visit."""
         self.navigation_guard = NavigationGuard(self)
         self.shutter_keys = join_shutter_keys()
-        self.base_page: Page | None = None
-        """The screen under all others during a walk."""
+        self._walk_key: tuple[EntryId | None, float | None] = (None, None)
+        self.sound: Sound = Silence() if sound is None else sound
+        self.manager = ServiceManager()
+        self.custom_keymap: Mapping[str, str] = {}
+        """The custom keys by command."""
+        self._confirmations = Confirmations(self, self._announce)
+        self._date_prompts = (
+            None if setup is None else DatePrompts(self, setup, self._open_visit, self._announce)
+        )
+        self._first_notice: Notice | None = None
+        """The first message of the next walk."""
+        self._warnings: deque[str] = deque()
+        self._frame: messages.Previewed | None = None
+        """The newest live frame that is not shown yet."""
+
+    def on_mount(self) -> None:
+        """Set up the keys and timers, then open the Start screen, the walk or its setup."""
+        if self._date_prompts is not None:
+            self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
+        # The footer lists remapped keys last, so all are remapped in order to keep their order.
+        defaults = {each.id: each.key for each in WALK_BINDINGS if each.id}
+        self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
+        self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
+        set_key_labels(WALK_BINDINGS, self.custom_keymap)
+        self.equip(self.has_camera)
+        if self.has_camera:
+            self._open_block()
+        else:
+            self._show_start()
+        if self._lines:
+            self.push_screen(NoticeDialog(self._lines))
+        self._start_systemd_timers()
+
+    def _show_start(self) -> None:
+        """Replace all screens with the Start screen. The walk, if any, must be closed."""
+        assert self._home is not None and self._setup is not None
+        self.walk = self.state = self.base_page = None
+        self._setup.leave_block()
+        self._use_camera(False)
+        self._close_screens()
+        self.push_screen(StartScreen(self._home.data, self._home.today))
+
+    def on_start_screen_chosen(self, event: StartScreen.Chosen) -> None:
+        """Leave the Start screen for the task that was chosen."""
+        assert self._setup is not None
+        if event.task is Task.DEMO:
+            self.wants_demo = True
+            self.exit()
+            return
+        try:
+            if event.task is Task.CAMERA:
+                self._setup.resume()
+            else:
+                self._setup.resume_operator()
+            if event.block is not None:
+                self._setup.choose_block(event.block)
+        except FieldcamError as error:
+            self._announce(Notice(str(error), bad=True))
+            return
+        self._use_camera(event.task is Task.CAMERA)
+        self.opens_on_advice = event.task is Task.ADVICE
+        self.navigation_guard.reset()
+        self._close_screens()
+        if event.task is Task.SET_UP:
+            self._push_setup(Subject.BLOCK if event.block is None else None)
+        else:
+            self._open_block()
+
+    def _use_camera(self, has_camera: bool) -> None:
+        """Work with or without the camera, also after the next start."""
+        assert self._home is not None
+        self._home.remember_camera(has_camera)
+        if has_camera != self.has_camera:
+            self.has_camera = has_camera
+            self.equip(has_camera)
+
+    def _open_block(self) -> None:
+        """Start the walk of the chosen block, by way of the Setup screen if no visit is open."""
+        if self._setup is None or self._setup.visit is not None:
+            self._begin_walk()
+            return
+        self._push_setup()
+        if self._setup.block is not None:
+            self.action_walk()
+
+    def _push_setup(self, ask: Subject | None = None) -> None:
+        assert self._setup is not None
+        hidden = frozenset[Subject]() if self.has_camera else frozenset({Subject.TAGS})
+        self.push_screen(SetUpScreen(self._setup, self._post_walk_message, ask, hidden))
+
+    def _close_screens(self) -> None:
+        while len(self.screen_stack) > 1:
+            self.pop_screen()
+
+    def _handle_walk_message(self, event: messages.Message) -> None:
+        """Handle a walk event in the UI thread by showing a state, question or notice.
+
+        A WalkCrashed event raises its error.
+        """
+        if isinstance(event, messages.WalkCrashed):
+            raise event.error  # This ends the app. The next start resumes the walk.
+        if isinstance(event, messages.CameraFailed) and not self.has_camera:
+            return
+        if isinstance(event, messages.Changed):
+            self._show_state(event.state)
+        elif isinstance(event, messages.ConfirmationRequested):
+            self._confirmations.ask(event, self.state)
+            self.play(Tune.QUESTION, event.message)
+        elif isinstance(event, messages.DateConfirmationRequested):
+            self._ask_about_new_day()
+        elif (notice := to_notice(event)) is not None:
+            self._announce(notice)
+        if isinstance(event, messages.Saved | messages.StorageFailed):
+            # After a capture, the next key is meant for the new photo.
+            self.navigation_guard.reset()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Disable walk actions without a walk, and all but quit and help if the window is small."""
+        screen = self.screen_stack[-1] if self.screen_stack else None
+        if isinstance(screen, FullScreen) and screen.too_small:
+            return action in SMALL_WINDOW_ACTIONS
+        if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
+            return (action == "growth") is isinstance(screen, RouteScreen)
+        if action in BLOCK_ACTIONS:
+            return not any(isinstance(each, StartScreen) for each in self.screen_stack)
+        return self._offers(action) and (self.walk is not None or action not in WALK_ACTIONS)
+
+    def _offers(self, action: str) -> bool:
+        """Return whether an action exists with the present equipment."""
+        if action == "start" and self._home is None:
+            return False
+        return self.has_camera or action not in CAMERA_ACTIONS
 
     def intercept_key(self, key: str) -> bool:
         """Return True if the key answered a question, or was held back to ask for confirmation."""
@@ -171,8 +308,17 @@ class NavigationApp(BaseApp[None]):
             self.push_screen(ClusterScreen(self.walk, self.state, tag_id))
 
     def action_leave_page(self) -> None:
-        """Close the Growth or Calipers screen."""
-        self.pop_screen()
+        """Close the Growth or Calipers screen. Without a camera, that can end the walk."""
+        if self.has_camera:
+            self.pop_screen()
+        elif self.screen is self.base_page or self.opens_on_advice:
+            self.action_start()
+        else:
+            self.back_to_walk()
+
+    def action_start(self) -> None:
+        """End the walk, and go to the Start screen."""
+        self._close_walk(then=self._show_start)
 
     def action_growth(self) -> None:
         """Open the Growth screen."""
@@ -218,142 +364,25 @@ class NavigationApp(BaseApp[None]):
         found = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
         return [frame for frame in found if frame.is_mounted and frame.children]
 
-
-class FieldcamApp(NavigationApp):
-    """The field app. `start` creates a walk that sends its events to the given listener."""
-
-    hidden_subjects: ClassVar[frozenset[Subject]] = frozenset()
-    """The lines that the Setup screen leaves out."""
-    opens_on_setup = False
-    """Whether to stay on the Setup screen, instead of opening the chosen block's walk."""
-    opens_on_advice = False
-    """Whether the Growth screen opens as soon as a walk has started."""
-    BINDINGS: ClassVar[list[BindingType]] = [
-        *make_configurable(
-            Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
-            Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
-            bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
-            bind_to_menu("Device", "device", "Device: camera, disk, sync"),
-            bind_to_menu("Sound", "mute", "Sound on, off"),
-            bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
-            bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
-            Binding(
-                "question_mark",
-                "help",
-                "Help",
-                key_display="?",
-                tooltip="Help: keys on this screen",
-            ),
-        ),
-        Binding("q", "end", "Quit", show=False, tooltip="Quit and resume later"),
-        Binding("ctrl+q", "quit", "Quit", show=False, priority=True),
-    ]
-
-    def __init__(
-        self,
-        start: Callable[[messages.Listener], Walk],
-        sound: Sound | None = None,
-        lines: Iterable[str] = (),
-        extra_commands: Sequence[ExtraCommand] = (),
-        models: Models | None = None,
-        appearance: Appearance = DEFAULT_APPEARANCE,
-        setup: WalkSetup | None = None,
-    ) -> None:
-        """Create the app.
-
-        `lines` are shown at the start, and `extra_commands` are added to the palette. With
-        `setup`, `start` creates the walk for its current visit.
-        """
-        super().__init__(appearance, models)
-        self._lines = tuple(lines)
-        self._start, self._setup = start, setup
-        self._walk_key: tuple[EntryId | None, float | None] = (None, None)
-        self.sound: Sound = Silence() if sound is None else sound
-        self.manager = ServiceManager()
-        self.custom_keymap: Mapping[str, str] = {}
-        """The custom keys by command."""
-        self._confirmations = Confirmations(self, self._announce)
-        self._date_prompts = (
-            None if setup is None else DatePrompts(self, setup, self._open_visit, self._announce)
-        )
-        self._first_notice: Notice | None = None
-        """The first message of the next walk."""
-        self._warnings: deque[str] = deque()
-        self._extra_commands = tuple(extra_commands)
-        self._frame: messages.Previewed | None = None
-        """The newest live frame that is not shown yet."""
-
-    def on_mount(self) -> None:
-        """Set up the keys and timers, then start the walk or open the Setup screen."""
-        if self._date_prompts is not None:
-            self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
-        # The footer lists remapped keys last, so all are remapped in order to keep their order.
-        defaults = {each.id: each.key for each in WALK_BINDINGS if each.id}
-        self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
-        self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
-        set_key_labels(WALK_BINDINGS, self.custom_keymap)
-        if self._setup is None or self._setup.visit is not None:
-            self._begin_walk()
-        else:
-            ask = Subject.BLOCK if self.opens_on_setup and self._setup.block is None else None
-            self.push_screen(
-                SetUpScreen(self._setup, self._post_walk_message, ask, self.hidden_subjects)
-            )
-            if self._setup.block is not None and not self.opens_on_setup:
-                self.action_walk()
-        if self._lines:
-            self.push_screen(NoticeDialog(self._lines))
-        self._start_systemd_timers()
-
-    def _handle_walk_message(self, event: messages.Message) -> None:
-        """Handle a walk event in the UI thread by showing a state, question or notice.
-
-        A WalkCrashed event raises its error.
-        """
-        if isinstance(event, messages.WalkCrashed):
-            raise event.error  # This ends the app. The next start resumes the walk.
-        if isinstance(event, messages.Changed):
-            self._show_state(event.state)
-        elif isinstance(event, messages.ConfirmationRequested):
-            self._confirmations.ask(event, self.state)
-            self.play(Tune.QUESTION, event.message)
-        elif isinstance(event, messages.DateConfirmationRequested):
-            self._ask_about_new_day()
-        elif (notice := to_notice(event)) is not None:
-            self._announce(notice)
-        if isinstance(event, messages.Saved | messages.StorageFailed):
-            # After a capture, the next key is meant for the new photo.
-            self.navigation_guard.reset()
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Disable walk actions without a walk, and all but quit and help if the window is small."""
-        screen = self.screen_stack[-1] if self.screen_stack else None
-        if isinstance(screen, FullScreen) and screen.too_small:
-            return action in SMALL_WINDOW_ACTIONS
-        if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
-            return (action == "growth") is isinstance(screen, RouteScreen)
-        return self.walk is not None or action not in WALK_ACTIONS
-
     def action_set_up(self, subject: str = "") -> None:
         """Open the Setup screen unless a dialog is open, and ask for the named `Subject`."""
         if self._setup is not None and isinstance(self.screen, Page):
             self.back_to_walk()
-            ask = Subject[subject] if subject else None
-            self.push_screen(
-                SetUpScreen(self._setup, self._post_walk_message, ask, self.hidden_subjects)
-            )
+            self._push_setup(Subject[subject] if subject else None)
 
     def action_walk(self) -> None:
         """Go to the walk of the current block, asking first if the date is implausible."""
         setup = self._setup
         if setup is None or self._date_prompts is None:
             self.back_to_walk()
+        elif setup.block is None and not self.has_camera:
+            self.action_start()
         elif setup.block is None:
             self._announce(Notice("Choose or create a block first.", bad=True))
         elif setup.visit is None:
             self._date_prompts.confirm_and_open_visit()
         elif setup.walk_key != self._walk_key:
-            self._change_walk()
+            self._close_walk(then=self._begin_walk)
         else:
             self.back_to_walk()
 
@@ -395,18 +424,18 @@ class FieldcamApp(NavigationApp):
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Return the commands for the palette."""
-        return iter_palette_commands(self, screen, self._extra_commands, self._run_extra_command)
-
-    def create_base_page(self, walk: Walk) -> Page:
-        """Return the screen that lies under all others during a walk."""
-        return WalkScreen(walk, self.play, self._post_walk_message)
+        return iter_palette_commands(self, screen, self._offers)
 
     def _begin_walk(self) -> None:
-        """Start a walk and replace all screens with its Walk screen."""
-        while len(self.screen_stack) > 1:
-            self.pop_screen()
-        self.walk = self._start(self._post_walk_message)
-        self.state, self.base_page = None, self.create_base_page(self.walk)
+        """Start a walk, and replace all screens with its Walk or Calipers screen."""
+        self._close_screens()
+        self.state = None
+        if self.has_camera or self._home is None:
+            self.walk = self._start(self._post_walk_message)
+            self.base_page = WalkScreen(self.walk, self.play, self._post_walk_message)
+        else:
+            self.walk = self._home.start_calipers(self._post_walk_message)
+            self.base_page = CaliperScreen(self.walk, has_camera=False)
         self.push_screen(self.base_page)
         if self.opens_on_advice:
             self.action_growth()
@@ -453,14 +482,23 @@ class FieldcamApp(NavigationApp):
         except StorageError as error:
             self._post_walk_message(messages.StorageFailed(error))
         else:
-            self._change_walk()
+            self._close_walk(then=self._begin_walk)
 
-    @work(thread=True, group="walk")
-    def _change_walk(self) -> None:
-        """Close the previous walk, which may need a moment to save, and start the next."""
-        if self.walk is not None:
-            self.walk.close()
-        self.call_later(self._begin_walk)
+    def _close_walk(self, then: Callable[[], None]) -> None:
+        """Close the walk in a thread, because it may need a moment to save, and `then` go on."""
+
+        def close() -> None:
+            if self.walk is not None:
+                self.walk.close()
+            self.call_later(go_on)
+
+        def go_on() -> None:
+            self._is_closing_walk = False
+            then()
+
+        if not self._is_closing_walk:
+            self._is_closing_walk = True
+            self.run_worker(close, group="walk", thread=True)
 
     @work(thread=True, group="set-up")
     def _apply_change(self, change: Callable[[], str]) -> None:
@@ -506,9 +544,6 @@ class FieldcamApp(NavigationApp):
             self._announce(
                 Notice(f"{key} now takes the photo. Set {SHUTTER_KEYS_VARIABLE}={key} to keep it.")
             )
-
-    def _run_extra_command(self, command: ExtraCommand) -> None:
-        self._announce(Notice(command.run()))
 
     def _show_state(self, state: WalkState) -> None:
         """Show a new walk state on all open pages."""

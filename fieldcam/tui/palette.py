@@ -1,7 +1,6 @@
 """The entries of the command palette."""
 
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from functools import partial
 
 from textual.app import App, SystemCommand
@@ -22,35 +21,21 @@ APP_COMMANDS = (
     ("Sound: on or off", "Tones and speech", "mute"),
     ("Restart the analysis", "Use this if the analysis has stopped", "restart_analysis"),
     ("Set up a remote shutter button", "Use your own button as the shutter", "learn_key"),
+    ("Work without a camera", "Calipers and spreadsheets", "start"),
 )
 """The name, description and action of the commands that every screen has."""
 
 
-@dataclass(frozen=True, slots=True)
-class ExtraCommand:
-    """A palette command that the caller of the app supplies."""
-
-    name: str
-    description: str
-    """The text shown below the name."""
-    run: Callable[[], str]
-    """Runs the command and returns a status message."""
-
-
 def iter_palette_commands(
-    app: App[None],
-    screen: Screen[object],
-    extra_commands: Sequence[ExtraCommand],
-    run_extra: Callable[[ExtraCommand], None],
+    app: App[None], screen: Screen[object], offers: Callable[[str], bool]
 ) -> Iterator[SystemCommand]:
-    """Yield the palette's commands, starting with those of the current screen."""
+    """Yield the current screen's commands, and then those whose action the app `offers`."""
     for command in list_key_commands(screen):
         if command.node is screen and not command.action.startswith("app."):
             yield SystemCommand(command.name, command.key, partial(_run, app, command))
     for name, description, action in APP_COMMANDS:
-        yield SystemCommand(name, description, getattr(app, f"action_{action}"))
-    for extra in extra_commands:
-        yield SystemCommand(extra.name, extra.description, partial(run_extra, extra))
+        if offers(action):
+            yield SystemCommand(name, description, getattr(app, f"action_{action}"))
     yield SystemCommand("Quit", "Quit the walk and resume later", app.exit)
 
 

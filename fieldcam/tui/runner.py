@@ -4,23 +4,19 @@ import gc
 import os
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import nullcontext, suppress
-from functools import partial
+from contextlib import ExitStack, contextmanager, suppress
+from functools import cache, partial
 
 from fieldcam._util.systemd import ServiceState, get_service_manager
-from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk
 from fieldcam.tui import appearance, sound
 from fieldcam.tui.app import WALK_BINDINGS, FieldcamApp
 from fieldcam.tui.appearance import Appearance, choose_appearance
 from fieldcam.tui.awake import stay_awake
 from fieldcam.tui.base_app import exit_on_signals
-from fieldcam.tui.caliper_app import CaliperApp
+from fieldcam.tui.home import Home, StartWalk
 from fieldcam.tui.keys import load_custom_keys
-from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.sound import VARIABLE, choose_sound
-from fieldcam.tui.start_app import Task
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
 
@@ -54,7 +50,7 @@ def iter_variable_warnings(environ: Mapping[str, str]) -> Iterator[str]:
 
 
 def load_appearance() -> Appearance:
-    """Ask the terminal what it can show. Call this before each app."""
+    """Ask the terminal what it can show."""
     found = choose_appearance(os.environ)
     if not found.color:
         # Textual reads this when the app is created.
@@ -63,17 +59,17 @@ def load_appearance() -> Appearance:
 
 
 def run_app(
-    start: Callable[[Listener], LiveWalk],
+    start: StartWalk,
     lines: Sequence[str] = (),
-    extra_commands: Sequence[ExtraCommand] = (),
     models: Models | None = None,
     setup: WalkSetup | None = None,
-    task: Task | None = None,
+    home: Home | None = None,
     create: Callable[..., FieldcamApp] = FieldcamApp,
-) -> None:
-    """Run the app, and close the walk however the app ends.
+) -> bool:
+    """Run the app that `create` builds from the other arguments, and close its walk afterward.
 
-    With a `task` from the start screen, the app has no camera. Otherwise `create` builds it.
+    Returns:
+        Whether the user left it to see the demo.
 
     Raises:
         SignalInterrupt: If a signal ended it.
@@ -81,24 +77,19 @@ def run_app(
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     appearance = load_appearance()
     custom_keys = load_custom_keys(WALK_BINDINGS)
-    app = (create if task is None else CaliperApp)(
+    app = create(
         start,
         lines=(*lines, *custom_keys.problems, *iter_variable_warnings(os.environ)),
-        extra_commands=extra_commands,
         models=models,
         appearance=appearance,
         setup=setup,
+        home=home,
     )
-    app.opens_on_setup, app.opens_on_advice = task is Task.SET_UP, task is Task.ADVICE
     app.custom_keymap = custom_keys.keymap
-    # Only a walk with a real camera depends on sound and on staying awake.
-    report = app.warn if type(app) is FieldcamApp else lambda _: None
-    ring = partial(app.call_later, app.bell)
-    app.sound = choose_sound(os.environ.get(VARIABLE, "") if task is None else "bell", ring, report)
     app.manager = get_service_manager(os.environ)
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*GC_THRESHOLDS)
-    with exit_on_signals(app), stay_awake(report) if task is None else nullcontext():
+    with exit_on_signals(app), _manage_equipment(app):
         try:
             app.run()
         finally:
@@ -108,6 +99,25 @@ def run_app(
                     print_notice("Finishing the current photo …")
                 app.walk.close()
     app.raise_if_crashed()
+    return app.wants_demo
+
+
+@contextmanager
+def _manage_equipment(app: FieldcamApp) -> Iterator[None]:
+    """Give the app its tones, and keep the computer awake, only while it works with a camera."""
+    ring = partial(app.call_later, app.bell)
+    get_tones = cache(partial(choose_sound, os.environ.get(VARIABLE, ""), ring, app.warn))
+    get_bell = cache(partial(choose_sound, "bell", ring))
+
+    def equip(has_camera: bool) -> None:
+        held.close()
+        app.sound = get_tones() if has_camera else get_bell()
+        if has_camera:
+            held.enter_context(stay_awake(app.warn))
+
+    with ExitStack() as held:
+        app.equip = equip
+        yield
 
 
 def print_notice(message: str) -> None:

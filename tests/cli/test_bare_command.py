@@ -8,8 +8,10 @@ from collections.abc import Callable, Sequence
 from datetime import date, timedelta
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
+from support.screens import SMALL, settled
 from support.walks.stored import (
     StoredWalk,
     delete_database,
@@ -25,12 +27,12 @@ from fieldcam.errors import ExitCode, StorageError, StorageFullError
 from fieldcam.journal.events import BlockCreated
 from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
 from fieldcam.store.store import Store, open_read_only, open_store
+from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.startup import (
-    CameraPrompt,
     MissingImagesPrompt,
     RecoverPrompt,
-    StartChoice,
 )
+from fieldcam.tui.home import StartWalk
 from fieldcam.types import DataKind
 
 Capture = pytest.CaptureFixture[str]
@@ -67,16 +69,25 @@ def data(tmp_path: Path) -> Path:
     return path
 
 
-def choose(monkeypatch: pytest.MonkeyPatch, choice: StartChoice | None) -> list[str]:
-    """Answer the first question with `choice`, and return a list of the times it was asked."""
-    shown: list[str] = []
+def use_start_screen(monkeypatch: pytest.MonkeyPatch, *keys: str) -> list[list[str | None]]:
+    """Press keys in each app that opens, and return the titles of its first and last screen."""
+    titles: list[list[str | None]] = []
 
-    def offered() -> StartChoice | None:
-        shown.append("asked")
-        return choice
+    async def use(app: FieldcamApp) -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await settled(pilot)
+            titles.append([app.screen.TITLE])
+            await pilot.press(*keys)
+            await settled(pilot)
+            titles[-1].append(app.screen.TITLE if app.screen_stack else None)
 
-    monkeypatch.setattr("fieldcam.tui.launch.ask_for_camera", offered)
-    return shown
+    def run(start: StartWalk, lines: Sequence[str], **options: Any) -> bool:  # noqa: ANN401
+        app = FieldcamApp(start, lines=lines, **options)
+        asyncio.run(use(app))
+        return app.wants_demo
+
+    monkeypatch.setattr("fieldcam.tui.launch.run_app", run)
+    return titles
 
 
 def test_no_terminal_gives_one_line_usage_error(
@@ -110,59 +121,41 @@ def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPa
     assert console.is_terminal() == (term in ("xterm", "linux"))
 
 
-@pytest.mark.parametrize("choice", [StartChoice.DEMO, StartChoice.CAMERA, None])
+@pytest.mark.integration
+@pytest.mark.parametrize("keys", [("end", "enter"), ("q",)])
 def test_without_camera_and_data_the_demo_is_offered(
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    opened: list[Sequence[str]],
-    choice: StartChoice | None,
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, keys: tuple[str, ...]
 ) -> None:
     demos: list[Path | None] = []
     monkeypatch.setattr("fieldcam.cli.demo.is_terminal", lambda: True)
     monkeypatch.setattr("fieldcam.cli.demo.load_verified_models", lambda data: None)
     monkeypatch.setattr("fieldcam.demo.app.run_demo", lambda data, *rest: demos.append(data))
-    shown = choose(monkeypatch, choice)
-    folder = tmp_path / "data"
-    assert main(["--data", str(folder)]) == ExitCode.OK
-    assert shown == ["asked"]
-    assert demos == ([tmp_path / "data-demo"] if choice is StartChoice.DEMO else [])
-    assert len(opened) == (choice is StartChoice.CAMERA)
-    assert folder.exists() == (choice is StartChoice.CAMERA)
-
-
-def test_having_no_camera_is_remembered_until_one_is_attached(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, opened: list[Sequence[str]]
-) -> None:
-    starts: list[object] = []
-    monkeypatch.setattr("fieldcam.tui.launch.run_to_answer", starts.append)
-    asked = choose(monkeypatch, StartChoice.CALIPERS)
-    for _ in range(2):
-        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    assert (len(asked), len(starts), len(opened)) == (1, 2, 0)
-    monkeypatch.setattr("fieldcam.tui.launch.check_camera_present", lambda data: None)
+    titles = use_start_screen(monkeypatch, *keys)
     assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    assert (len(asked), len(starts), len(opened)) == (1, 2, 1)
+    assert titles[0][0] == "Start"
+    assert demos == ([tmp_path / "data-demo"] if "enter" in keys else [])
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(
-    ("key", "choice"),
-    [
-        ("n", StartChoice.CALIPERS),
-        ("d", StartChoice.DEMO),
-        ("y", StartChoice.CAMERA),
-        ("q", None),
-        ("ctrl+c", None),
-    ],
-)
-def test_first_question_is_answered_with_one_key(key: str, choice: StartChoice | None) -> None:
-    async def press() -> StartChoice | None:
-        offer = CameraPrompt("Do you have a camera?")
-        async with offer.run_test(size=(80, 24)) as pilot:
-            await pilot.press(key)
-        return offer.return_value
+def test_having_no_camera_is_remembered_until_one_is_attached(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    titles = use_start_screen(monkeypatch)
+    for _ in range(2):
+        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    monkeypatch.setattr("fieldcam.tui.home.check_camera_present", lambda data: None)
+    assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    assert [first for first, _ in titles] == ["Start", "Start", "Setup"]
 
-    assert asyncio.run(press()) is choice
+
+@pytest.mark.integration
+def test_choice_of_the_camera_is_remembered(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    titles = use_start_screen(monkeypatch, "c")
+    for _ in range(2):
+        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    assert titles == [["Start", "Setup"], ["Setup", "Setup"]]
 
 
 def test_existing_data_is_resumed(data: Path, opened: list[Sequence[str]]) -> None:
@@ -299,12 +292,11 @@ def test_file_as_data_folder_is_rejected_immediately(
     command: list[str],
     inside: str,
 ) -> None:
-    shown = choose(monkeypatch, StartChoice.CAMERA)
     file = tmp_path / "data"
     file.write_text("not a fieldcam file")
     assert main(["--data", str(file / inside), *command]) == ExitCode.STORAGE
     out, err = capsys.readouterr()
-    assert out == "" and not shown and not opened
+    assert out == "" and not opened
     assert err == f"fieldcam: {file} is a file, not a folder. Specify a folder with --data.\n"
 
 

@@ -27,7 +27,6 @@ from fieldcam.session.state import WalkState
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE
-from fieldcam.tui.palette import ExtraCommand
 from fieldcam.tui.screens import walk_screen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
@@ -126,13 +125,11 @@ class AppDriver:
         create: Callable[..., FieldcamApp] = FieldcamApp,
     ) -> None:
         self.walk, self.sound = StubWalk(), FakeSound()
-        self.tricks: list[str] = []
         self.started = 0
         self.app = create(
             self._start,
             self.sound,
             lines,
-            [ExtraCommand("Camera: trick", "Tricks it", self._inject_fault)],
             appearance=look,
             setup=setup,
         )
@@ -201,10 +198,6 @@ class AppDriver:
         x, y, right, bottom = found.content_region.corners
         strips = self.app.screen._compositor.render_strips()[y:bottom]
         return " ".join(" ".join(strip.crop(x, right).text for strip in strips).split())
-
-    def _inject_fault(self) -> str:
-        self.tricks.append("trick")
-        return "The camera was tricked."
 
     def _start(self, listener: Listener) -> StubWalk:
         self._listener = listener

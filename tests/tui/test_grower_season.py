@@ -4,7 +4,8 @@ import asyncio
 import os
 import re
 import shlex
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from datetime import date, timedelta
 from pathlib import Path
 from typing import Any, NoReturn
@@ -13,8 +14,7 @@ import numpy as np
 import pytest
 from msgspec.structs import replace as replace_fields
 from openpyxl import load_workbook
-from support.screens import SMALL, text_of
-from textual.app import App
+from support.screens import SMALL, settled, text_of
 from textual.events import Paste
 from textual.pilot import Pilot
 from textual.widgets import Input
@@ -28,10 +28,10 @@ from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.store.store import open_store
-from fieldcam.tui.appearance import Appearance
-from fieldcam.tui.caliper_app import CaliperApp
+from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.answers import parse_day, parse_path
-from fieldcam.tui.start_app import BlockTask, StartApp, Task
+from fieldcam.tui.home import NO_CAMERA_NAME, Home
+from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
@@ -53,8 +53,13 @@ class Grower:
             while text not in (shown := text_of(self._pilot.app)):
                 await asyncio.sleep(0.02)
         await self._pilot.pause()
-        assert "camera" not in shown.lower() and "photo" not in shown.lower()
+        # Only the Start screen offers the camera.
+        words = re.sub("c Camera|Walk with a stereo camera", "", shown).lower()
+        assert "camera" not in words and "photo" not in words
         return shown
+
+    def drop(self, path: Path) -> None:
+        self._pilot.app.post_message(Paste(path.as_uri()))
 
     async def press(self, on_seeing: str, *keys: str) -> None:
         await self.see(on_seeing)
@@ -67,13 +72,13 @@ class Grower:
             await self._pilot.press("enter")
 
 
-def use(app: App[Any], script: Callable[[Grower], Awaitable[object]]) -> object:
-    async def run() -> None:
+def use(data: Path, today: date, script: Callable[[Grower], Awaitable[object]]) -> None:
+    async def run(app: FieldcamApp) -> None:
         async with app.run_test(size=SMALL) as pilot:
             await script(Grower(pilot))
 
-    asyncio.run(run())
-    return app.return_value
+    with open_app(data, today) as app:
+        asyncio.run(run(app))
 
 
 @pytest.fixture
@@ -84,8 +89,24 @@ def data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         return store.folder.path
 
 
-def start(data: Path, today: date) -> StartApp:
-    return StartApp(data, Appearance(), today=lambda: today)
+def fail_to_open() -> NoReturn:
+    raise CameraUnpluggedError("No camera.")
+
+
+@contextmanager
+def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
+    with open_store(data, DataKind.FIELD) as store:
+        setup = WalkSetup(store, lambda: today)
+
+        def begin(listener: Listener) -> LiveWalk:
+            assert setup.visit is not None
+            config = WalkConfig(fail_to_open, WorkerConfig(None))
+            return config.start_walk(store, setup.visit, listener, setup)
+
+        app = FieldcamApp(begin, setup=setup, home=Home(data, begin, today=lambda: today))
+        yield app
+        if app.walk is not None:
+            app.walk.close()
 
 
 def measure(path: Path, visit: int, heading: date | None) -> None:
@@ -130,10 +151,10 @@ def test_blank_spreadsheet_leads_to_advice_and_a_report(
         await grower.press("Wrote", "escape")
         await grower.see("The crop is above the target")
 
-    use(start(data, FIRST), first_visit)
+    use(data, FIRST, first_visit)
     measure(path, 1, SECOND if has_dates else None)
     before = path.read_bytes()
-    use(start(data, SECOND), second_visit)
+    use(data, SECOND, second_visit)
     assert OPENED[-1] == tmp_path / "Äpfel fruit set 2026-05-22.html"
     assert "THIN AGAIN" in OPENED[-1].read_text("utf-8")
     assert [each.sprayed_on for each in load_spreadsheets(data)] == [date(2026, 5, 10)]
@@ -157,7 +178,7 @@ def test_file_with_two_blocks_asks_which_and_a_bad_file_is_explained(
         await grower.fill_in("Bloom per tree", "", "", "")
         await grower.see("NO FORECAST")
 
-    use(start(data, FIRST), script)
+    use(data, FIRST, script)
     assert [each.group for each in load_spreadsheets(data)] == ["Fuji"]
 
 
@@ -181,7 +202,7 @@ def test_question_about_the_data_is_asked_once_until_the_file_changes(
         await grower.press("THIN AGAIN", "escape")
         await grower.see("The crop is above the target")
 
-    use(start(data, SECOND), script)
+    use(data, SECOND, script)
     (sheet,) = load_spreadsheets(data)
     assert sheet.load_assumptions().answers
     os.utime(path, (0, 1))
@@ -195,10 +216,8 @@ def test_dragged_file_name_is_understood(tmp_path: Path) -> None:
 
 
 def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path) -> None:
-    def fail_to_open() -> NoReturn:
-        raise CameraUnpluggedError("No camera.")
-
     async def walk(grower: Grower) -> None:
+        await grower.press("Set up a block", "n")
         await grower.fill_in("Season (year)", "Hollow", "", "Gala", "2026")
         await grower.press("Created block", "escape")
         await grower.fill_in("Who is the operator", "Ann")
@@ -211,30 +230,39 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
         await grower.press("Type a tag number", "g")
         await grower.press("NO FORECAST", "escape")
         await grower.press("Type a tag number", "escape")
-
-    today = date.today()
-    with open_store(data, DataKind.FIELD) as store:
-        setup, config = (
-            WalkSetup(store, lambda: today),
-            WalkConfig(fail_to_open, WorkerConfig(None)),
-        )
-
-        def begin(listener: Listener) -> LiveWalk:
-            assert setup.visit is not None
-            return config.start_walk(store, setup.visit, listener, setup)
-
-        app = CaliperApp(begin, setup=setup)
-        app.opens_on_setup = True
-        use(app, walk)
-        assert app.walk is not None
-        app.walk.close()
-    assert load_stored_progress(data) == (BlockProgress("Hollow", today, route=(("1", 7),)),)
-
-    async def choose(grower: Grower) -> None:
         await grower.press("Measure again between", "enter")
         await grower.press("See the advice", "down", "enter")
+        await grower.press("NO FORECAST", "escape")
+        await grower.press("Measure again between", "enter")
+        await grower.press("Measure today", "enter")
+        await grower.see("Type a tag number")
 
-    assert use(start(data, today), choose) == BlockTask(Task.ADVICE, "Hollow")
+    today = date.today()
+    use(data, today, walk)
+    assert load_stored_progress(data) == (BlockProgress("Hollow", today, route=(("1", 7),)),)
+
+
+def test_one_app_goes_from_the_start_screen_to_the_camera_and_back(data: Path) -> None:
+    async def run(app: FieldcamApp) -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await settled(pilot)
+            await pilot.press("c")
+            await settled(pilot)
+            assert isinstance(app.base_page, WalkScreen)
+            assert not (data / NO_CAMERA_NAME).exists()
+            commands = {each.title: each for each in app.get_system_commands(app.screen)}
+            commands["Work without a camera"].callback()
+            await settled(pilot)
+            assert (app.screen.TITLE, app.walk) == ("Start", None)
+            assert (data / NO_CAMERA_NAME).exists()
+
+    with open_store(data, DataKind.FIELD) as store:
+        WalkSetup(store).create_block("Hollow")
+    equipped: list[bool] = []
+    with open_app(data, date.today()) as app:
+        app.equip = equipped.append
+        asyncio.run(run(app))
+    assert equipped == [False, True, False]
 
 
 @pytest.mark.parametrize(
@@ -282,11 +310,10 @@ def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
     path = tmp_path / "Zoë's gala.csv"
     rows = (f"{k // 2},{k % 2},8.{k % 7},{9 + k % 2 * 2}.{k % 9}" for k in range(80))
     path.write_text("\n".join(["cluster,fruit,2026-05-18,Day 4", *rows]))
-    app = start(data, SECOND)
 
     async def script(grower: Grower) -> None:
         await grower.see("WELCOME")
-        app.post_message(Paste(path.as_uri()))
+        grower.drop(path)
         await grower.press("column Day 4", "enter")
         await grower.fill_in("On which date", "2026-05-21")
         await grower.fill_in("2026-05-21: 40 clusters", "100", "80", "")
@@ -298,7 +325,7 @@ def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
         await grower.press("2026-05-17: 40 clusters", "enter")
         await grower.see("Growth from May 17 to May 21")
 
-    use(app, script)
+    use(data, SECOND, script)
     (sheet,) = load_spreadsheets(data)
     assert sheet.with_role("column E", "ignore").load_roles().keys() > sheet.roles.keys()
     stale = replace_fields(sheet.with_role("column E", "ignore"), roles_version=0)
@@ -341,4 +368,4 @@ def test_unread_text_is_explained_and_confirmed_once(data: Path, tmp_path: Path)
         await grower.press("Too few clusters", "c")
         assert "x = not" not in await grower.see("'sprayed twice'")
 
-    use(start(data, SECOND), script)
+    use(data, SECOND, script)

@@ -46,15 +46,15 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_simulated_camera_fault_is_found_by_its_name() -> None:
+def test_command_is_found_by_its_name() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("ctrl+p", *"trick")
-        await until(driven, "Tricks it")
+        await driven.press("ctrl+p", *"Sound")
+        await until(driven, "Tones and speech")
         await driven.press("enter")
-        await until(driven, "The camera was tricked.")
+        await until(driven, "The sound is off.")
 
-    assert drive(SMALL, script).tricks == ["trick"]
+    drive(SMALL, script)
 
 
 @pytest.mark.parametrize(

@@ -14,8 +14,8 @@ from support.terminals import PATIENCE_S, Terminal
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.cli import main
-from fieldcam.errors import ExitCode
-from fieldcam.tui.dialogs.startup import ask_for_camera
+from fieldcam.errors import ExitCode, StorageError
+from fieldcam.tui.dialogs.startup import confirm_recovery
 from fieldcam.tui.screens.walk_screen import WalkScreen
 
 pytestmark = pytest.mark.integration
@@ -69,9 +69,9 @@ def test_screen_crash_is_logged(
     assert "ZeroDivisionError: a bug" in log and "in defect" in log
 
 
-def test_signal_during_demo_offer() -> None:
-    with Terminal(ask_for_camera) as terminal:
-        terminal.wait_for("Demo")
+def test_signal_during_startup_prompt() -> None:
+    with Terminal(lambda: confirm_recovery(StorageError("Damaged."))) as terminal:
+        terminal.wait_for("Recover")
         os.kill(terminal.pid, signal.SIGTERM)
         terminal.ended()
         assert terminal.left_on() == []

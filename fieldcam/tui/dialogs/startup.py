@@ -1,26 +1,17 @@
-"""Prompts before the app starts, for the first start or a damaged data folder."""
+"""Prompts about a damaged data folder, which must be answered before the app can open it."""
 
-from enum import StrEnum
-from typing import ClassVar, Generic
+from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from fieldcam.errors import RECOVERY_EXPLANATION, StorageError
-from fieldcam.tui.base_app import BaseApp, Result, run_to_answer
+from fieldcam.tui.base_app import BaseApp, run_to_answer
 from fieldcam.tui.widgets.basic import BigButton, PlainText, titled
 
 
-class StartChoice(StrEnum):
-    """The user's choice at the first start."""
-
-    CALIPERS = "calipers"
-    CAMERA = "camera"
-    DEMO = "demo"
-
-
-class StartupPrompt(BaseApp[Result], Generic[Result]):
+class StartupPrompt(BaseApp[bool]):
     """A one-key prompt that runs as its own app and returns None on quit."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q,escape,ctrl+c", "quit", "Quit")]
@@ -43,31 +34,7 @@ class StartupPrompt(BaseApp[Result], Generic[Result]):
             yield PlainText(self.footnote)
 
 
-class CameraPrompt(StartupPrompt[StartChoice]):
-    """The question at the first start."""
-
-    BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("n", "choose('calipers')", "Calipers"),
-        Binding("y", "choose('camera')", "Camera"),
-        Binding("d", "choose('demo')", "Demo"),
-    ]
-    buttons = (
-        ("N  No", "choose('calipers')"),
-        ("Y  Yes", "choose('camera')"),
-        ("D  Demo", "choose('demo')"),
-        ("Q  Quit", "quit"),
-    )
-    footnote = (
-        "Choose No if you measure with calipers. The demo plays a rendered video and keeps"
-        " its data separate."
-    )
-
-    def action_choose(self, choice: str) -> None:
-        """Exit with a choice."""
-        self.exit(StartChoice(choice))
-
-
-class RecoverPrompt(StartupPrompt[bool]):
+class RecoverPrompt(StartupPrompt):
     """The prompt to recover a data folder. Only R changes anything."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "recover", "Recover")]
@@ -79,7 +46,7 @@ class RecoverPrompt(StartupPrompt[bool]):
         self.exit(True)
 
 
-class MissingImagesPrompt(StartupPrompt[bool]):
+class MissingImagesPrompt(StartupPrompt):
     """The prompt to continue although images are missing. Only G continues."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("g", "go_on", "Continue")]
@@ -89,11 +56,6 @@ class MissingImagesPrompt(StartupPrompt[bool]):
     def action_go_on(self) -> None:
         """Exit with consent to continue."""
         self.exit(True)
-
-
-def ask_for_camera() -> StartChoice | None:
-    """Ask whether the user has a camera, raising SignalInterrupt on a signal."""
-    return run_to_answer(CameraPrompt("Welcome to fieldcam. Do you have a stereo camera?"))
 
 
 def confirm_recovery(problem: StorageError) -> bool:

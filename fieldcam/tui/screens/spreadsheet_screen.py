@@ -35,6 +35,7 @@ class SpreadsheetScreen(ForecastScreen):
         Binding("c", "crop", "Change", tooltip="Change the target, spray, dates or columns"),
         Binding("r", "crop", "Reload", tooltip="Read the spreadsheet again"),
         Binding("p", "report", "Report", tooltip="Open the printable report"),
+        Binding("d", "app.switch_theme", "Theme", show=False, tooltip="Day or night colors"),
     ]
 
     def __init__(self, data: Path, sheet: Spreadsheet, today: date) -> None:

@@ -1,4 +1,4 @@
-"""The start screen for people without a camera: what is due, spreadsheets, and the caliper walk."""
+"""The Start screen, which says what is due, and leads to the camera, calipers or a spreadsheet."""
 
 import asyncio
 import shutil
@@ -14,19 +14,19 @@ from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
+from textual.message import Message
 from textual.widgets import OptionList
 
+from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.dataset.progress import BlockProgress, load_spreadsheet_progress, load_stored_progress
 from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_spreadsheet
 from fieldcam.errors import InputError
-from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.base_app import BaseApp, Dropped
+from fieldcam.tui.appearance import Tone
+from fieldcam.tui.base_app import Dropped
 from fieldcam.tui.dialogs import spreadsheets as dialogs
 from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
-from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.spreadsheet_screen import SpreadsheetScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.start import format_due
@@ -36,23 +36,20 @@ from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
 MAX_SPREADSHEETS = 20
 HINT = "Choose with the arrow keys and press Enter."
 WELCOME = "To begin, write a blank spreadsheet, fill it in on two visits, and open it here."
+LINUX_ONLY = (
+    "Taking photos needs a Linux laptop. This computer can still measure saved photos, collect"
+    " the laptops' data, and forecast from caliper sizes."
+)
 
 
 class Task(Enum):
-    """What to do with a stored block."""
+    """What the Start screen is left for. The first three are for a block, with calipers."""
 
     MEASURE = auto()
     ADVICE = auto()
     SET_UP = auto()
-
-
-@dataclass(frozen=True, slots=True)
-class BlockTask:
-    """The reason why the start screen was left."""
-
-    task: Task
-    block: str | None = None
-    """The block's name, or None to create one."""
+    CAMERA = auto()
+    DEMO = auto()
 
 
 class StartScreen(FullScreen):
@@ -64,8 +61,18 @@ class StartScreen(FullScreen):
         Binding("o", "open", "Open", tooltip="Open a spreadsheet"),
         Binding("b", "blank", "Blank", tooltip="Write a blank spreadsheet"),
         Binding("n", "new_block", "New block", tooltip="Set up a block to measure here"),
+        Binding("c", "camera", "Camera", tooltip="Walk with a stereo camera"),
+        Binding("d", "app.switch_theme", "Theme", show=False, tooltip="Day or night colors"),
         Binding("q", "app.quit", "Quit", tooltip="Quit"),
     ]
+
+    @dataclass
+    class Chosen(Message):
+        """The user chose a task that is done on other screens."""
+
+        task: Task
+        block: str | None = None
+        """The name of a stored block, if the task is about one."""
 
     def __init__(self, data: Path, today: Callable[[], date]) -> None:
         super().__init__()
@@ -113,7 +120,11 @@ class StartScreen(FullScreen):
             (Text("Open a spreadsheet of measurements"), self.action_open),
             (Text("Write a blank spreadsheet"), self.action_blank),
             (Text("Set up a block, to type or send sizes in the orchard"), self.action_new_block),
+            (Text("Walk with a stereo camera"), self.action_camera),
         ]
+        if not lines:
+            demo = partial(self.post_message, self.Chosen(Task.DEMO))
+            others.append((Text("Play the demo, a rendered walk with data of its own"), demo))
         self._actions = [action for _, action in (*lines, *others)]
         choices = self.query_one(OptionList).clear_options()
         choices.add_options(line for line, _ in lines)
@@ -141,7 +152,14 @@ class StartScreen(FullScreen):
 
     def action_new_block(self) -> None:
         """Leave for the Setup screen."""
-        self.app.exit(BlockTask(Task.SET_UP))
+        self.post_message(self.Chosen(Task.SET_UP))
+
+    def action_camera(self) -> None:
+        """Leave for the camera's walk, on a system that has the drivers."""
+        if system.IS_LINUX:
+            self.post_message(self.Chosen(Task.CAMERA))
+        else:
+            self.app.push_screen(NoticeDialog([LINUX_ONLY]))
 
     @work
     async def action_blank(self) -> None:
@@ -153,7 +171,7 @@ class StartScreen(FullScreen):
     async def _choose_task(self, block: str) -> None:
         lines = ["Measure today", "See the advice", "Change the bloom count, target or sprays"]
         if (index := await self.app.push_screen_wait(ChoiceDialog(block, lines))) is not None:
-            self.app.exit(BlockTask(list(Task)[index], block))
+            self.post_message(self.Chosen(list(Task)[index], block))
 
     @work(exclusive=True, group="open")
     async def _open(self, sheet: Spreadsheet | None) -> None:
@@ -170,36 +188,3 @@ class StartScreen(FullScreen):
                 self._reload()
         except Exception as error:  # A bad file must not end the app.
             app.push_screen(NoticeDialog([str(as_fieldcam_error(error))]))
-
-
-class StartApp(BaseApp[BlockTask]):
-    """The app around the start screen. It returns None when the user quits."""
-
-    ENABLE_COMMAND_PALETTE = False
-    BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("question_mark", "help", "Help", key_display="?", tooltip="Keys on this screen"),
-        Binding("d", "switch_theme", "Theme", show=False, tooltip="Day or night colors"),
-        Binding("ctrl+q", "quit", "Quit", show=False, tooltip="Quit", priority=True),
-    ]
-
-    def __init__(
-        self,
-        data: Path,
-        appearance: Appearance,
-        lines: Sequence[str] = (),
-        today: Callable[[], date] = date.today,
-    ) -> None:
-        """Create the app for an existing data folder. `lines` are shown first."""
-        super().__init__(appearance)
-        self._data, self._lines, self._today = data, lines, today
-
-    def on_mount(self) -> None:
-        """Open the start screen."""
-        self.push_screen(StartScreen(self._data, self._today))
-        if self._lines:
-            self.push_screen(NoticeDialog(self._lines))
-
-    def action_help(self) -> None:
-        """Show the purpose and keys of the current screen."""
-        if isinstance(screen := self.screen_stack[-1], FullScreen):
-            self.push_screen(HelpScreen(screen.about, list_key_commands(self.screen)))
