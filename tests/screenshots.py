@@ -22,7 +22,7 @@ from fieldcam.report.overlay import draw_overlay
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import VisitReader
 from fieldcam.store.store import open_read_only
-from fieldcam.types import ClusterState
+from fieldcam.types import ScanState
 from fieldcam.vision.model_registry import find_models
 
 RECORDED = 2
@@ -92,7 +92,7 @@ def save_screens(folder: Path) -> None:
     def has_scanned(visit: int, clusters: int) -> bool:
         state = load_state(folder, visit)
         stops = state.route.stops[:clusters] if state else ()
-        return sum(stop.state is ClusterState.ACCEPTED for stop in stops) >= clusters
+        return sum(stop.state is ScanState.BY_CAMERA for stop in stops) >= clusters
 
     sleep(5)
     while load_state(folder, 1) is None:

@@ -139,7 +139,7 @@ def _load_measured_season(arguments: argparse.Namespace) -> StoredSeason:
     """Return the season that `fieldcam growth` would use, or raise InputError if it is empty."""
     with open_data(arguments.data) as store:
         season = choose_season(store, arguments.block, visits=2)
-    if not any(scan.is_finished for visit in season.visits.values() for scan in visit.scans):
+    if not any(visit.finished for visit in season.visits.values()):
         raise InputError(f"Block {season.block.label} has {NOTHING_TO_EXPORT}.")
     warn_about_gaps(season)
     return season

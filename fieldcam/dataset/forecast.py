@@ -84,7 +84,7 @@ def load_clusters(
 ) -> dict[int, ClusterLists]:
     """Return by tag the lists of the clusters that have a finished scan. See `forecast_block`."""
     scans = (scan for visit in season.visits.values() for scan in visit.scans)
-    tags = sorted({scan.tag_id for scan in scans if scan.is_finished})
+    tags = sorted({scan.tag_id for scan in scans if scan.state.is_finished})
     is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
     return {
         tag: season.load_lists(tag) if is_default else season.track(tag, None, method, size_rule)
@@ -96,16 +96,15 @@ def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockR
     """Build the growth model's input from the lists, with the counts of what was left out."""
     unanalyzed, undecided, methods = Counter[date](), Counter[date](), Counter[object]()
     for day, visit in season.visits.items():
-        # A capture whose tag is unknown counts as a cluster.
-        named = [(each.id if each.tag_id is None else each.tag_id, each) for each in visit.captures]
-        accepted = {key for key, each in named if each.action is Action.ACCEPT and each.result}
-        undecided[day] = len(
-            {key for key, each in named if each.result and not each.action} - accepted
-        )
-        unanalyzed[day] = len(
-            {key for key, e in named if not e.result and e.action is not Action.RETAKE}
-        )
-        results = (each.result for each in visit.captures if each.action is Action.ACCEPT)
+        for scan in visit.scans:
+            is_unanalyzed = any(each.result is None for each in scan.kept)
+            unanalyzed[day] += is_unanalyzed
+            undecided[day] += bool(scan.views) and not scan.state.is_finished
+        for each in visit.captures:  # A capture whose tag is unknown counts as a cluster.
+            if each.tag_id is None and each.id not in visit.retaken:
+                (undecided if each.result else unanalyzed)[day] += 1
+        views = (each for scan in visit.scans if scan.state.is_finished for each in scan.views)
+        results = (each.result for each in views)
         methods.update(
             (*sorted(e.models.items()), e.method, e.stereo) for e in results if e and e.models
         )

@@ -13,7 +13,7 @@ from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import ClusterState, EntryId, Presence, Sighting, VisitTimes
+from fieldcam.types import EntryId, Presence, ScanState, Sighting, VisitTimes
 from fieldcam.types.scans import FruitletList
 
 
@@ -48,9 +48,9 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
         summary = BlockDay(
             day=day,
             sizes_mm=tuple(sorted(filter(None, sizes_mm))),
-            finished=sum(s.is_finished or s.state is ClusterState.ACCEPTED for s in visit.scans),
+            finished=visit.finished,
             retaken=len(visit.retaken),
-            skipped=sum(scan.state is ClusterState.SKIPPED for scan in visit.scans),
+            skipped=sum(scan.state is ScanState.SKIPPED for scan in visit.scans),
             unanalyzed=sum(each.result is None for each in visit.captures),
             times=visit.compute_times(),
             questions=frozenset(tag_id for tag_id, listed in lists.items() if listed.has_question),
@@ -115,7 +115,11 @@ def load_history(
     return ClusterHistory(
         tag_id,
         tuple(dict.fromkeys(tags)),
-        tuple((s, lists.get(s.day)) for s in cluster.scans.values() if s.captures or s.is_finished),
+        tuple(
+            (s, lists.get(s.day))
+            for s in cluster.scans.values()
+            if s.captures or s.state.is_finished
+        ),
         tuple(corrections.values()),
         None if chosen is None else DisplayedCapture.load(season, chosen),
         day,

@@ -39,7 +39,11 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
             with suppress(InputError):  # A single visit gives no forecast.
                 advice = forecast_block(season).report.recommendation
             visits = season.visits.values()
-            days = [v.day for v in visits if any(s.caliper_sheet or s.is_finished for s in v.scans)]
+            days = [
+                v.day
+                for v in visits
+                if any(s.caliper_sheet or s.state.is_finished for s in v.scans)
+            ]
             sprayed_on = season.sprays[-1].sprayed_on if season.sprays else None
             route = tuple((season.tree_of.get(tag_id) or "", tag_id) for tag_id in season.route)
             found.append(

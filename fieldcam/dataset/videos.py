@@ -35,9 +35,9 @@ from fieldcam.session.results import CaptureAnalyzer
 from fieldcam.store.store import Store
 from fieldcam.types import (
     TAG_SIZE_MM,
-    ClusterState,
     Preview,
     ReasonCode,
+    ScanState,
     Settings,
     SideBySideFrame,
     Stop,
@@ -226,7 +226,7 @@ def prepare_chooser(
     """Return a chooser with a block's planned route and, by default, its tag size."""
     if (season := find_season(store, block.name)) is None:
         return ViewChooser(video, WalkRoute(), tag_size_mm or TAG_SIZE_MM)
-    stops = tuple(Stop(tag_id, None, ClusterState.TODO) for tag_id in season.route)
+    stops = tuple(Stop(tag_id, None, ScanState.TODO) for tag_id in season.route)
     return ViewChooser(
         video, WalkRoute(stops, season.is_planned), tag_size_mm or season.tag_size_mm
     )

@@ -102,7 +102,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Co
         by_camera += build_ground_truth_records(cluster, fruit)
         unnamed += cluster.unnamed
     pairs = pair_sizes(by_camera, calipers.fruitlets)
-    days = [visit.day for visit in season.visits.values() if visit.accepted]
+    days = [visit.day for visit in season.visits.values() if visit.finished and visit.captures]
     if not any(pair.shown and pair.calipers_mm is not None for pair in pairs):
         raise InputError(
             f"No fruit in block {name} has the same tag, number and date in the photos"

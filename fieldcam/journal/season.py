@@ -19,10 +19,10 @@ from fieldcam.types import (
     TAG_SIZE_MM,
     Action,
     Answer,
-    ClusterState,
     ClusterTime,
     EntryId,
     Presence,
+    ScanState,
     Setting,
     Sighting,
     SprayRecord,
@@ -35,6 +35,8 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import HARMLESS_FLAWS
 
+PHOTO_UNDONE = "the photo was undone"
+"""The reason of the entry that rejects a photo for the undo key."""
 _EventT = TypeVar("_EventT", bound=Event)
 
 
@@ -173,6 +175,18 @@ class Capture:
         return "" if failure is None else failure.message
 
     @property
+    def decision(self) -> Entry | None:
+        """The entry that accepted or rejected it, if any did."""
+        decisions = self.facts.select(events.Decided)
+        return decisions[-1].entry if decisions else None
+
+    def precedes(self, entry: Entry) -> bool:
+        """Return whether an entry's author had this photo, or had already pressed the shutter."""
+        if entry.device == self.entry.device and self.taken.requested_at is not None:
+            return self.taken.requested_at < entry.logical_time
+        return entry.knew(self.entry)
+
+    @property
     def is_flawed(self) -> bool:
         """Whether its verdict is RETAKE for a reason that biases its sizes."""
         result = self.result
@@ -197,6 +211,27 @@ class Scan:
     facts: Facts = Facts()
 
     @cached_property
+    def state(self) -> ScanState:
+        """The scan's state. Nothing else decides whether it counts."""
+        is_usable = any(e.result and e.result.status is not Status.RETAKE for e in self.undecided)
+        if any(each.action is Action.ACCEPT for each in self.views):
+            return ScanState.EXTENDED if self.is_analyzing or is_usable else ScanState.BY_CAMERA
+        if is_usable:
+            return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
+        if self.is_calipered:
+            return ScanState.BY_CALIPERS
+        if any(each.result is None for each in self.kept):
+            return ScanState.WAITING
+        if any(map(self._is_last_word, self.facts.select(events.Skipped))):
+            return ScanState.SKIPPED
+        return ScanState.DISCARDED if self.captures else ScanState.TODO
+
+    def _is_last_word(self, skip: Statement[events.Skipped]) -> bool:
+        """Return whether every photo since a skip was undone."""
+        later = (each.decision for each in self.captures if not each.precedes(skip.entry))
+        return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later)
+
+    @cached_property
     def retaken(self) -> frozenset[EntryId]:
         """The captures that were rejected, or replaced before anybody accepted them."""
         replaced = {each.taken.retake_of for each in self.captures}
@@ -206,20 +241,47 @@ class Scan:
             if each.action is Action.RETAKE or (each.action is None and each.id in replaced)
         )
 
+    @cached_property
+    def kept(self) -> list[Capture]:
+        """The captures that were not retaken, and not set aside by a skip or a caliper sheet.
+
+        A skip sets aside all that its author knew of. A sheet does so only for an open scan.
+        """
+        skips = [each.entry for each in self.facts.select(events.Skipped)]
+        kept = []
+        for each in self.captures:
+            if each.decision is None:
+                is_skipped = any(map(each.precedes, skips))
+            else:
+                is_skipped = any(skip.knew(each.decision) for skip in skips)
+            if not is_skipped and each.id not in self.retaken:
+                kept.append(each)
+        if any(each.action is Action.ACCEPT and each.result for each in kept):
+            return kept
+        sheets = [each.entry for each in self.facts.select(events.CalipersFinished)]
+        return [each for each in kept if not any(map(each.precedes, sheets))]
+
     @property
     def views(self) -> list[Capture]:
-        """The analyzed captures that tracking may use."""
-        return [each for each in self.captures if each.result and each.id not in self.retaken]
+        """The kept captures that are analyzed."""
+        return [each for each in self.kept if each.result]
 
     @property
     def undecided(self) -> list[Capture]:
-        """The captures that were taken since the scan was last finished, and not rejected."""
-        return [each for each in self.captures if each.action is None]
+        """The kept captures that were taken since the scan was last finished."""
+        return [each for each in self.kept if each.action is None]
+
+    @property
+    def is_analyzing(self) -> bool:
+        """Whether a result is still to come. A view whose analysis failed is not waited for."""
+        return any(not (each.result or each.failure) for each in self.undecided)
 
     @property
     def is_calipered(self) -> bool:
-        """Whether all of its fruitlets were measured with calipers."""
-        return self.facts.last(events.CalipersFinished) is not None
+        """Whether it has a whole caliper sheet, as its sizes or as a check of the camera."""
+        skips = [each.entry for each in self.facts.select(events.Skipped)]
+        sheets = [each.entry for each in self.facts.select(events.CalipersFinished)]
+        return any(not any(skip.knew(sheet) for skip in skips) for sheet in sheets)
 
     @property
     def caliper_sheet(self) -> dict[int, Sighting]:
@@ -232,44 +294,6 @@ class Scan:
                 has_fallen = each.answer is Answer.FALLEN
                 sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
         return dict(sorted(sheet.items()))
-
-    @property
-    def is_open(self) -> bool:
-        """Whether it has views, none of which was accepted yet."""
-        return {each.action for each in self.views} == {None}
-
-    @property
-    def has_begun(self) -> bool:
-        """Whether a view, a full caliper sheet or the operator says anything about its list."""
-        is_stated = self.facts.last(events.Missing) or self.facts.last(events.Added)
-        return bool(self.views or self.is_calipered or is_stated)
-
-    @cached_property
-    def is_finished(self) -> bool:
-        """Whether the scan counts in the forecast. Half a caliper sheet does not."""
-        is_half_done = self.is_open or (not self.views and self.facts.last(events.Calipered))
-        return self.is_calipered or (self.has_begun and not is_half_done)
-
-    @cached_property
-    def state(self) -> ClusterState:
-        """The state on the route, by the captures or else by a later skip or caliper sheet."""
-        taken_at = self.captures[-1].entry.logical_time if self.captures else -1
-        for each in reversed(self.facts.statements):
-            if each.entry.logical_time > taken_at and isinstance(each.event, events.Skipped):
-                return ClusterState.SKIPPED
-            if each.entry.logical_time > taken_at and isinstance(
-                each.event, events.CalipersFinished
-            ):
-                return ClusterState.ACCEPTED
-        accepted = [k for k, each in enumerate(self.captures) if each.action is Action.ACCEPT]
-        since = [each for each in self.captures[max(accepted, default=0) :] if each.action is None]
-        if since and since[-1].result is None:
-            return ClusterState.WAITING
-        if any(each.result and each.result.status is not Status.RETAKE for each in since):
-            return ClusterState.UNDECIDED
-        if accepted:
-            return ClusterState.ACCEPTED
-        return ClusterState.RETAKE if self.captures else ClusterState.TODO
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -303,9 +327,9 @@ class Visit:
     """The date before any correction."""
 
     @property
-    def accepted(self) -> int:
-        """The number of clusters that have an accepted capture."""
-        return len({each.tag_id for each in self.captures if each.action is Action.ACCEPT} - {None})
+    def finished(self) -> int:
+        """The number of scans that count."""
+        return sum(scan.state.is_finished for scan in self.scans)
 
     @property
     def calipered(self) -> int:

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from fieldcam.session.messages import PassEnded, PassStarted
 from fieldcam.session.passes import MIN_STEP_DEG, Aim, Arc, Pass
-from fieldcam.types import OPEN_STATES, ClusterState, TagPose, WalkRoute
+from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import ArcProgress, Cue, Guide, PreviewResult
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
@@ -24,7 +24,6 @@ SWITCH_S = 1.0
 """How long to aim at a cluster that needs no pass, in order to go there."""
 MAX_PASSES, MAX_FAILURES = 2, 2
 """The passes per cluster, and the failed photos in a row, after which the operator must ask."""
-SETTLED_STATES = ClusterState.ACCEPTED, ClusterState.SKIPPED
 MAX_MISSED_PREVIEWS = 10
 """After this many previews without a frame, the camera may point anywhere."""
 
@@ -178,7 +177,7 @@ class CaptureMachine:
                 self._end_pass()
                 self._dismissed, self._arc = self._arc.tag_id, None
         elif (state := _get_state(route, tag_id)) is not _get_state(self._route, tag_id):
-            self._has_just_finished = state is ClusterState.ACCEPTED
+            self._has_just_finished = state.is_at_rest
         self._route, self._tag_id, self._listed, self._analyzing = route, tag_id, listed, analyzing
 
     def note_camera(self, is_ready: bool) -> None:
@@ -300,12 +299,12 @@ class CaptureMachine:
     def _lacks_views(self, tag_id: int) -> bool:
         """Return whether a cluster is due, and has no view that counts or awaits its result."""
         state = _get_state(self._route, tag_id)
-        if state not in (None, *OPEN_STATES) or tag_id in self._closed | self._analyzing:
+        if not state.is_due or tag_id in self._closed | self._analyzing:
             return False
         return tag_id != self._tag_id or not self._listed.used
 
     def _needs_pass(self, tag_id: int) -> bool:
-        is_settled = _get_state(self._route, tag_id) in SETTLED_STATES or tag_id in self._closed
+        is_settled = _get_state(self._route, tag_id).is_settled or tag_id in self._closed
         is_unswung = tag_id == self._false_start and not is_settled
         return (self._lacks_views(tag_id) or is_unswung) and self._passes[tag_id] < MAX_PASSES
 
@@ -314,7 +313,7 @@ class CaptureMachine:
         stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
         if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
             return False
-        if stop.state in (ClusterState.WAITING, ClusterState.SKIPPED) or self._looks[stop.tag_id]:
+        if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks[stop.tag_id]:
             return False
         is_open = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
         return is_open and bool(self._listed.used)
@@ -339,9 +338,9 @@ class CaptureMachine:
         self._aim, self._arc, self._is_watching = Aim(), None, False
 
 
-def _get_state(route: WalkRoute, tag_id: int | None) -> ClusterState | None:
+def _get_state(route: WalkRoute, tag_id: int | None) -> ScanState:
     stop = None if tag_id is None else route.find_stop(tag_id)
-    return None if stop is None else stop.state
+    return ScanState.TODO if stop is None else stop.state
 
 
 def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:

@@ -296,18 +296,20 @@ class AnalysisQueue:
             return
         finally:
             self._release_view(saved, expectation.tag_id)
-        self.notify(self._continue_scan(message) if isinstance(message, VerdictReady) else message)
+        self.notify(self._continue_scan(message))
 
-    def _continue_scan(self, message: VerdictReady) -> VerdictReady:
-        """Add the next step to a message, and finish its scan if that is done or was left."""
+    def _continue_scan(
+        self, message: VerdictReady | AnalysisFailed
+    ) -> VerdictReady | AnalysisFailed:
+        """Finish a scan that is done or was left, and add its next step to a verdict."""
         visit, tag_id = self.visit, message.tag_id
-        if visit.now.season.captures[message.capture.key].day != visit.now.day or self.is_passing(
-            tag_id
-        ):
+        is_today = visit.now.season.captures[message.capture.key].day == visit.now.day
+        if not is_today or self.is_passing(tag_id):
             return message
         if tag_id != visit.now.tag_id:
             visit.store.transact(walk_on, visit, tag_id)
             return message
         visit.store.transact(finish_if_done, visit)
-        step = visit.now.load_list(tag_id).next_step
-        return message if tag_id in self._views else replace(message, next_step=step)
+        if isinstance(message, AnalysisFailed) or tag_id in self._views:
+            return message
+        return replace(message, next_step=visit.now.load_list(tag_id).next_step)

@@ -15,12 +15,12 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,
-    ClusterState,
     Detection,
     EntryId,
     GpsStatus,
     Progress,
     SavedCapture,
+    ScanState,
     WalkRoute,
 )
 from fieldcam.types.scans import FruitletList
@@ -189,7 +189,7 @@ class WalkState:
         return self.season.folder.path
 
     @property
-    def cluster_state(self) -> ClusterState | None:
-        """The current cluster's state on the route, or None if there is no such cluster."""
+    def scan_state(self) -> ScanState:
+        """The state of the current cluster's scan, which is TODO if that is not on the route."""
         stop = None if self.tag_id is None else self.route.find_stop(self.tag_id)
-        return None if stop is None else stop.state
+        return ScanState.TODO if stop is None else stop.state

@@ -16,16 +16,16 @@ from fieldcam.session.messages import Alternative, DateChange
 from fieldcam.session.state import DisplayedCapture, WalkState, WalkSummary
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
-from fieldcam.types import OPEN_STATES, Action, ClusterState, EntryId, WalkRoute
+from fieldcam.types import Action, EntryId, ScanState, WalkRoute
 from fieldcam.types.scans import MAX_VIEWS, FruitletList
 
 FIRST_TREE = "1"
 MAX_LISTED_TAGS = 6
 """The number of tags that fit on one line."""
 UNFINISHED_LABELS = {
-    ClusterState.SKIPPED: "Skipped",
-    ClusterState.UNDECIDED: "Unfinished",
-    ClusterState.WAITING: "Not analyzed",
+    ScanState.SKIPPED: "Skipped",
+    ScanState.OPEN: "Unfinished",
+    ScanState.WAITING: "Not analyzed",
 }
 TYPICAL_CAPTURE_BYTES = 3.3e6
 """The size of a raw 1440x1080 pair with its result, which is assumed until there is a capture."""
@@ -181,7 +181,7 @@ class VisitReader:
 
     def _check_space(self, route: WalkRoute) -> str:
         """Return a warning if the scans that are left will not fit on the disk, or else ""."""
-        left = sum(stop.state in OPEN_STATES for stop in route.stops)
+        left = sum(stop.state.is_due for stop in route.stops)
         each = estimate_capture_bytes(self.store) or TYPICAL_CAPTURE_BYTES
         fitting = int(self.store.space.captures_left(each) / MAX_VIEWS)
         if fitting >= left:
@@ -282,7 +282,7 @@ def _summarize(now: Standpoint) -> WalkSummary:
         retaken=len(now.visit.retaken),
         skipped=now.route.skipped,
         overridden_tags=tuple(tag for tag in dict.fromkeys(overridden) if tag is not None),
-        visited_before=any(each.accepted or each.calipered for each in others),
+        visited_before=any(each.finished for each in others),
     )
 
 
@@ -310,5 +310,5 @@ def _iter_warnings(now: Standpoint, capture: Capture) -> Iterator[str]:
             yield f"Tag {capture.tag_id} was already photographed on this visit."
     elif (stop := now.route.find_stop(read)) is None:
         yield f"Tag {read} is not on this route."
-    elif stop.state is ClusterState.ACCEPTED:
+    elif stop.state.is_finished:
         yield f"Tag {read} is already done."

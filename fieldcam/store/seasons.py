@@ -40,6 +40,7 @@ from fieldcam.types import (
     DetectionRef,
     EntryId,
     SavedCapture,
+    ScanState,
     Setting,
     Status,
 )
@@ -117,10 +118,10 @@ class StoredSeason(Season):
         cluster = self.get_cluster(tag_id)
         scans = _select_scans(cluster, open_day)
         views: dict[EntryId, View] = {}
-        for capture in (each for scan in scans for each in _list_views(scan, open_day)):
+        for capture in (each for scan in scans for each in _list_views(scan)):
             with suppress(CorruptResultError):
                 views[capture.id] = self.load_view(capture)
-        return [_build_input(scan, open_day, views, cluster.numbers) for scan in scans]
+        return [_build_input(scan, views, cluster.numbers) for scan in scans]
 
     def load_list(self, tag_id: int | None, day: date) -> FruitletList:
         """Return a cluster's fruitlet list and the next step of its scan on any day."""
@@ -165,7 +166,7 @@ class StoredSeason(Season):
             scan.day: _add_marks(list_fruitlets(tracking, scan.day), cluster.scans[scan.day], views)
             for scan in scans
         }
-        wanted = (each.id for day in by_day for each in _list_views(cluster.scans[day], open_day))
+        wanted = (each.id for day in by_day for each in _list_views(cluster.scans[day]))
         unreadable = tuple(each for each in wanted if each not in views)
         return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
 
@@ -175,7 +176,7 @@ class StoredSeason(Season):
         parts: list[object] = [get_code_version(), tag_id, self.tag_size_mm, cluster.numbers]
         parts.append(sorted(list_used_numbers(cluster)))
         for scan in _select_scans(cluster, open_day):
-            views = _list_views(scan, open_day)
+            views = _list_views(scan)
             statements = [*scan.facts.statements, *(s for v in views for s in v.facts.statements)]
             parts += scan.day, [each.entry.id for each in statements]
         return sha256(msgspec.json.encode(parts)).hexdigest()
@@ -215,13 +216,17 @@ def get_code_version() -> str:
 
 
 def _select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
-    scans = cluster.scans.values()
-    return [each for each in scans if each.is_finished or (each.day == open_day and each.has_begun)]
+    selected = []
+    for scan in cluster.scans.values():
+        has_content = scan.views or scan.facts.last(events.FruitletEvent)
+        is_shown = scan.day == open_day and has_content and scan.state is not ScanState.SKIPPED
+        if scan.state.is_finished or is_shown:
+            selected.append(scan)
+    return selected
 
 
-def _list_views(scan: Scan, open_day: date | None) -> list[Capture]:
-    """Return a scan's views. A caliper sheet counts instead of those that nobody has accepted."""
-    return [] if scan.is_open and scan.day != open_day else scan.views
+def _list_views(scan: Scan) -> list[Capture]:
+    return [] if scan.state is ScanState.BY_CALIPERS else scan.views
 
 
 def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
@@ -273,11 +278,10 @@ def is_replaced(detection: Detection, outlined: events.Outlined) -> bool:
 
 def _build_input(
     scan: Scan,
-    open_day: date | None,
     views: Mapping[EntryId, View],
     stored: Iterable[events.Numbered],
 ) -> ScanInput:
-    own = {each.id: views[each.id] for each in _list_views(scan, open_day) if each.id in views}
+    own = {each.id: views[each.id] for each in _list_views(scan) if each.id in views}
     numbers = {
         ref: StoredNumber(each.number, each.is_confirmed)
         for each in stored
@@ -292,8 +296,8 @@ def _build_input(
             for each in scan.facts.all(events.Missing)
         ),
         added={each.number: each.diameter_mm for each in scan.facts.all(events.Added)},
-        calipers=scan.caliper_sheet if scan.is_calipered and not own else None,
-        is_finished=scan.is_finished,
+        calipers=scan.caliper_sheet if scan.state is ScanState.BY_CALIPERS else None,
+        is_finished=scan.state.is_finished,
         is_confirmed=scan.facts.last(events.ClusterConfirmed) is not None,
     )
 

@@ -162,9 +162,11 @@ def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
 def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
     row = _locate(season, visit.day, None)
     del row["tree"], row["tag"]
-    measured = (scan for scan in visit.scans if scan.is_finished)
-    counts = sum(1 for _ in measured), len(visit.captures), visit.calipered
-    return row | dict(zip(("clusters", "captures", "calipered"), counts, strict=True))
+    return row | {
+        "clusters": visit.finished,
+        "captures": len(visit.captures),
+        "calipered": visit.calipered,
+    }
 
 
 def _locate(season: StoredSeason, day: date, tag_id: int | None) -> Row:

@@ -1,19 +1,16 @@
 """Immutable domain types shared by all packages, and their serialization."""
 
 from fieldcam.types.blocks import (
-    OPEN_STATES,
     PAUSE_S,
-    SETTLED_STATES,
-    TAKEN_STATES,
     Action,
     Answer,
-    ClusterState,
     ClusterTime,
     DataKind,
     EntryId,
     PlannedRoute,
     PlannedStop,
     Progress,
+    ScanState,
     Setting,
     SprayRecord,
     Stop,

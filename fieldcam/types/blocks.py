@@ -58,30 +58,44 @@ class SprayRecord:
     rate: str = ""
 
 
-class ClusterState(StrEnum):
-    """The progress of a cluster on the current visit."""
+class ScanState(StrEnum):
+    """The one state of a scan, which the route, the screens, the tables and the forecast read."""
 
     TODO = "todo"
+    """It has no photo. Part of a caliper sheet does not change that."""
     WAITING = "waiting"
-    """Saved but not yet analyzed."""
-    UNDECIDED = "undecided"
-    """Its scan is open."""
-    RETAKE = "retake"
+    """It has a photo that is not analyzed yet."""
+    OPEN = "open"
+    """It has a usable view, but is not finished."""
+    DISCARDED = "discarded"
     """It has photos, but each was rejected or has the verdict RETAKE."""
-    ACCEPTED = "accepted"
+    BY_CAMERA = "by_camera"
+    """It was finished with its views. A caliper sheet beside them is a check of the camera."""
+    EXTENDED = "extended"
+    """It was finished with its views, and the operator is adding more. They count at once."""
+    BY_CALIPERS = "by_calipers"
+    """It was finished with a whole caliper sheet, and its photos are not used."""
     SKIPPED = "skipped"
 
+    @property
+    def is_finished(self) -> bool:
+        """Whether the scan counts in the tables and the forecast."""
+        return self in (ScanState.BY_CAMERA, ScanState.EXTENDED, ScanState.BY_CALIPERS)
 
-OPEN_STATES = (ClusterState.TODO, ClusterState.RETAKE)
-"""The states in which a cluster still needs a capture."""
+    @property
+    def is_at_rest(self) -> bool:
+        """Whether the scan is finished, and nobody is adding views to it."""
+        return self.is_finished and self is not ScanState.EXTENDED
 
+    @property
+    def is_due(self) -> bool:
+        """Whether the route still leads to the cluster."""
+        return self in (ScanState.TODO, ScanState.DISCARDED)
 
-TAKEN_STATES = (ClusterState.WAITING, ClusterState.UNDECIDED, ClusterState.ACCEPTED)
-"""The states in which a cluster has a usable capture."""
-
-
-SETTLED_STATES = (ClusterState.ACCEPTED, ClusterState.SKIPPED)
-"""The states in which no further action is needed."""
+    @property
+    def is_settled(self) -> bool:
+        """Whether the scan is finished or skipped."""
+        return self.is_finished or self is ScanState.SKIPPED
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +105,7 @@ class Stop:
     tag_id: int
     tree: str | None
     """The tree's label, or None if the tree is unknown."""
-    state: ClusterState
+    state: ScanState
     has_photos: bool = False
     is_calipered: bool = False
     """Whether all of its fruitlets were measured with calipers on this visit."""
@@ -119,17 +133,17 @@ class WalkRoute:
     @property
     def taken(self) -> int:
         """The number of clusters with a capture that needs no retake."""
-        return sum(stop.state in TAKEN_STATES for stop in self.stops)
+        return sum(not stop.state.is_due for stop in self.stops) - self.skipped
 
     @property
     def skipped(self) -> int:
         """The number of clusters skipped on this visit."""
-        return sum(stop.state is ClusterState.SKIPPED for stop in self.stops)
+        return sum(stop.state is ScanState.SKIPPED for stop in self.stops)
 
     @property
     def is_complete(self) -> bool:
         """Whether every cluster was accepted or skipped."""
-        return all(stop.state in SETTLED_STATES for stop in self.stops)
+        return all(stop.state.is_settled for stop in self.stops)
 
     def find_stop(self, tag_id: int) -> Stop | None:
         """Return the route's entry for a tag's cluster, or None if it is not on the route."""
@@ -140,7 +154,7 @@ class WalkRoute:
         tags = [stop.tag_id for stop in self.stops]
         start = tags.index(after) + 1 if after in tags else 0
         ordered = self.stops[start:] + self.stops[:start]
-        return next((stop.tag_id for stop in ordered if stop.state in OPEN_STATES), None)
+        return next((stop.tag_id for stop in ordered if stop.state.is_due), None)
 
     def progress(self, tag_id: int) -> Progress | None:
         """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""

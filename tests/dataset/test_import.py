@@ -124,7 +124,7 @@ def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: P
     assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
     assert (first.taken.tag_expected, first.taken.view, first.action) == (17, 1, Action.ACCEPT)
     assert analyst.asked[2][1] == Expectation(17)
-    assert [visit.accepted for visit in season.visits.values()] == [2, 1]
+    assert [visit.finished for visit in season.visits.values()] == [2, 1]
     assert {entry.operator for entry in season.entries} == {"import"}
 
 

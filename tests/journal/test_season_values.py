@@ -30,7 +30,7 @@ from fieldcam.journal.events import (
     WalkOpened,
 )
 from fieldcam.session.visit import VisitReader, find_last_walk
-from fieldcam.types import Action, ClusterState, Progress, Setting, Status, Verdict
+from fieldcam.types import Action, Progress, ScanState, Setting, Status, Verdict
 
 
 @pytest.fixture
@@ -55,38 +55,38 @@ def wrong_tag_retaken(walk: StoredWalk, visit: str) -> None:
     walk.store.append(Decided(capture, Action.RETAKE))
 
 
-HAPPENED: dict[str, tuple[Callable[[StoredWalk, str], object], ClusterState, int]] = {
-    "taken": (lambda w, v: w.take(v, 11), ClusterState.WAITING, 12),
-    "read": (lambda w, v: w.read(w.take(v, 11).key, 11), ClusterState.UNDECIDED, 12),
-    "accepted": (lambda w, v: w.accept(v, 11), ClusterState.ACCEPTED, 12),
-    "to retake": (lambda w, v: add_decision(w, v, Action.RETAKE), ClusterState.RETAKE, 11),
+HAPPENED: dict[str, tuple[Callable[[StoredWalk, str], object], ScanState, int]] = {
+    "taken": (lambda w, v: w.take(v, 11), ScanState.WAITING, 12),
+    "read": (lambda w, v: w.read(w.take(v, 11).key, 11), ScanState.OPEN, 12),
+    "accepted": (lambda w, v: w.accept(v, 11), ScanState.BY_CAMERA, 12),
+    "to retake": (lambda w, v: add_decision(w, v, Action.RETAKE), ScanState.DISCARDED, 11),
     "retaken": (
         lambda w, v: (add_decision(w, v, Action.RETAKE), w.accept(v, 11)),
-        ClusterState.ACCEPTED,
+        ScanState.BY_CAMERA,
         12,
     ),
-    "skipped": (lambda w, v: w.store.append(Skipped(v, 11)), ClusterState.SKIPPED, 12),
+    "skipped": (lambda w, v: w.store.append(Skipped(v, 11)), ScanState.SKIPPED, 12),
     "skipped, then taken": (
         lambda w, v: (w.store.append(Skipped(v, 11)), w.accept(v, 11)),
-        ClusterState.ACCEPTED,
+        ScanState.BY_CAMERA,
         12,
     ),
-    "skipping undone": (lambda w, v: undo_event(w, Skipped(v, 11)), ClusterState.TODO, 11),
-    "accepting undone": (accept_undone, ClusterState.UNDECIDED, 12),
-    "wrong tag, retaken": (wrong_tag_retaken, ClusterState.TODO, 11),
+    "skipping undone": (lambda w, v: undo_event(w, Skipped(v, 11)), ScanState.TODO, 11),
+    "accepting undone": (accept_undone, ScanState.OPEN, 12),
+    "wrong tag, retaken": (wrong_tag_retaken, ScanState.TODO, 11),
     "tag corrected": (
         lambda w, v: w.store.append(TagCorrected(w.accept(v, 12), 11)),
-        ClusterState.ACCEPTED,
+        ScanState.BY_CAMERA,
         12,
     ),
 }
 
 
 @pytest.mark.parametrize(("happened", "state", "next_tag"), HAPPENED.values(), ids=HAPPENED)
-def test_cluster_state(
+def test_scan_state(
     walk: StoredWalk,
     happened: Callable[[StoredWalk, str], object],
-    state: ClusterState,
+    state: ScanState,
     next_tag: int,
 ) -> None:
     visit = walk.visit()
@@ -103,8 +103,8 @@ def test_accepted_capture_counts_for_tag_it_shows(walk: StoredWalk) -> None:
     walk.read(capture, 11)
     walk.store.append(Decided(capture, Action.ACCEPT))
     route = walk.season.build_route(FIRST_DAY)
-    assert {s.tag_id: s.state for s in route.stops if s.state is not ClusterState.TODO} == {
-        11: ClusterState.ACCEPTED
+    assert {s.tag_id: s.state for s in route.stops if s.state is not ScanState.TODO} == {
+        11: ScanState.BY_CAMERA
     }
 
 
@@ -265,7 +265,7 @@ def test_blocks_settings_and_sprays(walk: StoredWalk) -> None:
     walk.take(visit, 12)
     (seen,) = walk.season.visits.values()
     assert (len(walk.season.trees), len(walk.season.tree_of)) == (2, 4)
-    assert (seen.day, len(seen.captures), seen.accepted) == (FIRST_DAY, 2, 1)
+    assert (seen.day, len(seen.captures), seen.finished) == (FIRST_DAY, 2, 1)
     walk.store.append(
         SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 80.0),
         SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 120.0),

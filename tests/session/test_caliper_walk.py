@@ -25,7 +25,7 @@ from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredErr
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.tables import update_tables
-from fieldcam.types import Answer, ClusterState, Presence, SizeSource
+from fieldcam.types import Answer, Presence, ScanState, SizeSource
 
 FIRST_MM = (13.0, 12.0, 11.0, 10.0, 9.0)
 """The sizes that `StoredWalk.accept` stores, by fruitlet number."""
@@ -67,7 +67,7 @@ def test_first_visit_takes_any_number_of_fruitlets(made: StoredWalk) -> None:
     assert visit.now.tag_id == 11
     enter(visit, [], finish=True)
     assert visit.now.tag_id == 12
-    assert visit.now.route.stops[0].state is ClusterState.ACCEPTED
+    assert visit.now.route.stops[0].state is ScanState.BY_CALIPERS
     assert load_block_days(made.season)[0].sizes_mm == (8.0, 9.5)
 
 
@@ -95,7 +95,7 @@ def test_undo_reopens_the_cluster_at_its_last_fruitlet(made: StoredWalk) -> None
     enter(visit, [12.0, 9.0])
     apply(visit, do(undo_last))
     assert visit.now.tag_id == 11 and load_sheet(made, 4).next_row.number == 2
-    assert visit.now.route.stops[0].state is ClusterState.TODO
+    assert visit.now.route.stops[0].state is ScanState.TODO
 
 
 @pytest.mark.parametrize("diameter_mm", [1.2, 7.0, 21.0, 95.0])

@@ -11,7 +11,7 @@ from support.hand import FRAME_S, Frames, Hand
 
 from fieldcam.session.capture import MAX_FAILURES, MAX_PASSES, CaptureMachine, MoveTo, TakePhoto
 from fieldcam.session.messages import PassEnded, PassStarted
-from fieldcam.types import ClusterState, Stop, WalkRoute
+from fieldcam.types import ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import CameraState
@@ -23,7 +23,7 @@ class Operator:
     """A machine with a scripted hand, whose photos are saved at once and analyzed on request."""
 
     def __init__(self, planned: bool = True) -> None:
-        stops = tuple(Stop(each, None, ClusterState.TODO) for each in (TAG, NEXT, 13))
+        stops = tuple(Stop(each, None, ScanState.TODO) for each in (TAG, NEXT, 13))
         self.route, self.tag_id = WalkRoute(stops, planned), TAG
         self.machine, self.hand = CaptureMachine(self.route), Hand(TAG)
         self.lists: dict[int, FruitletList] = {}
@@ -65,10 +65,10 @@ class Operator:
         """Finish the analysis of the current cluster's views."""
         turn_deg = 30 if step in (NextStep.LEFT, NextStep.RIGHT) else 0
         self.lists[self.tag_id] = FruitletList((), step, turn_deg, ("view",) * is_usable)
-        state = ClusterState.ACCEPTED if step is NextStep.DONE else ClusterState.UNDECIDED
-        self.set_state(self.tag_id, state if is_usable else ClusterState.RETAKE)
+        state = ScanState.BY_CAMERA if step is NextStep.DONE else ScanState.OPEN
+        self.set_state(self.tag_id, state if is_usable else ScanState.DISCARDED)
 
-    def set_state(self, tag_id: int, state: ClusterState) -> None:
+    def set_state(self, tag_id: int, state: ScanState) -> None:
         stops = (replace(s, state=state) if s.tag_id == tag_id else s for s in self.route.stops)
         self.route = replace(self.route, stops=tuple(stops))
         self.analyzing.discard(tag_id)
@@ -305,8 +305,8 @@ def test_new_tag_is_scanned_on_a_learned_route() -> None:
     assert operator.tags == [FOREIGN] * PASS_VIEWS
 
 
-@pytest.mark.parametrize("state", [ClusterState.ACCEPTED, ClusterState.SKIPPED])
-def test_aiming_at_a_settled_cluster_only_shows_it(operator: Operator, state: ClusterState) -> None:
+@pytest.mark.parametrize("state", [ScanState.BY_CAMERA, ScanState.SKIPPED])
+def test_aiming_at_a_settled_cluster_only_shows_it(operator: Operator, state: ScanState) -> None:
     operator.set_state(NEXT, state)
     operator.hand.at = NEXT
     assert operator.play(operator.hand.hold(0.75)) is Guide.OTHER_TAG
@@ -317,7 +317,7 @@ def test_aiming_at_a_settled_cluster_only_shows_it(operator: Operator, state: Cl
 def test_cluster_chosen_by_key_ends_the_pass_and_outranks_the_old_aim(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
     operator.tag_id = NEXT
-    operator.set_state(TAG, ClusterState.RETAKE)
+    operator.set_state(TAG, ScanState.DISCARDED)
     assert operator.heard[-1] == PassEnded(TAG, 1)
     operator.scan()
     assert (operator.tags, operator.tag_id) == ([TAG], NEXT)

@@ -36,7 +36,7 @@ from fieldcam.session.messages import (
     VerdictReady,
 )
 from fieldcam.session.state import Stage, WalkState
-from fieldcam.types import ClusterState, Expectation, RawPair, ReasonCode
+from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
 
@@ -57,7 +57,7 @@ def later(tmp_path: Path) -> Iterator[WalkHarness]:
         yield found
 
 
-def state_of(walk: WalkHarness, tag_id: int) -> ClusterState:
+def state_of(walk: WalkHarness, tag_id: int) -> ScanState:
     stop = walk.now.route.find_stop(tag_id)
     assert stop is not None
     return stop.state
@@ -253,7 +253,7 @@ def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
     walk.after(do(finish_scan), Done)
-    assert (state_of(walk, 11), state_of(walk, 12)) == (ClusterState.TODO, ClusterState.ACCEPTED)
+    assert (state_of(walk, 11), state_of(walk, 12)) == (ScanState.TODO, ScanState.BY_CAMERA)
 
 
 @pytest.mark.parametrize("tag_id", [-1, 587])
@@ -274,7 +274,7 @@ def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
     walk.after(do(finish_scan), Done)
-    assert state_of(walk, 11) is ClusterState.ACCEPTED
+    assert state_of(walk, 11) is ScanState.BY_CAMERA
 
 
 def test_completed_tag_gives_warning(walk: WalkHarness) -> None:

@@ -27,7 +27,7 @@ from fieldcam.session.messages import (
     VerdictReady,
 )
 from fieldcam.session.state import WalkState
-from fieldcam.types import Answer, ClusterState, RawPair
+from fieldcam.types import Answer, RawPair, ScanState
 from fieldcam.types.state import CameraState
 
 BUSY = "A photo is being taken. Wait until it is saved."
@@ -98,7 +98,7 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
     _, state = walk.after(do(finish_scan), Refused)
     assert (state.tag_id, [record.tag_id for record in walk.captures]) == (12, [11])
     stop = state.route.find_stop(11)
-    assert stop is not None and stop.state is ClusterState.ACCEPTED
+    assert stop is not None and stop.state is ScanState.BY_CAMERA
 
 
 DECISIONS: dict[str, Request] = {

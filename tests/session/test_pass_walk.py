@@ -45,7 +45,7 @@ from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.tables import update_tables
-from fieldcam.types import Action, Answer, ClusterState, EntryId, Presence
+from fieldcam.types import Action, Answer, EntryId, Presence, ScanState
 from fieldcam.types.scans import (
     MAX_TURN_DEG,
     MAX_VIEWS,
@@ -89,7 +89,7 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     walk.scan(11)
     walk.play(walk.hand.walk_to(12), walk.hand.hold(0.5), walk.hand.swing(40, 1))
     walk.analyze_all()
-    assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ClusterState.ACCEPTED)
+    assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ScanState.BY_CAMERA)
     assert not any(e.next_step for e in walk.events if isinstance(e, messages.VerdictReady))
     walk.play(walk.hand.swing(40, 1))
     walk.analyze_all()
@@ -128,7 +128,7 @@ def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
         second.analyze_all(hidden=GONE)
     assert (second.state.fruitlets.next_step, len(list_captures(second))) == ("confirm", views)
     second.send(on(None, mark_missing, Answer.FALLEN))
-    assert second.state.cluster_state is ClusterState.ACCEPTED
+    assert second.state.scan_state is ScanState.BY_CAMERA
 
 
 def test_one_usable_view_of_a_pass_does_not_finish_a_first_visit(harness: WalkHarness) -> None:
@@ -416,7 +416,7 @@ class Corrector(Walker):
     @invariant()
     def check_screen_table_and_forecast_agree(self) -> None:
         state, season = self.walk.state, self.walk.harness.made.season
-        if state.tag_id is None or not season.get_scan(state.tag_id, self.day).is_finished:
+        if state.tag_id is None or not season.get_scan(state.tag_id, self.day).state.is_finished:
             return
         shown = state.fruitlets.fruitlets
         update_tables(self.store)

@@ -37,11 +37,11 @@ from fieldcam.types import (
     Action,
     AnalysisResult,
     Answer,
-    ClusterState,
     Flag,
     Presence,
     Reason,
     ReasonCode,
+    ScanState,
     Status,
     Verdict,
 )
@@ -155,7 +155,7 @@ def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) ->
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
     assert build_band(state, None).headline == "✓ DONE"
     _, state = second.after(do(finish_scan), Done)
-    assert state.tag_id == 12 and state.route.stops[0].state is ClusterState.ACCEPTED
+    assert state.tag_id == 12 and state.route.stops[0].state is ScanState.BY_CAMERA
     assert set(list_finished(second).values()) == {Presence.FALLEN}
 
 
@@ -191,7 +191,7 @@ def test_walking_on_finishes_the_scan(second: WalkHarness, move: Request, is_pen
         second.analysis.waiting[0].set_result(encoded(view(without(ALL))))
         assert second.listener.next(VerdictReady).next_step is None
         state = second.listener.next(Changed).state
-    assert state.tag_id != TAG and state.route.stops[0].state is ClusterState.ACCEPTED
+    assert state.tag_id != TAG and state.route.stops[0].state is ScanState.BY_CAMERA
     assert list_finished(second)[NUMBER] is Presence.NOT_SEEN
 
 
@@ -262,7 +262,7 @@ def scan_first_cluster(walk: WalkHarness) -> WalkState:
 
 def test_complete_scan_finishes_by_itself_and_stays_current(first: WalkHarness) -> None:
     state = scan_first_cluster(first)
-    assert (state.tag_id, state.cluster_state, state.next_tag) == (TAG, ClusterState.ACCEPTED, 12)
+    assert (state.tag_id, state.scan_state, state.next_tag) == (TAG, ScanState.BY_CAMERA, 12)
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
 
 
@@ -315,7 +315,7 @@ def test_undo_rejects_one_photo_after_another_across_clusters(first: WalkHarness
         assert done.message == f"Undone: the photo on tag {tag_id}."
         assert (state.tag_id, list_actions(first)) == (tag_id, actions)
     first.after(do(undo_last), Refused)
-    assert scan_first_cluster(first).cluster_state is ClusterState.ACCEPTED
+    assert scan_first_cluster(first).scan_state is ScanState.BY_CAMERA
 
 
 def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> None:

@@ -41,7 +41,7 @@ from fieldcam.store.folder import DATABASE_NAME, LOG_NAME, MARKER_NAME
 from fieldcam.store.recovery import recover, run_startup_check, verify_folder
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.store.tables import update_tables
-from fieldcam.types import ClusterState, DataKind
+from fieldcam.types import DataKind, ScanState
 
 
 @pytest.fixture(scope="module")
@@ -197,7 +197,7 @@ def test_captures_without_result_are_analyzed_but_not_accepted(tmp_path: Path) -
             raw_pair(), walk.visit(), tag_expected=11, calibration=store.save_calibration(b"x")
         )
         assert [each.problem for each in analyze_backlog(store, analyzer)] == [""]
-        assert walk.season.get_scan(11, FIRST_DAY).state is ClusterState.UNDECIDED
+        assert walk.season.get_scan(11, FIRST_DAY).state is ScanState.OPEN
         assert list(analyze_backlog(store, analyzer)) == []
 
 

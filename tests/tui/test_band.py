@@ -13,7 +13,7 @@ from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band, format_views
-from fieldcam.types import Action, ClusterState, ReasonCode, Status
+from fieldcam.types import Action, ReasonCode, ScanState, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
@@ -26,7 +26,7 @@ def look(state: WalkState, guide: Guide = Guide.NOTHING, tag_id: int = 12) -> Lo
     return band.tone, band.headline, band.tune
 
 
-def ended(*states: ClusterState) -> WalkState:
+def ended(*states: ScanState) -> WalkState:
     """Return a walk with no cluster due, and the route's clusters in these states."""
     stops = tuple(replace(a, state=b) for a, b in zip(ROUTE.stops, states, strict=True))
     return replace(AIM, tag_id=None, next_tag=None, route=replace(ROUTE, stops=stops))
@@ -112,8 +112,8 @@ def test_flaws_and_warnings_are_named(tmp_path: Path) -> None:
 
 
 def test_all_done_only_if_nothing_was_left_out() -> None:
-    done, skipped = ClusterState.ACCEPTED, ClusterState.SKIPPED
-    band = build_band(ended(skipped, ClusterState.UNDECIDED, skipped, done), None)
+    done, skipped = ScanState.BY_CAMERA, ScanState.SKIPPED
+    band = build_band(ended(skipped, ScanState.OPEN, skipped, done), None)
     assert (band.tone, band.headline) == (Tone.ASK, "! END OF ROUTE")
     assert "Skipped: tags 11, 21. Unfinished: tag 12." in band.sentence
     for is_later in (False, True):

@@ -16,11 +16,11 @@ from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens.route_screen import SYMBOLS
-from fieldcam.types import Answer, ClusterState, Stop
+from fieldcam.types import Answer, ScanState, Stop
 
 
 def test_ten_trees_of_seven_clusters_fit_on_screen() -> None:
-    states = list(ClusterState)
+    states = list(ScanState)
     stops = tuple(Stop(500 + n, str(n // 7 + 1), states[n % len(states)]) for n in range(70))
 
     async def script(driven: AppDriver) -> None:

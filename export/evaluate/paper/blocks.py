@@ -40,7 +40,7 @@ def evaluate_block(
     calipers = compared.calipers
     days = [v.day for v in season.visits.values() if v.accepted]
     photographed = frozenset(
-        s.tag_id for v in season.visits.values() for s in v.scans if s.is_finished and s.views
+        s.tag_id for v in season.visits.values() for s in v.scans if s.state.is_finished and s.views
     )
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)

@@ -12,7 +12,7 @@ from fieldcam.session.actions.scans import store_numbers
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, DateChangedError
 from fieldcam.session.visit import OpenVisit
-from fieldcam.types import Answer, ClusterState, SizeSource, cluster_name
+from fieldcam.types import Answer, ScanState, SizeSource, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
@@ -130,7 +130,7 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     if following is None:
         # Calipers may be checking the camera, on clusters that already have a photo.
         later = route.stops[[stop.tag_id for stop in route.stops].index(tag_id) :]
-        unchecked = (s for s in later if s.state is ClusterState.ACCEPTED and not s.is_calipered)
+        unchecked = (s for s in later if s.state is ScanState.BY_CAMERA and not s.is_calipered)
         following = next((stop.tag_id for stop in unchecked if later[0].has_photos), None)
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))

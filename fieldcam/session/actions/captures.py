@@ -9,7 +9,7 @@ from fieldcam.session.messages import Alternative
 from fieldcam.session.state import DisplayedCapture
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import is_replaced
-from fieldcam.types import Action, ClusterState, Detection, EntryId, Flag, cluster_name
+from fieldcam.types import Action, Detection, EntryId, Flag, cluster_name
 
 UNSIZED_REASONS = {
     Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
@@ -35,7 +35,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     capture, route = visit.require_capture(), visit.now.route
     check_tag_id(tag_id)
     stop = route.find_stop(tag_id)
-    if stop is not None and stop.state is ClusterState.ACCEPTED and capture.tag_id != tag_id:
+    if stop is not None and stop.state.is_finished and capture.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
     if stop is None and route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")

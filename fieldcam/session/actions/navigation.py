@@ -9,7 +9,7 @@ from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredErr
 from fieldcam.session.messages import Alternative
 from fieldcam.session.shutter import Shot
 from fieldcam.session.visit import FIRST_TREE, OpenVisit, Standpoint
-from fieldcam.types import OPEN_STATES, Action, ClusterState, cluster_name
+from fieldcam.types import Action, cluster_name
 from fieldcam.types.scans import NextStep
 
 
@@ -31,7 +31,7 @@ def go_to(visit: OpenVisit, tag_id: int) -> str:
     if (current := visit.now.tag_id) != tag_id:
         walk_on(visit, current)
     visit.move_to(tag_id)
-    done = ", which is already done" if stop.state is ClusterState.ACCEPTED else ""
+    done = ", which is already done" if stop.state.is_finished else ""
     return f"At {cluster_name(tag_id)}{done}."
 
 
@@ -52,7 +52,7 @@ def go_to_next_tree(visit: OpenVisit) -> str:
         visit.store.append(events.TreeListed(season.block.id, tree))
     walk_on(visit, visit.now.tag_id)
     stops = [stop for stop in visit.now.route.stops if stop.tree == tree]
-    due = [stop for stop in stops if stop.state in OPEN_STATES]
+    due = [stop for stop in stops if stop.state.is_due]
     visit.store.append(events.Moved(visit.id, next((e.tag_id for e in due or stops), None), tree))
     if stops:
         return f"Tree {tree}."
@@ -110,7 +110,7 @@ def check_photo_is_due(now: Standpoint) -> None:
         now.load_list(now.tag_id),
     )
     is_rejected = last is not None and last.action is Action.RETAKE
-    is_finished = stop is not None and stop.state is ClusterState.ACCEPTED and not is_rejected
+    is_finished = stop is not None and stop.state.is_at_rest and not is_rejected
     if is_finished and (listed.next_step is NextStep.DONE or not listed.used):
         raise ConfirmationRequiredError(
             f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"

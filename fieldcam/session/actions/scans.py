@@ -10,7 +10,7 @@ from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Action, ClusterState, DetectionRef, EntryId, Presence, cluster_name
+from fieldcam.types import Action, DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
 from fieldcam.types.scans import NextStep
 
@@ -65,17 +65,32 @@ def finish_if_done(visit: OpenVisit) -> None:
     now = visit.now
     if (tag_id := now.tag_id) is None:
         return
-    is_analyzed = all(each.result for each in now.season.get_scan(tag_id, now.day).undecided)
-    is_done = is_analyzed and now.load_list(tag_id).next_step is NextStep.DONE
-    if is_done and record_finish(visit, tag_id, now.day, why=SCAN_DONE):
+    scan = now.season.get_scan(tag_id, now.day)
+    listed = now.load_list(tag_id)
+    if scan.is_analyzing or listed.next_step is not NextStep.DONE:
+        return
+    if scan.state.is_due and not listed.used:  # The operator has accounted for every fruitlet.
+        visit.store.append(events.CalipersFinished(visit.id, tag_id), why=SCAN_DONE)
+    elif record_finish(visit, tag_id, now.day, why=SCAN_DONE):
         visit.move_to(tag_id)
 
 
 def walk_on(visit: OpenVisit, tag_id: int | None) -> None:
-    """Finish the open scan of a cluster that the operator has left, once it is all analyzed."""
-    stop = None if tag_id is None else visit.now.route.find_stop(tag_id)
-    if stop is not None and stop.state in (ClusterState.UNDECIDED, ClusterState.RETAKE):
-        record_finish(visit, stop.tag_id, visit.now.day)
+    """Finish the open scan of a cluster that the operator has left, once it is all analyzed.
+
+    Views that fall short of a whole scan do not replace a caliper sheet, and are rejected.
+    """
+    now = visit.now
+    if tag_id is None or now.route.find_stop(tag_id) is None:
+        return
+    scan = now.season.get_scan(tag_id, now.day)
+    if not scan.undecided or scan.is_analyzing:
+        return
+    replaces_sheet = scan.is_calipered and scan.state is ScanState.OPEN
+    if replaces_sheet and now.load_list(tag_id).final_step is not NextStep.DONE:
+        visit.store.append(*(events.Decided(each.id, Action.RETAKE) for each in scan.undecided))
+    else:
+        record_finish(visit, tag_id, now.day)
 
 
 def record_finish(

@@ -5,15 +5,13 @@ from collections.abc import Collection, Iterable
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.events import UndoScope
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import PHOTO_UNDONE, Capture
 from fieldcam.session.actions import Outcome
 from fieldcam.session.actions.scans import SCAN_DONE
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import Action, cluster_name
-
-PHOTO_UNDONE = "the photo was undone"
 
 
 def undo_last(visit: OpenVisit) -> Outcome:
@@ -80,9 +78,13 @@ def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
 
 def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -> Capture | None:
     """Return this device's last undecided photo of a cluster, if it is newer than all steps."""
-    since, device = steps[-1].logical_time if steps else 0, visit.store.identity.device
-    for each in reversed(visit.now.visit.captures):
-        is_own = each.entry.device == device and each.entry.logical_time > since
-        if is_own and each.tag_id == tag_id and each.action is None:
+    now = visit.now
+    since = steps[-1].logical_time if steps else 0
+    if tag_id is None:
+        photos = [each for each in now.visit.captures if each.tag_id is None and not each.action]
+    else:
+        photos = now.season.get_scan(tag_id, now.day).undecided
+    for each in reversed(photos):
+        if each.entry.device == visit.store.identity.device and each.entry.logical_time > since:
             return each
     return None

@@ -29,16 +29,17 @@ from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
-from fieldcam.types import ClusterState
-from fieldcam.types.blocks import SETTLED_STATES
+from fieldcam.types import ScanState
 
 SYMBOLS = {
-    ClusterState.TODO: ("○", "$foreground"),
-    ClusterState.WAITING: ("●", "$primary"),
-    ClusterState.UNDECIDED: ("●", "$primary"),
-    ClusterState.RETAKE: ("✗", "$error"),
-    ClusterState.ACCEPTED: ("✓", "$success"),
-    ClusterState.SKIPPED: ("-", "$secondary"),
+    ScanState.TODO: ("○", "$foreground"),
+    ScanState.WAITING: ("●", "$primary"),
+    ScanState.OPEN: ("●", "$primary"),
+    ScanState.DISCARDED: ("✗", "$error"),
+    ScanState.BY_CAMERA: ("✓", "$success"),
+    ScanState.EXTENDED: ("✓", "$success"),
+    ScanState.BY_CALIPERS: ("✓", "$success"),
+    ScanState.SKIPPED: ("-", "$secondary"),
 }
 QUESTION = "?", "$warning"
 MAX_ROW_HEIGHT = 4
@@ -134,7 +135,7 @@ class RouteScreen(Page):
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
-                is_open = stop.state is ClusterState.ACCEPTED and stop.tag_id in questions
+                is_open = stop.state.is_finished and stop.tag_id in questions
                 symbol, color = QUESTION if is_open else SYMBOLS[stop.state]
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
@@ -194,7 +195,7 @@ class RouteScreen(Page):
 def _build_band(state: WalkState, questions: int) -> Band:
     """Return the band that says what is left to do. At the end, it is the Walk screen's."""
     route = state.route
-    left = sum(stop.state not in SETTLED_STATES for stop in route.stops)
+    left = sum(not stop.state.is_settled for stop in route.stops)
     asked = f"{format_count(questions, 'cluster')} with an open question: select one and press V."
     if not route.stops:
         return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")

@@ -37,7 +37,7 @@ from fieldcam.tui.text.walk import build_band, format_tally, get_answer_labels, 
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
-from fieldcam.types import Answer, ClusterState
+from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import CameraState
 
@@ -235,7 +235,7 @@ class WalkScreen(RoutePage):
             self.walk.do(scans.finish_scan)
 
         state = self.state
-        is_open = state is not None and state.cluster_state is not ClusterState.ACCEPTED
+        is_open = state is not None and not state.scan_state.is_at_rest
         listed = state.fruitlets if state else FruitletList()
         if is_open and listed.used and listed.next_step is not NextStep.DONE:
             self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))

@@ -8,7 +8,7 @@ from fieldcam.session.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
-from fieldcam.types import Action, ClusterState, Presence, Status
+from fieldcam.types import Action, Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
@@ -52,10 +52,10 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         return Band(
             Tone.ASK, "? CONFIRM", (text := format_question(listed)), "", Tune.QUESTION, text
         )
-    if state.cluster_state is ClusterState.SKIPPED:
+    if state.scan_state is ScanState.SKIPPED:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
     # A scan that was left unfinished resumes when the operator comes back.
-    is_finished = state.cluster_state is ClusterState.ACCEPTED and guide is Guide.NOTHING
+    is_finished = state.scan_state.is_at_rest and guide is Guide.NOTHING
     if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
         return _announce_done(state)
     if listed.next_step is NextStep.CONFIRM and listed.fruitlets:
@@ -209,7 +209,7 @@ def _format_next(state: WalkState) -> str:
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not route.planned:
         return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
-    if state.cluster_state in (ClusterState.UNDECIDED, ClusterState.RETAKE):
+    if state.scan_state in (ScanState.OPEN, ScanState.DISCARDED):
         return f"Press {get_key_label('Enter')} to finish the walk."
     return build_end_band(state).sentence
 

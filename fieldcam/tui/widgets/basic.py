@@ -19,7 +19,6 @@ from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
 from fieldcam.session.state import WalkState
 from fieldcam.tui.text.walk import Band
-from fieldcam.types.blocks import SETTLED_STATES
 
 STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
@@ -175,7 +174,7 @@ class TopBar(Horizontal):
     def show_progress(self, state: WalkState) -> None:
         """Display how many clusters are finished, and whether photos are waiting."""
         route, bar = state.route, self.query_one(ProgressBar)
-        done = sum(stop.state in SETTLED_STATES for stop in route.stops)
+        done = sum(stop.state.is_settled for stop in route.stops)
         bar.display = bool(route.stops)
         if (bar.progress, bar.total) != (done, len(route.stops)) and route.stops:
             bar.update(total=len(route.stops), progress=done)

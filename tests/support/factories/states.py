@@ -17,7 +17,6 @@ from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     Action,
     AnalysisResult,
-    ClusterState,
     DataKind,
     DetectionRef,
     EntryId,
@@ -25,6 +24,7 @@ from fieldcam.types import (
     Presence,
     Progress,
     ReasonCode,
+    ScanState,
     Status,
     Stop,
     WalkRoute,
@@ -39,10 +39,10 @@ from support.walks.live import make_walk_result
 from support.walks.stored import SteppingClock, raw_pair
 
 STATES = {
-    11: ClusterState.ACCEPTED,
-    12: ClusterState.TODO,
-    21: ClusterState.RETAKE,
-    22: ClusterState.SKIPPED,
+    11: ScanState.BY_CAMERA,
+    12: ScanState.TODO,
+    21: ScanState.DISCARDED,
+    22: ScanState.SKIPPED,
 }
 ROUTE = WalkRoute(tuple(Stop(tag, f"{tag // 10}", state) for tag, state in STATES.items()))
 LAST_VISIT = tuple(

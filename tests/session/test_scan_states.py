@@ -1,0 +1,142 @@
+"""A scan has one state, on which the route, the screen, the tables and the forecast agree."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import later, ring
+from support.outcomes import read_counted, read_list
+from support.requests import START_PREVIEW, apply, do, on
+from support.scans import TAG_ID, add_views, finish
+from support.walks.live import open_walk_harness
+from support.walks.stepped import SteppedWalk
+from support.walks.stored import StoredWalk, raw_pair, small_store
+
+from fieldcam.errors import AnalysisError
+from fieldcam.journal import events
+from fieldcam.session.actions.calipers import enter_caliper
+from fieldcam.session.actions.fruitlets import mark_missing
+from fieldcam.session.actions.navigation import go_to, plan_shot, skip_cluster
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import Answer, Presence, ScanState
+
+SHEET_MM = (11.5, 10.5, 10.0, 11.0, 9.0, 9.5)
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        walk = StoredWalk(store)
+        finish(add_views(walk, 0, ring()))
+        yield walk
+
+
+def go_back(made: StoredWalk) -> OpenVisit:
+    visit = OpenVisit(made.store, made.visit(4))
+    apply(visit, do(go_to, TAG_ID))
+    return visit
+
+
+def get_state(visit: OpenVisit) -> ScanState:
+    return visit.now.route.stops[0].state
+
+
+def enter_sheet(visit: OpenVisit) -> None:
+    for size_mm in SHEET_MM:
+        apply(visit, do(enter_caliper, size_mm), confirmed=True)
+
+
+def get_counted_sizes(visit: OpenVisit) -> tuple[float | None, ...]:
+    return tuple(size_mm for _, size_mm in read_counted(visit).values())
+
+
+@pytest.mark.parametrize("by_camera", [True, False])
+def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
+    made: StoredWalk, by_camera: bool
+) -> None:
+    if by_camera:
+        finish(add_views(made, 4, later(ring())))
+    else:
+        enter_sheet(go_back(made))
+    visit = go_back(made)
+    before = read_counted(visit)
+    apply(visit, do(skip_cluster, "limb broke"))
+    assert (get_state(visit), read_counted(visit)) == (ScanState.SKIPPED, {})
+    assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 0
+    apply(visit, do(undo_last))
+    assert read_counted(visit) == before != {}
+
+
+def test_skipped_views_stay_out_when_the_cluster_is_measured_again(made: StoredWalk) -> None:
+    finish(add_views(made, 4, later(ring())))
+    apply(go_back(made), do(skip_cluster))
+    enter_sheet(visit := go_back(made))
+    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+
+
+def test_undoing_a_photo_after_a_skip_restores_the_skip(made: StoredWalk) -> None:
+    apply(go_back(made), do(skip_cluster))
+    visit = add_views(made, 4, later(ring()), 0)
+    assert get_state(visit) is ScanState.OPEN
+    apply(visit, do(undo_last))
+    assert get_state(visit) is ScanState.SKIPPED
+
+
+def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> None:
+    visit = go_back(made)
+    shot = plan_shot(visit.now)
+    apply(visit, do(skip_cluster))
+    made.store.save(raw_pair(99), visit.id, TAG_ID, requested_at=shot.logical_time)
+    assert get_state(visit) is ScanState.SKIPPED
+
+
+def test_sheet_finishes_an_open_scan_everywhere(made: StoredWalk) -> None:
+    visit = add_views(made, 4, later(ring())[:3], 0)
+    enter_sheet(visit)
+    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+
+
+def test_stray_photo_does_not_replace_a_sheet(made: StoredWalk) -> None:
+    enter_sheet(go_back(made))
+    visit = add_views(made, 4, later(ring())[:1], 0)
+    apply(visit, do(go_to, 12))
+    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+
+
+@pytest.mark.parametrize("first", [Answer.FALLEN, Answer.HIDDEN, 11.5])
+def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float) -> None:
+    visit = go_back(made)
+    apply(visit, do(enter_caliper, first), confirmed=True)
+    assert (get_state(visit), read_counted(visit)) == (ScanState.TODO, {})
+
+
+def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWalk) -> None:
+    visit = go_back(made)
+    for number in read_list(visit.now.load_list(TAG_ID)):
+        apply(visit, on(number, mark_missing, Answer.FALLEN))
+    assert get_state(visit) is ScanState.BY_CALIPERS
+    assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
+
+
+def test_failed_analysis_does_not_keep_a_scan_open(made: StoredWalk) -> None:
+    visit = add_views(made, 4, later(ring()))
+    made.store.append(events.AnalysisFailure(made.take(visit.id, TAG_ID).key, "Error", "Crashed."))
+    apply(visit, do(go_to, 12))
+    assert get_state(visit) is ScanState.BY_CAMERA
+    assert all(get_counted_sizes(visit))
+
+
+def test_scan_is_finished_if_its_last_analysis_fails_after_walking_on(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as harness:
+        walk = SteppedWalk(harness)
+        walk.plug(True)
+        walk.send(START_PREVIEW)
+        walk.scan(TAG_ID)
+        walk.send(do(go_to, 12))
+        for _ in range(4):
+            walk.analyze()
+        harness.analysis.waiting[-1].set_exception(AnalysisError("The analysis crashed."))
+        walk.settle()
+        assert walk.state.route.stops[0].state is ScanState.BY_CAMERA
+        assert len(walk.state.season.load_list(TAG_ID, walk.state.day).used) == 4
