@@ -13,9 +13,10 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
+from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Season
 from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.store.seasons import ClusterLists, StoredSeason
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
 from fieldcam.types import Action, BlockRecord, EntryId, Position, TreeLocation

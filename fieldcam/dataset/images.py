@@ -12,10 +12,11 @@ from fieldcam.calibration.rectification import demosaic_pair, load_cached_camera
 from fieldcam.dataset.history import find_fullest_photo
 from fieldcam.errors import CalibrationError, ImageReadError, StorageError
 from fieldcam.io.images import decode_stored
+from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Capture
 from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.captures import load_raw
-from fieldcam.store.seasons import ClusterLists, StoredSeason
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Calibration, DetectionRef, StereoPair
 
 

@@ -214,7 +214,7 @@ class Scan:
     def state(self) -> ScanState:
         """The scan's state. Nothing else decides whether it counts."""
         is_usable = any(e.result and e.result.status is not Status.RETAKE for e in self.undecided)
-        if any(each.action is Action.ACCEPT for each in self.views):
+        if any(each.action is Action.ACCEPT and each.result for each in self.kept):
             return ScanState.EXTENDED if self.is_analyzing or is_usable else ScanState.BY_CAMERA
         if is_usable:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
@@ -263,7 +263,9 @@ class Scan:
 
     @property
     def views(self) -> list[Capture]:
-        """The kept captures that are analyzed."""
+        """The analyzed captures that its fruitlet list is made from."""
+        if self.state is ScanState.BY_CALIPERS:
+            return []
         return [each for each in self.kept if each.result]
 
     @property

@@ -87,7 +87,7 @@ def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> Non
     visit = go_back(made)
     shot = plan_shot(visit.now)
     apply(visit, do(skip_cluster))
-    made.store.save(raw_pair(99), visit.id, TAG_ID, requested_at=shot.logical_time)
+    made.store.save(raw_pair(99), visit.id, tag_expected=TAG_ID, requested_at=shot.logical_time)
     assert get_state(visit) is ScanState.SKIPPED
 
 

@@ -8,7 +8,8 @@ from fieldcam.evaluation.clusters import (
     NamedCluster,
 )
 from fieldcam.journal.events import CaptureEvent
-from fieldcam.store.seasons import StoredSeason, apply_corrections
+from fieldcam.journal.lists import apply_corrections
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import DetectionRef, Settings
 from fieldcam.types.results import find_detection

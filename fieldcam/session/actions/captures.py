@@ -2,13 +2,13 @@
 
 from fieldcam._util.text import escape_surrogates, format_sd
 from fieldcam.journal import events
+from fieldcam.journal.lists import is_replaced
 from fieldcam.session.actions import Outcome, check_tag_id
 from fieldcam.session.actions.scans import finish_if_done, to_pixel
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.state import DisplayedCapture
 from fieldcam.session.visit import OpenVisit
-from fieldcam.store.seasons import is_replaced
 from fieldcam.types import Action, Detection, EntryId, Flag, cluster_name
 
 UNSIZED_REASONS = {

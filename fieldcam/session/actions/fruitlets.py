@@ -10,11 +10,12 @@ from datetime import date
 from typing import Any, Self
 
 from fieldcam.journal import events
+from fieldcam.journal.lists import list_used_numbers
 from fieldcam.session.actions import Outcome, check_diameter
 from fieldcam.session.actions.scans import finish_if_done, locate_detection, store_numbers
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
-from fieldcam.store.seasons import StoredSeason, list_used_numbers
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, DetectionRef, Presence
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet

@@ -1,0 +1,153 @@
+"""From a cluster's scans to its fruitlet lists: which views, sizes and corrections count.
+
+This is pure code. The caller loads the views, because their results are files. Tracking imports
+SciPy, so that happens only when a list is computed.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from datetime import date
+
+from fieldcam.journal import events
+from fieldcam.journal.season import Cluster, Scan
+from fieldcam.tracking.tracks import Answered, Association, ScanInput, SizeRule, StoredNumber, View
+from fieldcam.types import Detection, DetectionRef, EntryId, ScanState
+from fieldcam.types.results import find_detection
+from fieldcam.types.scans import FruitletList
+
+FIRST_OUTLINE_ID = 1000
+"""The ID of the first fruit that the operator outlined. A result has far fewer detections."""
+
+ViewCorrection = events.Outlined | events.Struck | events.TargetChosen
+
+
+@dataclass(frozen=True, slots=True)
+class ClusterLists:
+    """A cluster's fruitlet lists, which the screens, the tables and the forecast all use."""
+
+    by_day: dict[date, FruitletList]
+    upcoming: FruitletList
+    """The list of a later scan that has not begun."""
+    unreadable: tuple[EntryId, ...] = ()
+    """The captures that were left out, because their result is missing or corrupted."""
+
+
+def compute_lists(
+    cluster: Cluster,
+    views: Mapping[EntryId, View],
+    open_day: date | None = None,
+    method: Association = Association.GEOMETRY,
+    size_rule: SizeRule | None = None,
+    after: date = date.max,
+) -> ClusterLists:
+    """Track a cluster, and return the lists of the scans that `select_scans` gives.
+
+    Args:
+        cluster: The cluster.
+        views: Those scans' views by capture, without any whose result is unreadable.
+        open_day: The day whose scan is listed even if it is not finished.
+        method: How to match fruitlets.
+        size_rule: Which of a day's sizes counts; by default, the method's own rule.
+        after: The day of the upcoming scan.
+    """
+    if not (scans := select_scans(cluster, open_day)):
+        return ClusterLists({}, FruitletList())
+    from fieldcam.tracking.scans import list_fruitlets
+    from fieldcam.tracking.tracker import track_fruitlets
+
+    inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
+    tracking = track_fruitlets(inputs, method, size_rule, list_used_numbers(cluster))
+    by_day = {
+        scan.day: _add_marks(list_fruitlets(tracking, scan.day), scan, views) for scan in scans
+    }
+    unreadable = tuple(each.id for scan in scans for each in scan.views if each.id not in views)
+    return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
+
+
+def select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
+    """Return the finished scans, and that of `open_day` if it has anything to list."""
+    selected = []
+    for scan in cluster.scans.values():
+        has_content = scan.views or scan.facts.last(events.FruitletEvent)
+        is_shown = scan.day == open_day and has_content and scan.state is not ScanState.SKIPPED
+        if scan.state.is_finished or is_shown:
+            selected.append(scan)
+    return selected
+
+
+def list_used_numbers(cluster: Cluster) -> set[int]:
+    """Return the numbers that a cluster has given out, of which some may be retired."""
+    added = (each for scan in cluster.scans.values() for each in scan.facts.all(events.Added))
+    return {each.number for each in cluster.numbers} | {each.number for each in added}
+
+
+def apply_corrections(view: View, stated: Iterable[events.Event]) -> View:
+    """Return a view with the outlines, strikes and target choices among its capture's events."""
+    detections, struck_out, cluster = list(view.result.fruitlets), set[int](), None
+    for index, event in enumerate(each for each in stated if isinstance(each, ViewCorrection)):
+        if isinstance(event, events.Outlined):
+            detections = [each for each in detections if not is_replaced(each, event)]
+            detections.append(replace(event.detection, id=FIRST_OUTLINE_ID + index))
+        elif (found := find_detection(detections, event.at_px)) is None:
+            continue
+        elif isinstance(event, events.Struck):
+            struck_out.add(found.id)
+        else:
+            cluster = found.cluster
+    result = replace(view.result, fruitlets=tuple(detections))
+    return replace(view, result=result, struck_out=frozenset(struck_out), cluster=cluster)
+
+
+def is_replaced(detection: Detection, outlined: events.Outlined) -> bool:
+    """Return whether the operator's outline takes the place of a detection."""
+    center_px = outlined.detection.center_px
+    is_same = find_detection([outlined.detection], detection.center_px) is not None
+    return is_same or (outlined.is_span and detection.mask.covers(center_px))
+
+
+def build_scan_input(
+    scan: Scan,
+    views: Mapping[EntryId, View],
+    stored: Iterable[events.Numbered],
+) -> ScanInput:
+    """Return a scan as the tracker takes it, given the cluster's views and stored numbers."""
+    own = {each.id: views[each.id] for each in scan.views if each.id in views}
+    numbers = {
+        ref: StoredNumber(each.number, each.is_confirmed)
+        for each in stored
+        if (ref := _find_ref(own, (each.capture, each.at_px)))
+    }
+    return ScanInput(
+        scan.day,
+        tuple(own.values()),
+        numbers,
+        answers=tuple(
+            Answered(each.answer, each.number, _find_ref(views, each.seen_at))
+            for each in scan.facts.all(events.Missing)
+        ),
+        added={each.number: each.diameter_mm for each in scan.facts.all(events.Added)},
+        calipers=scan.caliper_sheet if scan.state is ScanState.BY_CALIPERS else None,
+        is_finished=scan.state.is_finished,
+        is_confirmed=scan.facts.last(events.ClusterConfirmed) is not None,
+    )
+
+
+def _find_ref(
+    views: Mapping[EntryId, View], place: tuple[EntryId, events.Pixel] | None
+) -> DetectionRef | None:
+    """Return the detection at a capture's pixel, if that capture is a view and has one there."""
+    view = views.get(place[0]) if place else None
+    found = find_detection(view.result.fruitlets, place[1]) if view and place else None
+    return DetectionRef(view.id, found.id) if view and found else None
+
+
+def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:
+    """Add the `mark` of each statement about a fruitlet to that fruitlet's row."""
+    marks: dict[int, dict[str, None]] = {}
+    for each in scan.facts.all(events.FruitletEvent):
+        if each.mark:
+            ref = _find_ref(views, each.seen_at)
+            number = listed.numbers.get(ref, each.number) if ref else each.number
+            marks.setdefault(number, {})[each.mark] = None
+    rows = (replace(each, marks=tuple(marks.get(each.number, ()))) for each in listed.fruitlets)
+    return replace(listed, fruitlets=tuple(rows))
