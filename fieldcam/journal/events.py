@@ -392,6 +392,8 @@ class Captured(VisitEvent, frozen=True):
     position: Position | None = None
     source: Text | None = None
     """The original path of an imported pair."""
+    pass_id: Count | None = None
+    """What a device's views of one pass and its extra looks share. None for a single photo."""
 
     def __post_init__(self) -> None:
         check_year(self.exposure.taken_at)
@@ -424,6 +426,15 @@ class Skipped(ScanEvent, frozen=True):
 
     def describe(self) -> str:
         return "skipped"
+
+
+class Restarted(ScanEvent, frozen=True):
+    """The cluster is measured from the start. No earlier statement about the scan counts."""
+
+    undo = UndoScope.WALK, "starting again"
+
+    def describe(self) -> str:
+        return "started again"
 
 
 class CalipersFinished(ScanEvent, frozen=True):

@@ -212,7 +212,9 @@ def _fold_clusters(
 def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
-    current = tuple(_follow_fruit(each, captures) for each in statements)
+    restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
+    live = (each for each in statements if not any(e.knew(each.entry) for e in restarts))
+    current = tuple(_follow_fruit(each, captures) for each in live)
     return Scan(tag_id, day, captures, _settle.__wrapped__(current))
 
 

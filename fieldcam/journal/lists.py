@@ -76,9 +76,16 @@ def select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
 
 
 def list_used_numbers(cluster: Cluster) -> set[int]:
-    """Return the numbers that a cluster has given out, of which some may be retired."""
-    added = (each for scan in cluster.scans.values() for each in scan.facts.all(events.Added))
-    return {each.number for each in cluster.numbers} | {each.number for each in added}
+    """Return the numbers that a cluster has given out, of which some may be retired.
+
+    The numbers of a discarded pass are free again, unless the operator has referred to them.
+    """
+    used = set[int]()
+    for scan in cluster.scans.values():
+        kept = {each.id for each in scan.kept}
+        used.update(each.number for each in cluster.numbers if each.capture in kept)
+        used.update(each.number for each in scan.facts.all(events.FruitletEvent))
+    return used
 
 
 def apply_corrections(view: View, stated: Iterable[events.Event]) -> View:
@@ -128,7 +135,7 @@ def build_scan_input(
         added={each.number: each.diameter_mm for each in scan.facts.all(events.Added)},
         calipers=scan.caliper_sheet if scan.state is ScanState.BY_CALIPERS else None,
         is_finished=scan.state.is_finished,
-        is_confirmed=scan.facts.last(events.ClusterConfirmed) is not None,
+        is_confirmed=scan.is_confirmed,
     )
 
 

@@ -273,6 +273,19 @@ class Scan:
         """The kept captures that were taken since the scan was last finished."""
         return [each for each in self.kept if each.action is None]
 
+    def list_pass(self, capture: Capture) -> list[Capture]:
+        """Return the captures of one's pass and its extra looks, or only a single photo itself."""
+        if capture.taken.pass_id is None:
+            return [capture]
+        key = capture.entry.device, capture.taken.pass_id
+        return [each for each in self.captures if (each.entry.device, each.taken.pass_id) == key]
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether the operator said of views that still count that they show the tag's cluster."""
+        answers = self.facts.select(events.ClusterConfirmed)
+        return any(view.precedes(each.entry) for each in answers for view in self.views)
+
     @property
     def is_analyzing(self) -> bool:
         """Whether a result is still to come. A view whose analysis failed is not waited for."""

@@ -12,6 +12,7 @@ with orders. A live walk and the import of a video both drive it. Its rules are:
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
+from enum import Enum, auto
 
 from fieldcam.session.messages import PassEnded, PassStarted
 from fieldcam.session.passes import MIN_STEP_DEG, Aim, Arc, Pass
@@ -26,6 +27,16 @@ MAX_PASSES, MAX_FAILURES = 2, 2
 """The passes per cluster, and the failed photos in a row, after which the operator must ask."""
 MAX_MISSED_PREVIEWS = 10
 """After this many previews without a frame, the camera may point anywhere."""
+
+
+class PhotoRole(Enum):
+    """How a photo relates to the passes of its scan. Corrections apply to a whole pass."""
+
+    STARTS_PASS = auto()
+    JOINS_PASS = auto()
+    """It is a later view of the last pass, or an extra look after it."""
+    SINGLE = auto()
+    """It was taken without a live view."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +85,8 @@ class CaptureMachine:
         self._closed: set[int | None] = set()
         self._false_start: int | None = None
         """The tag of the last pass, if that ended before the camera swung."""
+        self._retaking: int | None = None
+        """The tag whose pass the operator discarded, until the next one has begun."""
         self.reopened: int | None = None
         """The tag of which the operator last asked for another view, until a key finishes it."""
         self._has_just_finished = False
@@ -102,6 +115,14 @@ class CaptureMachine:
             return self._arc.tag_id
         aimed = self._aim.seen.aimed
         return aimed.id if aimed is not None and self._is_watching else None
+
+    @property
+    def role(self) -> PhotoRole:
+        """The role of the photo that was just ordered."""
+        is_first = self._pass is not None and not self._pass.views_deg
+        if is_first and self.passing != self._false_start:
+            return PhotoRole.STARTS_PASS
+        return PhotoRole.JOINS_PASS if self._is_watching else PhotoRole.SINGLE
 
     @property
     def is_pressed_for_next(self) -> bool:
@@ -152,7 +173,7 @@ class CaptureMachine:
     def close_scan(self, tag_id: int | None) -> None:
         """Take no more photos of a cluster unasked, because the operator has finished it."""
         self._closed.add(tag_id)
-        self.reopened = None
+        self.reopened = self._retaking = None
         if tag_id == self.passing:
             self._end_pass()
 
@@ -160,10 +181,18 @@ class CaptureMachine:
         """Allow more photos of a cluster, because the operator rejected one or misses a fruit."""
         self._end_pass()
         self._closed.discard(tag_id)
+        self._retaking = None
         self._passes[tag_id], self._looks[tag_id] = min(self._passes[tag_id], 1), 0
         self.reopened, self._has_just_finished, self._failures = tag_id, False, 0
         # The operator needs a moment to aim again, or to undo another step.
         self._aim.steady_since_s = self._aim.time_s + SWITCH_S
+
+    def repeat_pass(self, tag_id: int) -> None:
+        """Take another pass of a cluster, even if an earlier one still counts."""
+        self.reopen_scan(tag_id)
+        self._passes[tag_id] = 0
+        self._false_start = None
+        self._retaking = tag_id
 
     # What happens elsewhere.
 
@@ -171,6 +200,8 @@ class CaptureMachine:
         self, route: WalkRoute, tag_id: int | None, listed: FruitletList, analyzing: frozenset[int]
     ) -> None:
         """Take note of the route, the current cluster and its list, and the tags in analysis."""
+        if tag_id != self._retaking:
+            self._retaking = None
         if tag_id != self._tag_id:
             self._has_just_finished, self._failures = False, 0
             if self._arc is not None and self._arc.tag_id != tag_id:
@@ -203,6 +234,7 @@ class CaptureMachine:
             swing.views_deg.append(swing.arc.angle_deg)
             if len(swing.views_deg) == 1:
                 self._passes[photo.tag_id] += 1
+                self._retaking = None
                 self._orders.append(PassStarted(swing.arc.tag_id))
             if swing.is_complete:
                 self._end_pass()
@@ -304,6 +336,8 @@ class CaptureMachine:
         return tag_id != self._tag_id or not self._listed.used
 
     def _needs_pass(self, tag_id: int) -> bool:
+        if tag_id == self._retaking:
+            return True
         is_settled = _get_state(self._route, tag_id).is_settled or tag_id in self._closed
         is_unswung = tag_id == self._false_start and not is_settled
         return (self._lacks_views(tag_id) or is_unswung) and self._passes[tag_id] < MAX_PASSES

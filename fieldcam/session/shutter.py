@@ -49,6 +49,8 @@ class Shot:
     """The journal's time at the request."""
     view: int = 1
     retake_of: EntryId | None = None
+    pass_id: int | None = None
+    """As in `Captured`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,6 +252,7 @@ class Shutter:
             tag_expected=shot.tag_id,
             view=shot.view,
             retake_of=shot.retake_of,
+            pass_id=shot.pass_id,
             shutter=shutter,
             tree=shot.tree,
             calibration=None if self._calibration is None else self._calibration.stored,

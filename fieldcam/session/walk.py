@@ -224,8 +224,10 @@ class LiveWalk:
             self._machine.close_scan(outcome.finished)
         if outcome.reopened is not None:
             self._machine.reopen_scan(outcome.reopened)
-        if outcome.retagged is not None and now.last_capture is not None:
-            self._results.reanalyze(now.last_capture)
+        if outcome.retaken is not None:
+            self._machine.repeat_pass(outcome.retaken)
+        for key in outcome.to_reanalyze:
+            self._results.reanalyze(now.season.captures[key])
         if now.location != before and self._machine.cancel_press():
             return (
                 f"{outcome.message} The queued photo of {cluster_name(before.tag_id)} was canceled."
@@ -309,8 +311,8 @@ class LiveWalk:
         try:
             if photo.is_followed and (day := self._check_date()) is not None:
                 self._notify(messages.DateConfirmationRequested(day))
-            elif (shot := plan_shot(self._visit.now)).tag_id == photo.tag_id:  # A move can fail.
-                self._shutter.fire(shot)
+            elif (shot := plan_shot(self._visit.now, self._machine.role)).tag_id == photo.tag_id:
+                self._shutter.fire(shot)  # Otherwise, the move to its cluster has failed.
                 is_fired = True
                 if shot.tag_id is not None and shot.view == 1:
                     self._tables.prepare(self._visit.now.season, shot.tag_id)

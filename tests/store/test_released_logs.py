@@ -12,6 +12,8 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
+UNRELEASED = {events.Restarted}
+"""The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
 def read_log(path: Path) -> list[Entry]:
@@ -34,11 +36,6 @@ def test_log_still_gives_its_season(path: Path) -> None:
     assert (sighting.presence, sighting.diameter_mm) == (Presence.SIZED, 14.0)
 
 
-def test_first_log_has_every_kind_of_event_of_its_version() -> None:
-    """Later kinds belong in the next release's log; see `support.walks.eventful`."""
-    found = {type(event) for each in read_log(LOGS[0]) for event in each.events}
-    classes = (each for each in vars(events).values() if isinstance(each, type))
-    kinds = {each for each in classes if issubclass(each, events.Event)}
-    assert found == {each for each in kinds if not kinds.intersection(each.__subclasses__())}, len(
-        found
-    )
+def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
+    found = {type(event) for path in LOGS for each in read_log(path) for event in each.events}
+    assert found == set(events.list_kinds()) - UNRELEASED

@@ -8,7 +8,7 @@ CommandRefusedError or ConfirmationRequiredError, nothing is written.
 from dataclasses import dataclass
 
 from fieldcam.session.errors import CommandRefusedError
-from fieldcam.types import HIGHEST_TAG_ID
+from fieldcam.types import HIGHEST_TAG_ID, EntryId
 
 MAX_MM = 100.0
 """No apple is this large in its first weeks."""
@@ -23,8 +23,10 @@ class Outcome:
     """A scan that wants no more views."""
     reopened: int | None = None
     """A scan that wants another view."""
-    retagged: int | None = None
-    """A scan whose last capture must be analyzed again."""
+    retaken: int | None = None
+    """A scan that wants another pass."""
+    to_reanalyze: tuple[EntryId, ...] = ()
+    """The captures that must be analyzed again."""
 
 
 def check_tag_id(tag_id: int) -> None:

@@ -1,8 +1,11 @@
-"""Commands about a photo: rejecting it, correcting its tag or cluster, outlines and notes."""
+"""Commands about a pass or a photo: discarding it, its tag and cluster, outlines and notes."""
 
-from fieldcam._util.text import escape_surrogates, format_sd
+from collections.abc import Iterator
+
+from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.journal import events
-from fieldcam.journal.lists import is_replaced
+from fieldcam.journal.lists import FIRST_OUTLINE_ID, is_replaced
+from fieldcam.journal.season import Capture
 from fieldcam.session.actions import Outcome, check_tag_id
 from fieldcam.session.actions.scans import finish_if_done, to_pixel
 from fieldcam.session.errors import CommandRefusedError
@@ -22,41 +25,107 @@ UNSIZED_REASONS = {
 
 
 def retake(visit: OpenVisit) -> Outcome:
-    """Reject the displayed capture, even if it was accepted."""
-    capture, tag_id = visit.require_capture(), visit.now.tag_id
-    if capture.action is not Action.RETAKE:
-        visit.store.append(events.Decided(capture.id, Action.RETAKE))
-    of_cluster = "" if tag_id is None else f" of {cluster_name(tag_id)}"
-    return Outcome(f"Retake the photo{of_cluster}.", reopened=tag_id)
+    """Discard the latest pass with its extra looks, or else the last single photo.
+
+    Pressing the key again discards nothing more.
+    """
+    last, now = visit.require_capture(), visit.now
+    if (tag_id := now.tag_id) is None:
+        if last.action is not Action.RETAKE:
+            visit.store.append(events.Decided(last.id, Action.RETAKE))
+        return Outcome("Retake the photo.")
+    scan, name = now.season.get_scan(tag_id, now.day), cluster_name(tag_id)
+    is_single = last.taken.pass_id is None
+    discarded = [each for each in scan.list_pass(last) if each in scan.kept]
+    message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
+    if discarded:
+        stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
+        if is_single:
+            stated += _keep_pointed_fruit(visit, tag_id, last)
+        else:
+            message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
+        visit.store.append(*stated)
+    if is_single:
+        return Outcome(message, reopened=tag_id)
+    return Outcome(message, retaken=tag_id)
+
+
+def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
+    """Yield the events that keep listing the new fruitlets that were outlined in one photo only."""
+    for row in visit.now.load_list(tag_id).fruitlets:
+        is_pointed = all(r.view == photo.id and r.detection >= FIRST_OUTLINE_ID for r in row.refs)
+        if row.refs and is_pointed and row.before is None:
+            yield events.Added(visit.id, tag_id, number=row.number)
+
+
+def start_again(visit: OpenVisit) -> Outcome:
+    """Discard all of the current scan's photos, sizes and answers, after asking."""
+    visit.check_not_exposing()
+    tag_id = visit.require_tag()
+    scan, name = visit.now.season.get_scan(tag_id, visit.now.day), cluster_name(tag_id)
+    entries = len(scan.facts.all(events.FruitletEvent))
+    if not (scan.kept or entries):
+        raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
+    what = format_count(len(scan.kept), "view")
+    if entries:
+        what += f" and {format_count(entries, 'fruitlet record')}"
+    visit.confirm(f"Discard today's {what} of {name}?")
+    rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
+    visit.store.append(events.Restarted(visit.id, tag_id), *rejected)
+    return Outcome(f"Discarded {what}. Scan {name} again.", retaken=tag_id)
 
 
 def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
-    """Set the displayed capture's tag. A tag that is done or off the route needs confirmation."""
-    capture, route = visit.require_capture(), visit.now.route
+    """Set the tag of the latest pass or single photo. A done or unplanned tag needs a yes."""
+    last, now = visit.require_capture(), visit.now
     check_tag_id(tag_id)
-    stop = route.find_stop(tag_id)
-    if stop is not None and stop.state.is_finished and capture.tag_id != tag_id:
+    captures = [last]
+    if last.tag_id is not None:
+        scan = now.season.get_scan(last.tag_id, now.day)
+        captures = [each for each in scan.list_pass(last) if each in scan.kept]
+    if not captures:
+        raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
+    stop = now.route.find_stop(tag_id)
+    if stop is not None and stop.state.is_finished and last.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
-    if stop is None and route.planned:
+    if stop is None and now.route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
-    visit.store.append(events.TagCorrected(capture.id, tag_id))
+    visit.store.append(*(events.TagCorrected(each.id, tag_id) for each in captures))
+    kept = visit.now.season.get_scan(tag_id, now.day).kept
+    if {each.id for each in captures}.isdisjoint(each.id for each in kept):
+        raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
-    return Outcome(f"The photo was assigned to tag {tag_id}.", retagged=tag_id)
+    what = "The photo was" if len(captures) == 1 else f"{len(captures)} views were"
+    keys = tuple(each.id for each in captures)
+    return Outcome(f"{what} assigned to tag {tag_id}.", to_reanalyze=keys)
 
 
-def switch_target(visit: OpenVisit) -> str:
-    """Make the next cluster in the displayed photo the tagged one, wrapping around."""
-    shown = _require_analyzed(visit, visit.require_capture().id)
-    assert shown.view is not None
-    examples = {each.cluster: each for each in shown.view.fruitlets}
-    found = sorted(each for each in examples if each is not None)
-    if len(found) < 2:
-        raise CommandRefusedError("Only one cluster was found in this photo.")
-    current = next((each.cluster for each in shown.target), None)
+def switch_target(visit: OpenVisit) -> Outcome:
+    """Make the next cluster the tagged one in all of the scan's views, wrapping around.
+
+    The choice is stored with the last view that counts and shows several clusters. A view that was
+    searched only around the other cluster is analyzed again.
+    """
+    visit.require_capture()
+    tag_id, season = visit.require_tag(), visit.now.season
+    used = visit.now.load_list(tag_id).used
+    if not used:
+        raise CommandRefusedError("This cluster has no usable photo yet.")
+    for key in reversed(used):
+        view = season.load_view(season.captures[key])
+        examples = {each.cluster: each for each in view.fruitlets if each.cluster is not None}
+        if len(examples) > 1:
+            break
+    else:
+        raise CommandRefusedError("Only one cluster was found in this scan.")
+    found = sorted(examples)
+    current = next((each.cluster for each in _require_analyzed(visit, key).target), None)
     index = (found.index(current) + 1) % len(found) if current in found else 0
-    visit.store.append(events.TargetChosen(shown.id, to_pixel(examples[found[index]].center_px)))
+    visit.store.append(events.TargetChosen(key, to_pixel(examples[found[index]].center_px)))
     finish_if_done(visit)
-    return f"The target is cluster {index + 1} of {len(found)}."
+    showing = {ref.view for ref in visit.now.load_list(tag_id).numbers}
+    blind = tuple(each for each in used if each not in showing)
+    return Outcome(f"The target is cluster {index + 1} of {len(found)}.", to_reanalyze=blind)
 
 
 def write_note(visit: OpenVisit, text: str) -> str:

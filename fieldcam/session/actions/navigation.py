@@ -5,6 +5,7 @@ from itertools import count
 
 from fieldcam.journal import events
 from fieldcam.session.actions.scans import walk_on
+from fieldcam.session.capture import PhotoRole
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.shutter import Shot
@@ -117,14 +118,20 @@ def check_photo_is_due(now: Standpoint) -> None:
         )
 
 
-def plan_shot(now: Standpoint) -> Shot:
+def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
     """Return the capture request for the operator's current position."""
     requested_at = now.season.entries[-1].logical_time
     shot = Shot(now.tag_id, now.tree_for_new_tag, requested_at)
-    if (last := now.last_capture) is None:
-        return shot
+    last = now.last_capture
     if now.tag_id is None:  # It replaces a capture that showed no tag.
-        return replace(shot, retake_of=last.id) if last.result or last.failure else shot
-    if last.action is Action.RETAKE:
-        return replace(shot, view=last.taken.view, retake_of=last.id)
-    return replace(shot, view=last.taken.view + 1)
+        is_replaced = last is not None and (last.result or last.failure)
+        return replace(shot, retake_of=last.id) if last and is_replaced else shot
+    kept = now.season.get_scan(now.tag_id, now.day).kept
+    own = [each for each in kept if each.entry.device in now.own_devices]
+    if role is PhotoRole.STARTS_PASS:
+        shot = replace(shot, pass_id=requested_at)
+    elif role is PhotoRole.JOINS_PASS and own:
+        shot = replace(shot, pass_id=own[-1].taken.pass_id)
+    if last is not None and last.action is Action.RETAKE:
+        shot = replace(shot, retake_of=last.id)
+    return replace(shot, view=kept[-1].taken.view + 1 if kept else 1)

@@ -69,7 +69,7 @@ class WalkScreen(RoutePage):
         SHUTTER_BINDING,
         *make_configurable(
             Binding("enter", "finish", "Finish", tooltip="Finish the scan and go on"),
-            Binding("r,backspace", "retake", "Retake", tooltip="Reject the last photo"),
+            Binding("r,backspace", "retake", "Retake", tooltip="Discard the last pass"),
             Binding("z", "zoom", "Zoom", tooltip="Zoom, add a fruitlet"),
             Binding("u", "undo", "Undo", tooltip="Undo the last step"),
             Binding(
@@ -80,8 +80,9 @@ class WalkScreen(RoutePage):
             Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
             MENU_BINDING,
             bind_to_menu("Skip", "skip", "Skip this cluster today"),
+            bind_to_menu("Start again", "start_again", "Start this cluster again"),
             bind_to_menu("Next tree", "next_tree", "Next tree"),
-            bind_to_menu("Tag", "correct_tag", "Tag: correct the photo's tag"),
+            bind_to_menu("Tag", "correct_tag", "Tag: correct the pass's tag"),
             bind_to_menu("Target", "other_target", "Target another cluster"),
             bind_to_menu("Strike", "strike", "Strike the selected fruitlet"),
             bind_to_menu("Note", "note", "Note on the photo"),
@@ -253,8 +254,12 @@ class WalkScreen(RoutePage):
             self.walk.do(fruitlets.add_by_hand, new)
 
     def action_retake(self) -> None:
-        """Reject the last photo."""
+        """Discard the last pass, or the last single photo."""
         self.walk.do(captures.retake)
+
+    def action_start_again(self) -> None:
+        """Discard all of today's work on the cluster."""
+        self.walk.do(captures.start_again)
 
     def action_fallen(self) -> None:
         """Say that the fruitlet in question has fallen or, if a photo shows it, that it is none."""
@@ -351,7 +356,7 @@ class WalkScreen(RoutePage):
 
     def action_correct_tag(self) -> None:
         """Ask for the photo's correct tag."""
-        self.app.push_screen(TextDialog("Which tag is in this photo?", "integer"), self._save_tag)
+        self.app.push_screen(TextDialog("Which tag is this cluster's?", "integer"), self._save_tag)
 
     def _save_note(self, text: str | None) -> None:
         if text is not None:

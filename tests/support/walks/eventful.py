@@ -37,6 +37,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.VisitRedated(later, date(2026, 5, 26)),
         e.Moved(later, 21),
         e.VisitNoted(first, "Windy."),
+        e.Restarted(first, 21),
         e.Skipped(first, 21),
         e.ClusterConfirmed(first, 11),
         e.Added(first, 11, number=9, diameter_mm=8.0),

@@ -1,0 +1,146 @@
+"""Retake, Undo, Tag and Target apply to a whole pass."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import Pose, later, made_view, ring
+from support.factories.results import encoded
+from support.outcomes import read_counted, read_list
+from support.requests import SHOOT, START_PREVIEW, STOP_PREVIEW, apply, do, on, one_more
+from support.scans import TAG_ID, add_views, finish
+from support.walks.live import open_walk_harness
+from support.walks.stepped import SteppedWalk
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.journal import events
+from fieldcam.journal.season import Scan
+from fieldcam.session import messages
+from fieldcam.session.actions.captures import correct_tag, retake, start_again, switch_target
+from fieldcam.session.actions.fruitlets import mark_missing
+from fieldcam.session.actions.undo import undo_last
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.types.scans import PASS_VIEWS
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[SteppedWalk]:
+    """A walk that has finished one pass of the first tag."""
+    with open_walk_harness(tmp_path) as harness:
+        started = SteppedWalk(harness)
+        started.plug(True)
+        started.send(START_PREVIEW)
+        started.scan(TAG_ID)
+        started.analyze_all()
+        yield started
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+def get_scan(walk: SteppedWalk, tag_id: int = TAG_ID) -> Scan:
+    return walk.state.season.get_scan(tag_id, walk.state.day)
+
+
+def look_once_more(walk: SteppedWalk) -> None:
+    walk.send(SHOOT)
+    walk.expose()
+    walk.analyze_all()
+
+
+def swing_again(walk: SteppedWalk) -> None:
+    walk.play(walk.hand.hold(2), walk.hand.swing(-80, 2), walk.hand.hold(1))
+
+
+def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: SteppedWalk) -> None:
+    look_once_more(walk)
+    walk.send(do(retake))
+    done = [each for each in walk.events if isinstance(each, messages.Done)]
+    assert "6 views" in done[-1].message
+    assert (get_scan(walk).state, walk.state.fruitlets.fruitlets) == (ScanState.DISCARDED, ())
+    swing_again(walk)
+    walk.analyze_all(hidden=2)
+    assert [each.taken.view for each in get_scan(walk).views] == [1, 2, 3, 4, 5]
+    assert [each.number for each in walk.state.fruitlets.fruitlets] == [1, 2, 3, 4, 5]
+
+
+def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWalk) -> None:
+    before = walk.state.fruitlets
+    for command in (retake, retake, undo_last):
+        walk.send(do(command))
+    assert (get_scan(walk).state, walk.state.fruitlets) == (ScanState.BY_CAMERA, before)
+
+
+def test_undo_removes_one_look(walk: SteppedWalk) -> None:
+    look_once_more(walk)
+    walk.send(do(undo_last))
+    assert len(get_scan(walk).views) == PASS_VIEWS
+
+
+def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> None:
+    walk.send(STOP_PREVIEW)
+    walk.send(one_more())
+    walk.send(SHOOT)
+    walk.expose()
+    walk.analyze_all()
+    assert len(get_scan(walk).views) == PASS_VIEWS + 1
+    walk.send(do(retake))
+    assert len(get_scan(walk).views) == PASS_VIEWS
+
+
+def test_tag_moves_and_reanalyzes_the_whole_pass(walk: SteppedWalk) -> None:
+    before = read_list(walk.state.fruitlets)
+    walk.send(do(correct_tag, 12))
+    assert len(walk.harness.analysis.asked) == 2 * PASS_VIEWS
+    assert (get_scan(walk).state, len(get_scan(walk, 12).views)) == (ScanState.TODO, PASS_VIEWS)
+    assert read_list(walk.state.fruitlets) == before
+    walk.send(do(undo_last))
+    assert (len(get_scan(walk).views), get_scan(walk, 12).state) == (PASS_VIEWS, ScanState.TODO)
+
+
+def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
+    finish(add_views(made, 0, ring()))
+    visit = add_views(made, 4, later(ring(without=2)))
+    apply(visit, on(4, mark_missing, Answer.HIDDEN))
+    apply(visit, one_more(7.0))
+    before = read_counted(visit)
+    with pytest.raises(ConfirmationRequiredError):
+        apply(visit, do(start_again))
+    apply(visit, do(start_again), confirmed=True)
+    assert read_counted(visit) == {}
+    assert list(read_list(visit.now.load_list(TAG_ID)).values()) == [(Presence.NOT_SEEN, None)] * 6
+    apply(visit, do(undo_last))
+    assert read_counted(visit) == before != {}
+
+
+def test_confirmation_goes_with_the_views_that_it_was_about(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    made.store.append(events.ClusterConfirmed(visit.id, TAG_ID))
+    assert visit.now.season.get_scan(TAG_ID, visit.now.day).is_confirmed
+    apply(visit, do(retake))
+    add_views(made, 0, ring(), 20)
+    assert not visit.now.season.get_scan(TAG_ID, visit.now.day).is_confirmed
+
+
+def test_target_changes_the_scan_although_its_last_photo_is_unusable(made: StoredWalk) -> None:
+    visit = OpenVisit(made.store, made.visit())
+    made.read(made.take(visit.id, TAG_ID).key, TAG_ID, other_mm=6.0)
+    blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
+    result = replace(made_view("", ring(), Pose(orbit_deg=20)).result, verdict=blurred)
+    made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
+    apply(visit, do(switch_target))
+    assert {each.diameter_mm for each in visit.now.load_list(TAG_ID).fruitlets} == {6.0}
+
+
+def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(), 0)
+    made.store.append(events.Skipped(visit.id, 12))
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(correct_tag, 12))
+    assert len(visit.now.season.get_scan(TAG_ID, visit.now.day).views) == 1
