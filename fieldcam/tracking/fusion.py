@@ -384,6 +384,24 @@ def _match_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) ->
     return match_points(known, seen, log_odds, BETWEEN_VIEWS)
 
 
+def remove_struck(survey: Survey, stored: Collection[DetectionRef]) -> Survey:
+    """Return a survey without the objects that the operator struck out in any view.
+
+    A strike leaves the stored numbers of the other rows. If one of those, or the operator's own
+    outline, is in the same spot, then a duplicate was struck, and only that is removed.
+    """
+    spots = []
+    for spot in survey.spots:
+        rest = [each for each in spot.detections if each.fruitlet.id not in each.view.struck_out]
+        if len(rest) == len(spot.detections):
+            spots.append(spot)
+        elif any(each.ref in stored or Flag.MANUAL in each.fruitlet.flags for each in rest):
+            spots.append(_make_spot(rest, dict(survey.poses)))
+    if spots == list(survey.spots):
+        return survey  # It keeps what it has cached.
+    return replace(survey, spots=tuple(spots))
+
+
 def apply_numbers(
     survey: Survey, stored: Mapping[DetectionRef, StoredNumber]
 ) -> tuple[Survey, dict[Spot, StoredNumber]]:
@@ -449,12 +467,15 @@ def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:
 
 
 def locate_detections(view: View) -> list[PlacedDetection]:
-    """Place a view's detections in 3D. One without depth is put at the depth of the target."""
+    """Place a view's detections in 3D. One without depth is put at the depth of the target.
+
+    Those that were struck out are included, so that the same object is recognized in other views.
+    """
     camera, tag = view.result.calibration, view.result.tag
     ranges_mm = [each.range_mm for each in view.target if each.range_mm is not None]
     usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
     found = []
-    for each in view.fruitlets:
+    for each in view.result.fruitlets:
         if (range_mm := each.range_mm or usual_mm) is None:
             continue
         radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2

@@ -28,6 +28,7 @@ from fieldcam.tracking.fusion import (
     Survey,
     apply_numbers,
     fuse_views,
+    remove_struck,
 )
 from fieldcam.tracking.missing import (
     Whereabouts,
@@ -172,7 +173,8 @@ class _Tracker:
 
     def add(self, scan: ScanInput) -> Ambiguity | None:
         """Extend the tracks by one scan, and return why it may be of the wrong cluster."""
-        self.survey, self.numbers = apply_numbers(fuse_views(scan.views), scan.numbers)
+        survey = remove_struck(fuse_views(scan.views), scan.numbers)
+        self.survey, self.numbers = apply_numbers(survey, scan.numbers)
         self.is_confirmed, fits = scan.is_confirmed or self.survey.is_corrected, True
         if self.survey.is_corrected:
             self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}

@@ -1,13 +1,15 @@
 """Commands about a pass or a photo: discarding it, its tag and cluster, outlines and notes."""
 
 from collections.abc import Iterator
+from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.journal import events
 from fieldcam.journal.lists import FIRST_OUTLINE_ID, is_replaced
 from fieldcam.journal.season import Capture
 from fieldcam.session.actions import Outcome, check_tag_id
-from fieldcam.session.actions.scans import finish_if_done, to_pixel
+from fieldcam.session.actions.fruitlets import Pick
+from fieldcam.session.actions.scans import finish_if_done, store_numbers, to_pixel
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.state import DisplayedCapture
@@ -40,9 +42,9 @@ def retake(visit: OpenVisit) -> Outcome:
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
         stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
-        if is_single:
-            stated += _keep_pointed_fruit(visit, tag_id, last)
-        else:
+        if is_single and (pointed := list(_keep_pointed_fruit(visit, tag_id, last))):
+            stated += [*pointed, *store_numbers(now.season, tag_id, now.day)]
+        if not is_single:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
         visit.store.append(*stated)
     if is_single:
@@ -147,6 +149,11 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
     if found is None:
         raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
     outlined = events.Outlined(capture, found, is_span)
+    photo = _require_analyzed(visit, capture).capture
+    if photo.tag_id is None:
+        raise CommandRefusedError("This photo's tag is not known yet.")
+    if capture not in visit.now.season.load_list(photo.tag_id, photo.day).used:
+        return _add_without_size(visit, outlined, photo.tag_id, photo.day)
     same = [
         each for each in _require_analyzed(visit, capture).target if is_replaced(each, outlined)
     ]
@@ -166,6 +173,23 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
     visit.store.append(outlined)
     finish_if_done(visit)
     return message
+
+
+def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, day: date) -> str:
+    """List a fruit that was pointed at in a photo whose sizes don't count."""
+    season = visit.now.season
+    scan = season.get_scan(tag_id, day)
+    listed = season.load_list(tag_id, day)
+    if not listed.used:
+        raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
+    earlier = season.captures[outlined.capture].facts.all(events.Outlined)
+    place = outlined.capture, to_pixel(outlined.detection.center_px)
+    if scan.facts.last(events.Added) and any(is_replaced(e.detection, outlined) for e in earlier):
+        raise CommandRefusedError("That fruitlet has already been added.")
+    number = Pick.of_new(season, tag_id, day, listed).number
+    added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=place)
+    visit.store.append(outlined, added, *store_numbers(season, tag_id, day))
+    return f"Added fruitlet {number} without a size, because this photo does not count."
 
 
 def _require_analyzed(visit: OpenVisit, capture: EntryId) -> DisplayedCapture:

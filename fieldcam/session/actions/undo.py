@@ -40,13 +40,16 @@ def undo_last(visit: OpenVisit) -> Outcome:
 
 
 def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
-    """Undo the latest change to one cluster's fruitlets since the visit began."""
-    steps = _list_steps(visit, [UndoScope.FRUITLETS])
-    if (last := next((e for e in reversed(steps) if _get_tag(visit, e) == tag_id), None)) is None:
+    """Undo the latest change to one cluster's fruitlets, and the finish that it brought about."""
+    steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
+    own = [each for each in steps if _get_tag(visit, each) == tag_id]
+    if not (changes := filter_undoable(own, [UndoScope.FRUITLETS])):
         raise CommandRefusedError(
             f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
         )
-    return f"Undone: {revoke(visit.store, last)} on {cluster_name(tag_id)}."
+    if own[-1].reason == SCAN_DONE and own[-1].seq == changes[-1].seq + 1:
+        revoke(visit.store, own[-1])
+    return f"Undone: {revoke(visit.store, changes[-1])} on {cluster_name(tag_id)}."
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:

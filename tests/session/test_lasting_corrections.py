@@ -1,0 +1,83 @@
+"""What the operator struck or pointed at stays that way as views come and go."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import Pose, later, made_view, ring
+from support.factories.results import encoded
+from support.outcomes import read_counted
+from support.requests import apply, do, on
+from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.session.actions.captures import add_outline, retake
+from fieldcam.session.actions.fruitlets import mark_missing, strike
+from fieldcam.session.actions.undo import undo_fruitlets
+from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
+
+MISSED = 5
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+def outline_missed(orbit_deg: float) -> Detection:
+    found = made_view("", ring(), Pose(orbit_deg=orbit_deg)).result.fruitlets
+    return replace(next(each for each in found if each.id == MISSED), flags=(Flag.MANUAL,))
+
+
+def point_in_last_photo(visit: OpenVisit, orbit_deg: float) -> None:
+    assert visit.now.last_capture is not None
+    apply(visit, do(add_outline, visit.now.last_capture.id, outline_missed(orbit_deg), False))
+
+
+@pytest.mark.parametrize("day", [0, 4])
+def test_struck_fruit_stays_struck_in_further_views(made: StoredWalk, day: int) -> None:
+    spheres = ring()
+    if day:
+        finish(add_views(made, 0, ring(without=MISSED)))
+        spheres = later(spheres)
+    visit = add_views(made, day, spheres, 0)
+    apply(visit, on(get_numbers_by_id(visit)[MISSED], strike))
+    finish(add_views(made, day, spheres, 35, -35))
+    assert len(read_counted(visit)) == 5
+    assert MISSED not in get_numbers_by_id(visit)
+
+
+def test_fruit_that_was_pointed_at_in_a_blurred_photo_is_listed_once(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(without=MISSED), 0)
+    blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
+    result = made_view("", ring(without=MISSED), Pose(orbit_deg=20)).result
+    key = made.take(visit.id, TAG_ID).key
+    made.store.save_result(key, encoded(replace(result, verdict=blurred)), 1.0)
+    point_in_last_photo(visit, 20)
+    with pytest.raises(CommandRefusedError):
+        point_in_last_photo(visit, 20)
+    assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
+    add_views(made, 0, ring(), -35)
+    assert len(read_counted(visit)) == 6
+    assert get_numbers_by_id(visit)[MISSED] == 6
+
+
+def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWalk) -> None:
+    visit = add_views(made, 0, ring(without=MISSED), 0, 35)
+    point_in_last_photo(visit, 35)
+    apply(visit, do(retake))
+    assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
+
+
+def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -> None:
+    finish(add_views(made, 0, ring()))
+    spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
+    visit = add_views(made, 4, spheres)
+    apply(visit, on(None, mark_missing, Answer.HIDDEN))
+    assert read_counted(visit)
+    apply(visit, do(undo_fruitlets, TAG_ID))
+    assert read_counted(visit) == {}
