@@ -73,7 +73,7 @@ class ClusterHistory:
     corrections: tuple[Correction, ...] = ()
     shown: DisplayedCapture | None = None
     day: date = date.min
-    """The day of that capture, or else today."""
+    """The day of that capture or of a visit without any, or else today."""
     fruitlets: FruitletList = field(default_factory=FruitletList)
     """The fruitlet list on that day."""
     calipers: Mapping[int, Sighting] = field(default_factory=dict)
@@ -87,6 +87,14 @@ class ClusterHistory:
     def captures(self) -> tuple[Capture, ...]:
         """All captures of the cluster in date order."""
         return tuple(capture for scan, _ in self.days for capture in scan.captures)
+
+    @property
+    def pages(self) -> list[EntryId | date]:
+        """What there is to browse: each capture's ID, and the day of each visit without one."""
+        pages: list[EntryId | date] = []
+        for scan, _ in self.days:
+            pages += [each.id for each in scan.captures] or [scan.day]
+        return pages
 
 
 def load_history(
@@ -103,9 +111,12 @@ def load_history(
     if (tag_id := next((each for each in choices if each is not None), None)) is None:
         return ClusterHistory()
     cluster, lists = season.get_cluster(tag_id), season.load_lists(tag_id).by_day
-    newest = cluster.captures[::-1]
-    chosen = next((e for e in newest if capture in (e.id, e.day)), next(iter(newest), None))
-    day = state.day if chosen is None else chosen.day
+    scans = [
+        scan
+        for scan in cluster.scans.values()
+        if scan.captures or scan.caliper_sheet or scan.state.is_finished
+    ]
+    chosen, day = _choose_photo(scans, capture) or (None, state.day)
     # One command can state the same thing about each of a fruitlet's detections.
     corrections = {
         (each.statement.entry.id, each.statement.event.describe(), _get_photo(each)): each
@@ -115,11 +126,7 @@ def load_history(
     return ClusterHistory(
         tag_id,
         tuple(dict.fromkeys(tags)),
-        tuple(
-            (s, lists.get(s.day))
-            for s in cluster.scans.values()
-            if s.captures or s.state.is_finished
-        ),
+        tuple((scan, lists.get(scan.day)) for scan in scans),
         tuple(corrections.values()),
         None if chosen is None else DisplayedCapture.load(season, chosen),
         day,
@@ -128,6 +135,19 @@ def load_history(
         load_last_photo(season, tag_id, day),
         tuple(_iter_paired_sizes_mm(season)),
     )
+
+
+def _choose_photo(
+    scans: Sequence[Scan], wanted: EntryId | date | None
+) -> tuple[Capture | None, date] | None:
+    """Return the wanted capture, or else the last, with its day. A caliper visit has none."""
+    pages: list[tuple[Capture | None, date]] = []
+    for scan in scans:
+        pages += [(each, scan.day) for each in scan.captures] or [(None, scan.day)]
+    for capture, day in reversed(pages):
+        if wanted == day or (capture is not None and wanted == capture.id):
+            return capture, day
+    return pages[-1] if pages else None
 
 
 def _get_photo(correction: Correction) -> EntryId | None:
@@ -143,8 +163,8 @@ def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]
         sizes = {n: each.diameter_mm for n, each in scan.caliper_sheet.items() if each.diameter_mm}
         listed = season.load_list(scan.tag_id, scan.day) if sizes and scan.views else FruitletList()
         for number, size_mm in sizes.items():
-            if (row := listed.find(number)) and row.refs and row.diameter_mm:
-                yield row.diameter_mm, size_mm
+            if (row := listed.find(number)) and row.camera_mm:
+                yield row.camera_mm, size_mm
 
 
 def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:

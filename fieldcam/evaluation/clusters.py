@@ -42,7 +42,7 @@ class NamedCluster:
 def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
     """Yield a block's clusters, with the numbers that the operator confirmed as the truth.
 
-    The tracker gets no stored numbers, because it is what is being judged.
+    The tracker gets no stored numbers and no sizes by hand, because it is what is being judged.
     """
     for tag_id in season.clusters:
         scans = [scan for scan in season.load_scans(tag_id) if scan.calipers is None]
@@ -53,9 +53,8 @@ def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
         )
         names = {ref: str(each.number) for each in rows if each.is_confirmed for ref in each.refs}
         if scans:
-            yield NamedCluster(
-                tag_id, tuple(replace(s, numbers={}, added={}) for s in scans), names
-            )
+            unaided = (replace(s, numbers={}, added=frozenset(), sizes=()) for s in scans)
+            yield NamedCluster(tag_id, tuple(unaided), names)
 
 
 def get_caliper_fruit(calipers: BlockRecord, tag_id: int) -> dict[str, FruitletRecord]:

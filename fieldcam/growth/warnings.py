@@ -153,10 +153,11 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     if is_replaced or is_missing or start.clusters - end.clusters:
         yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
     visits, mixed = visits_between(block, start, end), set()
-    for each in forecast.fruitlets if block.by_other_source else ():
-        tag, ends = each.fruitlet.tag_id, filter(None, find_endpoints(each.fruitlet, visits))
-        if each.growth and len({(tag, day) in block.by_other_source for day, _ in ends}) > 1:
-            mixed.add(tag)
+    for each in forecast.fruitlets:
+        if each.growth and any(seen.source for seen in each.fruitlet.sightings.values()):
+            ends = filter(None, find_endpoints(each.fruitlet, visits))
+            if len({seen.source or block.source for _, seen in ends}) > 1:
+                mixed.add(each.fruitlet.tag_id)
     yield from warn_of(WarningCode.MIXED_INSTRUMENTS, sorted(mixed))
 
 

@@ -440,8 +440,8 @@ class Restarted(ScanEvent, frozen=True):
 class CalipersFinished(ScanEvent, frozen=True):
     """All of the cluster's fruitlets were measured with calipers.
 
-    Only then do its caliper sizes count in the forecast, because a few sizes that were taken to
-    check the camera say nothing about the other fruitlets.
+    The sheet finishes a scan that is still open. Beside a finished one, it is a check of the
+    camera, and its sizes count only where the camera has none.
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
@@ -489,11 +489,27 @@ class Added(FruitletEvent, frozen=True, kw_only=True):
         return f"fruitlet {self.number} added by hand{size}"
 
 
+class Retracted(FruitletEvent, frozen=True, kw_only=True):
+    """No earlier statement about this number counts, because it was no fruitlet of its own."""
+
+    undo = UndoScope.FRUITLETS, "removing the fruitlet"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} removed"
+
+
 class Missing(FruitletEvent, frozen=True, kw_only=True):
     """A fruitlet has no size, because it has fallen or is hidden."""
 
     undo = UndoScope.FRUITLETS, "the answer"
     answer: Answer
+    is_present: bool = False
+    """Whether the operator saw it on the tree. On a caliper sheet, hidden means not found."""
+
+    @property
+    def is_still_there(self) -> bool:
+        """Whether it is known to be on the tree. Version 0.5.0 said so by naming a photo."""
+        return self.answer is Answer.HIDDEN and (self.is_present or self.seen_at is not None)
 
     @property
     def fact(self) -> str:
@@ -512,6 +528,8 @@ class Calipered(FruitletEvent, frozen=True, kw_only=True):
 
     undo = UndoScope.FRUITLETS, "the caliper size"
     diameter_mm: Millimeters
+    overrides: bool = False
+    """Whether it replaces the camera's size. Version 0.5.0 took such sizes only as a check."""
 
     @property
     def fact(self) -> str:

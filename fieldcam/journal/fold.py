@@ -212,10 +212,20 @@ def _fold_clusters(
 def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
-    restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
-    live = (each for each in statements if not any(e.knew(each.entry) for e in restarts))
+    resets = [e for e in statements if isinstance(e.event, events.Restarted | events.Retracted)]
+    live = (each for each in statements if not any(_is_reset(each, e) for e in resets))
     current = tuple(_follow_fruit(each, captures) for each in live)
     return Scan(tag_id, day, captures, _settle.__wrapped__(current))
+
+
+def _is_reset(statement: Statement[Event], reset: Statement[Event]) -> bool:
+    """Return whether starting a scan again, or removing a fruitlet, cancels a statement."""
+    if not reset.entry.knew(statement.entry):
+        return False
+    if isinstance(reset.event, events.Retracted):
+        event = statement.event
+        return isinstance(event, events.FruitletEvent) and event.number == reset.event.number
+    return True
 
 
 def _follow_fruit(statement: Statement[Event], captures: Iterable[Capture]) -> Statement[Event]:

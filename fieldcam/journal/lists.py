@@ -10,7 +10,15 @@ from datetime import date
 
 from fieldcam.journal import events
 from fieldcam.journal.season import Cluster, Scan
-from fieldcam.tracking.tracks import Answered, Association, ScanInput, SizeRule, StoredNumber, View
+from fieldcam.tracking.tracks import (
+    Answered,
+    Association,
+    HandSize,
+    ScanInput,
+    SizeRule,
+    StoredNumber,
+    View,
+)
 from fieldcam.types import Detection, DetectionRef, EntryId, ScanState
 from fieldcam.types.results import find_detection
 from fieldcam.types.scans import FruitletList
@@ -124,19 +132,41 @@ def build_scan_input(
         for each in stored
         if (ref := _find_ref(own, (each.capture, each.at_px)))
     }
+    answers = tuple(
+        Answered(each.answer, each.number, _find_ref(views, each.seen_at), each.is_still_there)
+        for each in scan.facts.all(events.Missing)
+    )
+    added = {each.number for each in scan.facts.all(events.Added)}
+    # A size that names no photo was typed for a fruitlet on the tree, which is therefore listed.
+    added.update(each.number for each in scan.facts.all(events.Calipered) if not each.seen_at)
+    is_by_calipers = scan.state is ScanState.BY_CALIPERS
     return ScanInput(
         scan.day,
         tuple(own.values()),
         numbers,
-        answers=tuple(
-            Answered(each.answer, each.number, _find_ref(views, each.seen_at))
-            for each in scan.facts.all(events.Missing)
-        ),
-        added={each.number: each.diameter_mm for each in scan.facts.all(events.Added)},
-        calipers=scan.caliper_sheet if scan.state is ScanState.BY_CALIPERS else None,
+        answers,
+        frozenset(added),
+        sizes=() if is_by_calipers else _list_hand_sizes(scan, views),
+        calipers=scan.caliper_sheet if is_by_calipers else None,
         is_finished=scan.state.is_finished,
         is_confirmed=scan.is_confirmed,
     )
+
+
+def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSize, ...]:
+    """Return each fruitlet's last size by hand. It wins unless it is only a check of the camera."""
+    sizes: dict[int, HandSize] = {}
+    for each in scan.facts.all(events.FruitletEvent):
+        if isinstance(each, events.Missing):
+            sizes.pop(each.number, None)
+        elif isinstance(each, events.Added) and each.diameter_mm is not None:
+            sizes[each.number] = HandSize(each.diameter_mm, each.number)
+        elif isinstance(each, events.Calipered):
+            is_on_whole_sheet = scan.is_calipered and each.seen_at is None
+            wins = each.overrides and not is_on_whole_sheet
+            ref = _find_ref(views, each.seen_at)
+            sizes[each.number] = HandSize(each.diameter_mm, each.number, ref, wins)
+    return tuple(sizes.values())
 
 
 def _find_ref(

@@ -25,6 +25,7 @@ from fieldcam.types import (
     ScanState,
     Setting,
     Sighting,
+    SizeSource,
     SprayRecord,
     Status,
     Stop,
@@ -303,8 +304,9 @@ class Scan:
         """The caliper size of each fruitlet by number, or the reason why it has none."""
         sheet = {}
         for each in self.facts.all(events.FruitletEvent):
-            if isinstance(each, events.Calipered):
-                sheet[each.number] = Sighting(Presence.SIZED, each.diameter_mm)
+            if isinstance(each, events.Calipered | events.Added) and each.diameter_mm:
+                size_mm = each.diameter_mm
+                sheet[each.number] = Sighting(Presence.SIZED, size_mm, source=SizeSource.CALIPERS)
             elif isinstance(each, events.Missing):
                 has_fallen = each.answer is Answer.FALLEN
                 sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)

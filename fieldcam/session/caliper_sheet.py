@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 from datetime import date
 
-from fieldcam.journal import events
 from fieldcam.journal.season import Season
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import (
@@ -33,7 +32,7 @@ class SheetRow:
     entered: Sighting | None = None
     """Today's entry, or None if there is none yet."""
     is_known: bool = False
-    """Whether an earlier visit or today's photo shows that the fruitlet exists."""
+    """Whether an earlier visit, today's photo or the operator says that the fruitlet exists."""
     has_fallen: bool = False
     """Whether it had fallen by an earlier visit."""
     last: LastSize | None = None
@@ -65,14 +64,14 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     entered, last = season.get_scan(tag_id, day).caliper_sheet, {}
     for on, listed in season.load_lists(tag_id).by_day.items():
         for each in listed.fruitlets:
-            if on < day and each.diameter_mm is not None:
-                last[each.number] = LastSize(on, each.diameter_mm, listed.source)
+            if on < day and each.diameter_mm and each.source:
+                last[each.number] = LastSize(on, each.diameter_mm, each.source)
     rows = {number: SheetRow(number, seen) for number, seen in entered.items()}
     for each in season.load_list(tag_id, day).fruitlets:
         rows[each.number] = SheetRow(
             each.number,
             entered.get(each.number),
-            is_known=bool(each.before or each.refs),
+            is_known=bool(each.before or each.refs) or each.number not in entered,
             has_fallen=each.before is Presence.FALLEN and not each.refs,
             last=last.get(each.number),
             refs=(*each.earlier_refs, *each.refs),
@@ -86,7 +85,7 @@ def build_caliper_record(season: Season) -> BlockRecord:
     sightings: dict[tuple[int, str], dict[date, Sighting]] = {}
     visited: dict[date, frozenset[int]] = {}
     for day, scan in ((day, scan) for day, visit in season.visits.items() for scan in visit.scans):
-        if scan.is_calipered or scan.facts.last(events.Calipered):
+        if scan.is_calipered or any(each.diameter_mm for each in scan.caliper_sheet.values()):
             visited[day] = visited.get(day, frozenset()) | {scan.tag_id}
             for number, sighting in scan.caliper_sheet.items():
                 sightings.setdefault((scan.tag_id, str(number)), {})[day] = sighting

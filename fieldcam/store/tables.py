@@ -19,7 +19,7 @@ from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Visit
 from fieldcam.store.seasons import StoredSeason, compute_checksum, get_code_version
 from fieldcam.store.store import Store, open_store
-from fieldcam.types import Action, DataKind, DetectionRef, SizeSource
+from fieldcam.types import Action, DataKind, DetectionRef
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.serialization import dump_json
 
@@ -37,8 +37,8 @@ def _declare(**columns: type) -> dict[str, type]:
 TABLES = {
     "fruitlets": _declare(
         tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
-        rate_mm_per_day=float, measured_by=str, calipers_mm=float, match_confidence=float,
-        found_as=int, answer=str, marks=str,
+        rate_mm_per_day=float, measured_by=str, camera_mm=float, calipers_mm=float,
+        match_confidence=float, found_as=int, answer=str, marks=str,
     ),
     "detections": _declare(
         tree=str, tag=int, view=int, number=int, diameter_mm=float, sd_mm=float, is_struck=bool,
@@ -70,15 +70,15 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     for day, listed in season.load_lists(tag_id).by_day.items():
         sheet = season.get_scan(tag_id, day).caliper_sheet
         for each in listed.fruitlets:
-            source = SizeSource.CAMERA if each.refs else SizeSource.CALIPERS
-            by_hand = sheet.get(each.number) if each.refs else each
+            by_hand = sheet.get(each.number)
             yield _locate(season, day, tag_id) | {
                 "number": each.number,
                 "state": each.presence.value,
                 "diameter_mm": each.diameter_mm,
                 "sd_mm": each.sd_mm,
                 "rate_mm_per_day": each.rate_mm_per_day,
-                "measured_by": None if each.diameter_mm is None else source.value,
+                "measured_by": each.source and each.source.value,
+                "camera_mm": each.camera_mm,
                 "calipers_mm": by_hand and by_hand.diameter_mm,
                 "match_confidence": each.confidence if each.before and each.refs else None,
                 "found_as": each.found_as,

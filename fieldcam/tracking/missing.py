@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from fieldcam.tracking.fusion import Survey
-from fieldcam.tracking.tracks import F64, ScanInput, Track, View
+from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import Answer, DisparityWindow, Floats, Presence, Sighting
 
 POSITION_SAMPLES = 96
@@ -115,16 +115,32 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
     }
     settled = []
     for track in tracks:
-        visits, has_fallen = {}, False
-        last_seen = max(
-            (day for day, each in track.visits.items() if each.is_present), default=None
-        )
-        for day, visit in track.visits.items():
-            answer = answers[day, track.number].answer if (day, track.number) in answers else None
-            is_clear = has_fallen or visit.fall_probability >= MIN_FALLEN_PROBABILITY
-            is_gone = last_seen is None or day > last_seen
-            has_fallen = is_gone and (answer is Answer.FALLEN if answer else is_clear)
-            sighting = Sighting(Presence.FALLEN) if has_fallen else visit.sighting
-            visits[day] = replace(visit, sighting=sighting, answer=answer)
+        visits = {
+            day: _apply_answer(visit, answers.get((day, track.number)))
+            for day, visit in track.visits.items()
+        }
+        last_seen = max((day for day, each in visits.items() if each.is_present), default=None)
+        has_fallen = False
+        for day, visit in visits.items():
+            if visit.answer is None:
+                has_fallen = has_fallen or visit.fall_probability >= MIN_FALLEN_PROBABILITY
+            else:
+                has_fallen = visit.answer is Answer.FALLEN
+            has_fallen = has_fallen and (last_seen is None or day > last_seen)
+            if has_fallen:
+                visits[day] = replace(visit, sighting=Sighting(Presence.FALLEN))
         settled.append(Track(track.number, visits))
     return tuple(settled)
+
+
+def _apply_answer(visit: TrackedVisit, answered: Answered | None) -> TrackedVisit:
+    """Return a visit with the operator's answer, which a photo or a size outranks."""
+    if answered is None:
+        return visit
+    sighting = visit.sighting
+    if not visit.refs and sighting.diameter_mm is None:
+        if answered.is_present:
+            sighting = Sighting(Presence.SEEN)
+        elif answered.answer is Answer.FALLEN and visit.is_present:  # It was added by hand.
+            sighting = Sighting(Presence.NOT_SEEN)
+    return replace(visit, sighting=sighting, answer=answered.answer)

@@ -16,7 +16,7 @@ from fieldcam.tracking.fusion import Survey, list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import Ellipse, Presence, Sighting
+from fieldcam.types import Ellipse, Presence, Sighting, SizeSource
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
@@ -128,6 +128,9 @@ def _list_fruitlet(
         since = (each.sighting for on, each in track.visits.items() if last[0] < on <= day)
         is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
         is_uncertain = is_impossible or any(map(is_uncertain_match, since))
+    source = None
+    if today.sighting.diameter_mm is not None:
+        source = today.sighting.source or SizeSource.CAMERA
     is_shown = expected is None or had_fallen or any(r.view == expected[0] for r in today.refs)
     return ListedFruitlet(
         number=track.number,
@@ -142,6 +145,8 @@ def _list_fruitlet(
         refs=today.refs,
         earlier_refs=tuple(ref for _, each in earlier for ref in each.refs),
         is_confirmed=today.by_hand,
+        source=source,
+        camera_mm=today.camera_mm,
         confidence=today.sighting.confidence,
         expected=None if expected is None or is_shown else expected[1],
     )

@@ -12,7 +12,7 @@ import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from itertools import count
+from itertools import count, product
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
@@ -39,6 +39,7 @@ from fieldcam.tracking.missing import (
 from fieldcam.tracking.tracks import (
     F64,
     Association,
+    HandSize,
     ScanInput,
     SizeRule,
     StoredNumber,
@@ -46,7 +47,7 @@ from fieldcam.tracking.tracks import (
     TrackedVisit,
     combine_views,
 )
-from fieldcam.types import Answer, DetectionRef, Presence, Sighting
+from fieldcam.types import Answer, DetectionRef, Presence, Sighting, SizeSource
 from fieldcam.types.scans import Ambiguity
 
 MIN_MATCH_PROBABILITY = 0.3
@@ -57,6 +58,8 @@ MAX_VISIT_LOG_ODDS = 5.0
 """The most that one visit can say about whether a fruitlet is the cluster's."""
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
+SAME_SIZE_FRACTION = 0.2
+"""A new spot may be a fruitlet that was sized by hand if the two sizes differ by less."""
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
@@ -178,19 +181,25 @@ class _Tracker:
         self.is_confirmed, fits = scan.is_confirmed or self.survey.is_corrected, True
         if self.survey.is_corrected:
             self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}
-        for number, size_mm in scan.added.items():
-            presence = Presence.SEEN if size_mm is None else Presence.SIZED
-            self._get_track(number).visits[scan.day] = TrackedVisit(Sighting(presence, size_mm))
+        for number in sorted(scan.added):
+            self._get_track(number).visits[scan.day] = TrackedVisit(Sighting(Presence.SEEN))
         if scan.calipers is not None:
             self._add_calipers(scan.day, scan.calipers)
         if self.survey.poses:
-            fits = self._add_survey(scan.day)
+            fits = self._add_survey(scan.day, scan.sizes)
             self.placed = scan.day, self.survey
-        fallen = {each.detection for each in scan.answers if each.answer is Answer.FALLEN}
         for track in self.tracks:
             track.visits.setdefault(scan.day, _NOT_SEEN)
-            if not fallen.isdisjoint(track.refs):
-                track.fall_probability = 1.0
+        for answered in scan.answers:
+            named = self._find_track(answered.number, answered.detection)
+            if named is not None and answered.is_present:
+                named.fall_probability = 0.0
+            elif named is not None and answered.answer is Answer.FALLEN:
+                named.fall_probability = 1.0
+        for size in scan.sizes:
+            # Filling its gaps from a check would end an open scan after one view.
+            if size.wins or scan.is_finished:
+                self._add_hand_size(scan.day, size)
         return self._find_ambiguity(scan.day) if fits else Ambiguity.UNLIKE_LAST_VISIT
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
@@ -213,6 +222,24 @@ class _Tracker:
             self.tracks.append(_OpenTrack(number))
         return next(track for track in self.tracks if track.number == number)
 
+    def _find_track(self, number: int, detection: DetectionRef | None) -> _OpenTrack | None:
+        """Return the track that a statement means: that of its detection, or else its number."""
+        by_detection = (track for track in self.tracks if detection in track.refs)
+        by_number = (track for track in self.tracks if track.number == number)
+        return next(by_detection, None) or next(by_number, None)
+
+    def _add_hand_size(self, day: date, size: HandSize) -> None:
+        if (track := self._find_track(size.number, size.detection)) is None:
+            return  # Only a discarded view showed this fruit.
+        visit = track.visits[day]
+        if size.wins or visit.camera_mm is None:
+            confidence = visit.sighting.confidence
+            sized = Sighting(
+                Presence.SIZED, size.diameter_mm, confidence, None, SizeSource.CALIPERS
+            )
+            track.visits[day] = replace(visit, sighting=sized, fall_probability=0.0)
+            track.fall_probability = 0.0
+
     def _add_calipers(self, day: date, sheet: Mapping[int, Sighting]) -> None:
         self.number_tracks()  # The operator read these numbers from the screen.
         for number, sighting in sheet.items():
@@ -221,7 +248,7 @@ class _Tracker:
             if sighting.presence is not Presence.NOT_SEEN:
                 track.fall_probability = float(sighting.presence is Presence.FALLEN)
 
-    def _add_survey(self, day: date) -> bool:
+    def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
         """Extend the tracks by today's survey, and return whether it fits the earlier ones."""
         survey, located = self.survey, [track for track in self.tracks if track.where]
         matched, fits = (
@@ -232,9 +259,8 @@ class _Tracker:
         new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
         if new or not fits:
             self._limit_falls(located, day)
-        self._place_new(
-            [spot for spot in new if fits or spot in self.numbers or spot.is_manual], day
-        )
+        placeable = [spot for spot in new if fits or spot in self.numbers or spot.is_manual]
+        self._place_new(placeable, day, sizes)
         return fits
 
     def _follow(
@@ -286,26 +312,33 @@ class _Tracker:
         pairs = zip(*linear_sum_assignment(scores.clip(min=0), maximize=True), strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
-    def _place_new(self, new: Sequence[Spot], day: date) -> None:
+    def _place_new(self, new: Sequence[Spot], day: date, sizes: Sequence[HandSize]) -> None:
         """Give each new spot a track that no view has shown so far, or else a new one.
 
-        Such a track comes from calipers or from the operator, and is matched by size rank.
+        Such a track comes from calipers or from the operator. It is matched by today's size if it
+        has one, and otherwise by size rank.
         """
         claimed = {number.value for number in self.numbers.values()}
-        unplaced = [
-            track
+        unplaced = {
+            track.number: track
             for track in self.tracks
             if not (track.where or track.fall_probability or track.number in claimed)
-            if not track.visits.get(day, _NOT_SEEN).sighting.diameter_mm
-        ]
-        unplaced.sort(key=lambda track: -(track.find_last_size(day)[1].diameter_mm or 0))
+        }
+        unnumbered = [spot for spot in new if spot not in self.numbers]
+        by_size = _pair_by_size(unnumbered, [each for each in sizes if each.number in unplaced])
+        sized = {each.number for each in sizes}
+        by_rank = [track for number, track in unplaced.items() if number not in sized]
+        by_rank.sort(key=lambda track: -(track.find_last_size(day)[1].diameter_mm or 0))
         for spot in new:
             if (number := self.numbers.get(spot)) is not None:
                 track = self._get_track(number.value)
-            elif unplaced:
-                track = unplaced.pop(0)
+            elif spot in by_size:
+                track = unplaced[by_size[spot]]
+            elif by_rank:
+                track = by_rank.pop(0)
             else:
-                self.tracks.append(track := _OpenTrack())
+                track = _OpenTrack()
+                self.tracks.append(track)
             is_guess = min(track.visits, default=day) < day and not (number and number.is_confirmed)
             self._see(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
@@ -320,7 +353,10 @@ class _Tracker:
         if track.refs:  # The rate of a neighbor's fruitlet would be wrong, however well it matches.
             confidence = min(confidence, float(expit(track.membership_log_odds)))
         track.visits[day] = TrackedVisit(
-            replace(sighting, confidence=confidence), spot.refs, by_hand
+            replace(sighting, confidence=confidence),
+            spot.refs,
+            by_hand,
+            camera_mm=sighting.diameter_mm,
         )
         track.where = Whereabouts(
             spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
@@ -358,3 +394,21 @@ class _Tracker:
             return len(self.survey.poses), False, self.survey.spots.index(spot)
         is_late = all(each.id != first.fruitlet.id for each in first.view.target)
         return order, is_late, -(first.fruitlet.diameter_mm or 0.0)
+
+
+def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot, int]:
+    """Return the number of the hand-sized fruitlet that each spot may be, the most alike first."""
+    candidates = []
+    for spot, size in product(spots, sizes):
+        camera_mm = spot.sighting.diameter_mm
+        difference = SAME_SIZE_FRACTION
+        if camera_mm is not None:
+            difference = abs(camera_mm / size.diameter_mm - 1)
+        # A size that does not win is from a whole sheet, beside which there are no other fruitlets.
+        if difference <= SAME_SIZE_FRACTION or not size.wins:
+            candidates.append((difference, spot, size.number))
+    pairs: dict[Spot, int] = {}
+    for _, spot, number in sorted(candidates, key=lambda each: each[0]):
+        if spot not in pairs and number not in pairs.values():
+            pairs[spot] = number
+    return pairs

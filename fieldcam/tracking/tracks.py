@@ -145,6 +145,19 @@ class Answered(NamedTuple):
     number: int
     detection: DetectionRef | None = None
     """A detection of the fruitlet on any visit. If it is tracked, it outranks the number."""
+    is_present: bool = False
+    """Whether the operator saw that it is still on the tree."""
+
+
+class HandSize(NamedTuple):
+    """A fruitlet's caliper size, in a scan that was not measured with calipers alone."""
+
+    diameter_mm: float
+    number: int
+    detection: DetectionRef | None = None
+    """As in `Answered`."""
+    wins: bool = True
+    """Whether it replaces the camera's size. Otherwise, it counts only if there is none."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -156,8 +169,9 @@ class ScanInput:
     numbers: Mapping[DetectionRef, StoredNumber] = field(default_factory=dict)
     answers: tuple[Answered, ...] = ()
     """Oldest first."""
-    added: Mapping[int, float | None] = field(default_factory=dict)
-    """The number of each fruitlet that was added by hand, with its diameter in mm if it has one."""
+    added: frozenset[int] = frozenset()
+    """The numbers of the fruitlets that the operator listed, whether or not a view shows them."""
+    sizes: tuple[HandSize, ...] = ()
     calipers: Mapping[int, Sighting] | None = None
     """The caliper sheet by number, if the whole cluster was measured that way instead."""
     is_finished: bool = False
@@ -182,6 +196,7 @@ class TrackedVisit:
     fall_probability: float = 0.0
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None
+    camera_mm: float | None = None
 
     @property
     def is_present(self) -> bool:
@@ -235,5 +250,4 @@ def build_block_record(
         tuple(days),
         {day: frozenset(tag for tag, on in sources if on == day) for day in days},
         tuple(fruitlets),
-        by_other_source=frozenset(key for key, each in sources.items() if each is not source),
     )

@@ -42,6 +42,8 @@ class Sighting:
     """The probability that this is the same fruitlet as on earlier visits."""
     sd_mm: float | None = None
     """The standard deviation of the diameter, or None if it is unknown."""
+    source: SizeSource | None = field(default=None, compare=False)
+    """The instrument that gave the diameter, if that can differ from the block's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,8 +111,6 @@ class BlockRecord:
     """The number of clusters whose scan was not finished, by date."""
     analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
-    by_other_source: frozenset[tuple[int, date]] = frozenset()
-    """The tag and day of each measurement of a cluster that was not made with `source`."""
     table: TableCells = field(default_factory=TableCells, compare=False)
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:

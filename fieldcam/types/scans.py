@@ -58,7 +58,7 @@ class ListedFruitlet:
     number: int
     presence: Presence
     diameter_mm: float | None = None
-    """The weighted mean of its sizes in today's views."""
+    """The size that counts: by hand, or else the weighted mean of today's views."""
     sd_mm: float | None = None
     before: Presence | None = None
     """Its state on the previous visit, or None if it is new."""
@@ -89,11 +89,15 @@ class ListedFruitlet:
     """
     marks: tuple[str, ...] = ()
     """What else the operator said about it today, such as "king"."""
+    source: SizeSource | None = None
+    """The instrument that gave its diameter, or None if it has none."""
+    camera_mm: float | None = None
+    """The camera's diameter, even if a size by hand replaces it."""
 
     @property
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
-        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm)
+        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source)
 
     @property
     def is_listed(self) -> bool:

@@ -86,7 +86,7 @@ def test_an_implausible_added_diameter_needs_confirmation(
 def test_fruitlets_get_the_numbers_of_their_markers(first: OpenVisit) -> None:
     assert apply(first, on(1, enter_size, 3, 9.25)) == "This is fruitlet 3, 9.25 mm by caliper."
     assert apply(first, on(2, enter_size, 7, None)) == "This is fruitlet 7."
-    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 7.5, 3: 9, 7: 8}, {3: 9.25})
+    assert (get_sizes(first), get_caliper_sizes(first)) == ({1: 7.5, 3: 9.25, 7: 8}, {3: 9.25})
     apply(first, on(3, enter_size, 3, 9.5))
     assert get_caliper_sizes(first) == {3: 9.5}
     for _ in range(3):
@@ -95,7 +95,7 @@ def test_fruitlets_get_the_numbers_of_their_markers(first: OpenVisit) -> None:
 
 
 @pytest.mark.parametrize(
-    ("number", "sizes"), [(2, {1: 8, 2: 9, 3: 7.5}), (1, {2: 8, 3: 7.5, 4: 9})]
+    ("number", "sizes"), [(2, {1: 8, 2: 9.25, 3: 7.5}), (1, {2: 8, 3: 7.5, 4: 9.25})]
 )
 def test_changing_a_confirmed_number_needs_confirmation(
     first: OpenVisit, number: int, sizes: dict[int, float]
@@ -104,7 +104,7 @@ def test_changing_a_confirmed_number_needs_confirmation(
     change = on(number, enter_size, 1 if number == 2 else 4, None)
     with pytest.raises(ConfirmationRequiredError):
         apply(first, change)
-    assert get_sizes(first) == {1: 9, 2: 8, 3: 7.5}
+    assert get_sizes(first) == {1: 9.25, 2: 8, 3: 7.5}
     apply(first, change, confirmed=True)
     assert get_sizes(first) == sizes
 
@@ -276,7 +276,9 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
         second.now.load_list(TAG_ID).fruitlets,
         second.now.season.get_scan(TAG_ID, second.now.day).caliper_sheet,
     )
-    assert [(each.number, each.diameter_mm) for each in rows if each.marks] == [(1, camera_mm)]
+    assert [(e.number, e.camera_mm, e.diameter_mm) for e in rows if e.marks] == [
+        (1, camera_mm, 9.0)
+    ]
     assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}
 
 

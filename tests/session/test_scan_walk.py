@@ -124,7 +124,7 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
 
 
 @pytest.mark.parametrize(
-    ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.NOT_SEEN)]
+    ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.SEEN)]
 )
 def test_six_views_end_in_a_question_about_one_fruitlet(
     second: WalkHarness, answer: Answer, presence: Presence

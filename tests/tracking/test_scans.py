@@ -124,7 +124,7 @@ def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     before = made_scan(0, ring(without=HIDDEN)).views
     whole = made_view("whole", ring(), Pose(orbit_deg=10))
     numbered = with_numbers(made_visit(0, *before), {0: 1, 2: 2, 3: 3, 4: 4, 5: 5})
-    visit = replace(numbered, added={6: None})
+    visit = replace(numbered, added=frozenset({6}))
     listed = list_last(visit)
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
     found = list_last(replace(visit, views=(*before, whole)))

@@ -131,9 +131,9 @@ def test_names_marks_visits_and_changes_are_shown(past: Past) -> None:
     async def script(driven: AppDriver) -> None:
         await open_cluster(driven, state)
         await driven.press("left")
-        assert "king caliper 10.25" in driven.text
+        assert "king camera 10.00" in driven.text and "10.2 hand" in driven.read("#fruitlets")
         await driven.press("tab")
-        assert "May 21 2 5 11.0" in driven.read("#days") and "-0.25 mm" in driven.text
+        assert "May 21 2 5 11.1" in driven.read("#days") and "-0.25 mm" in driven.text
         await driven.press("tab")
         assert "Ann, photo 3" in driven.text and "Note9." in driven.text
         await driven.press("pagedown")
@@ -187,3 +187,22 @@ def test_mark_is_shown_on_a_cluster_without_photos(past: Past) -> None:
         assert "king" in driven.read("#fruitlets")
 
     drive(SMALL, script)
+
+
+def test_visit_without_photos_can_be_shown_and_corrected(past: Past) -> None:
+    visit = past.made.visit(-3)
+    past.made.store.append(
+        Calipered(visit, 11, number=1, diameter_mm=6.6), CalipersFinished(visit, 11)
+    )
+    state = replace(past.state, season=past.made.season)
+
+    async def script(driven: AppDriver) -> None:
+        await open_cluster(driven, state)
+        await driven.press("right")
+        assert "6.6 hand" in driven.read("#fruitlets")
+        await driven.press("c")
+        await driven.type("6.8")
+        await driven.press("enter")
+
+    (request,) = (each for each in drive(SMALL, script).walk.asked if each.method == "do")
+    assert request == do(enter_size, Pick(11, past.made.season.days[visit], 1), 1, 6.8)

@@ -16,6 +16,7 @@ from fieldcam.types import Answer, ScanState, SizeSource, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
+ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."
 CLOSED_MM = 0.1
 """Closed calipers read less than this."""
 
@@ -57,16 +58,21 @@ def enter_caliper(
     if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
         visit.confirm(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
+    scan = now.season.get_scan(sheet.tag_id, now.day)
+    is_by_camera = scan.state.is_finished and bool(scan.views)
     stated: list[events.Event] = []
     if isinstance(value, Answer):
         if not row.is_known:
             raise CommandRefusedError(f"Fruitlet {number} is new, so it cannot be missing.")
         stated.append(events.Missing(visit.id, sheet.tag_id, number=number, answer=value))
         message = f"Fruitlet {number}: {'dropped' if value is Answer.FALLEN else 'not found'}."
+        if is_by_camera and any(ref.view in now.load_list(now.tag_id).used for ref in row.refs):
+            message += " Today's photos show it, so it still counts."
     else:
         check_diameter(value)
         visit.confirm(_question_size(row, value, now.day))
-        stated.append(events.Calipered(visit.id, sheet.tag_id, number=number, diameter_mm=value))
+        where = visit.id, sheet.tag_id
+        stated.append(events.Calipered(*where, number=number, diameter_mm=value, overrides=True))
         message = f"Fruitlet {number}: {value:.2f} mm."
         message += " The calipers are set to inches." if is_from_inches else ""
     # The operator found this fruitlet by its number in the photo, so that number must not change.
@@ -75,7 +81,7 @@ def enter_caliper(
     if [each for each in sheet.rows if each.is_open] == [row]:
         return f"{message} {_finish(visit, sheet.tag_id, stated)}"
     visit.store.append(*stated)
-    return message
+    return f"{message} {ONLY_A_CHECK}" if is_by_camera and scan.is_calipered else message
 
 
 def finish_calipers(visit: OpenVisit) -> str:
@@ -134,4 +140,6 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
         following = next((stop.tag_id for stop in unchecked if later[0].has_photos), None)
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
-    return f"{cluster_name(tag_id).capitalize()} is done."
+    message = f"{cluster_name(tag_id).capitalize()} is done."
+    is_check = visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
+    return f"{message} {ONLY_A_CHECK}" if is_check else message

@@ -16,7 +16,7 @@ from fieldcam.session.actions.scans import finish_if_done, locate_detection, sto
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, DetectionRef, Presence
+from fieldcam.types import Answer, DetectionRef, EntryId, Presence, ScanState
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 
@@ -51,6 +51,8 @@ def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
     """Return a fruitlet's row on the list as it is now, or raise CommandRefusedError."""
     if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
+    if visit.now.season.get_scan(pick.tag_id, pick.day).state is ScanState.SKIPPED:
+        raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     listed = visit.now.season.load_list(pick.tag_id, pick.day)
     number = listed.numbers.get(pick.detection, pick.number) if pick.detection else pick.number
     if (row := listed.find(number)) is None:
@@ -66,24 +68,36 @@ def record_statement(
 ) -> ListedFruitlet:
     """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
     season, row = visit.now.season, find_row(visit, pick)
-    ref = next(iter((*row.refs, *row.earlier_refs[-1:])), None)
     where = visit.get_id_on(pick.day), pick.tag_id
-    seen_at = None if ref is None else locate_detection(season, ref)
-    event = kind(*where, number=row.number, seen_at=seen_at, **values)
+    event = kind(*where, number=row.number, seen_at=_locate_row(season, row), **values)
     if event not in season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent):
         visit.store.append(event, *store_numbers(season, pick.tag_id, pick.day))
     return row
 
 
+def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, events.Pixel] | None:
+    """Return a capture and a pixel that show a fruitlet, of the list's day if possible."""
+    ref = next(iter((*row.refs, *row.earlier_refs[-1:])), None)
+    return None if ref is None else locate_detection(season, ref)
+
+
+def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
+    lists = season.load_lists(pick.tag_id, pick.day).by_day
+    rows = (listed.find(number) for day, listed in lists.items() if day > pick.day)
+    return any(row and row.presence in (Presence.SIZED, Presence.SEEN) for row in rows)
+
+
 def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
-    """Record that a fruitlet has fallen or is hidden, unless a photo of that day contradicts it."""
+    """Record that a fruitlet has fallen or is still there, unless the data contradicts it."""
     row = find_row(visit, pick)
     if row.presence is Presence.SIZED or (row.refs and answer is Answer.FALLEN):
         why = "is in a photo of" if row.refs else "has a size on"
         raise CommandRefusedError(f"Fruitlet {row.number} {why} this visit.")
-    if row.answer is answer:
+    if answer is Answer.FALLEN and _is_found_later(visit.now.season, pick, row.number):
+        raise CommandRefusedError(f"Fruitlet {row.number} was on the tree on a later visit.")
+    if row.answer is answer and row.presence is not Presence.NOT_SEEN:
         raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
-    record_statement(visit, pick, events.Missing, answer=answer)
+    record_statement(visit, pick, events.Missing, answer=answer, is_present=answer is Answer.HIDDEN)
     finish_if_done(visit)
     return f"Fruitlet {row.number} was marked as {answer}."
 
@@ -95,14 +109,25 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
 
 
 def strike(visit: OpenVisit, pick: Pick) -> str:
-    """Mark a fruitlet's detections of that day as not a fruitlet."""
+    """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand."""
     season, row = visit.now.season, find_row(visit, pick)
-    if not row.refs:
+    if not row.refs and row.before is not None:
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
-    struck = [events.Struck(*locate_detection(season, ref), row.number) for ref in row.refs]
-    visit.store.append(*struck, *store_numbers(season, pick.tag_id, pick.day))
+    stated: list[events.Event] = []
+    stated += (events.Struck(*locate_detection(season, ref), row.number) for ref in row.refs)
+    said = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
+    if not row.refs or any(each.number == row.number for each in said):
+        stated.append(_retract(visit, pick, row))
+    visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
     finish_if_done(visit)
     return "Excluded because it is not a fruitlet."
+
+
+def _retract(visit: OpenVisit, pick: Pick, row: ListedFruitlet) -> events.Retracted:
+    """Return the event that cancels what was said about a row on the pick's day."""
+    if not row.refs and _is_found_later(visit.now.season, pick, row.number):
+        raise CommandRefusedError(f"Fruitlet {row.number} was on the tree on a later visit.")
+    return events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
 
 
 def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> Outcome:
@@ -114,7 +139,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     scan, listed = season.get_scan(tag_id, day), season.load_list(tag_id, day)
     if any(each.number == pick.number for each in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
-    if not scan.views:
+    if not (scan.views or scan.state.is_finished):
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
@@ -124,9 +149,9 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     added = events.Added(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
     visit.store.append(added, *store_numbers(season, tag_id, day))
     finish_if_done(visit)
-    message = "Added one more fruitlet, which the next views will look for."
     if diameter_mm is not None:
-        message = f"Added a fruitlet measured by hand ({diameter_mm:.2f} mm)."
+        return Outcome(f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm).")
+    message = "Added one more fruitlet, which the next views will look for."
     return Outcome(message, reopened=tag_id if day == visit.now.day else None)
 
 
@@ -135,6 +160,9 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
     listed = season.load_list(tag_id, day)
     other = listed.find(number)
+    if other is not None and other is not row and any(map(_is_only_by_hand, (row, other))):
+        added, kept = (row, other) if _is_only_by_hand(row) else (other, row)
+        return _merge_added(visit, pick, added, kept)
     if number == 0 and row.refs and row.before:
         fresh = Pick.of_new(season, tag_id, day, listed).number
         stated = _renumber(season, tag_id, day, row, {row.number: fresh})
@@ -154,6 +182,26 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     return "Matched by hand." if number else "Unmatched by hand."
 
 
+def _is_only_by_hand(row: ListedFruitlet) -> bool:
+    return row.before is None and not row.refs
+
+
+def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: ListedFruitlet) -> str:
+    """Remove a fruitlet that was added by hand, and give its size to the one that it really is."""
+    season = visit.now.season
+    where = visit.get_id_on(pick.day), pick.tag_id
+    about: dict[str, Any] = {"number": kept.number, "seen_at": _locate_row(season, kept)}
+    stated: list[events.Event] = [_retract(visit, pick, added)]
+    if added.diameter_mm is not None:
+        size_mm = added.diameter_mm
+        stated.append(events.Calipered(*where, **about, diameter_mm=size_mm, overrides=True))
+    elif kept.presence in (Presence.NOT_SEEN, Presence.FALLEN):
+        stated.append(events.Missing(*where, **about, answer=Answer.HIDDEN, is_present=True))
+    visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
+    finish_if_done(visit)
+    return f"Fruitlet {added.number} is now listed as fruitlet {kept.number}."
+
+
 def _find_ends(
     one: ListedFruitlet, other: ListedFruitlet
 ) -> tuple[ListedFruitlet, ListedFruitlet] | None:
@@ -168,14 +216,17 @@ def _may_be_one(one: ListedFruitlet, other: ListedFruitlet) -> bool:
 
 
 def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | None) -> str:
-    """Give a photographed fruitlet the number on its marker, and record its caliper size if any.
+    """Record a fruitlet's caliper size, which replaces the camera's, and the number on its marker.
 
-    A number that calipers have measured before matches it with that fruitlet. Any other renames it
-    on all visits. A likely mistake needs confirmation.
+    Only a photographed fruitlet can get another number. One that calipers have measured before
+    matches it with that fruitlet. Any other renames it on all visits. A likely mistake needs
+    confirmation.
     """
     season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
-    if not row.refs:
-        raise CommandRefusedError("Select a fruitlet that is in this visit's photos first.")
+    if not row.refs and number != row.number:
+        raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
+    if not row.refs and diameter_mm is None:
+        raise CommandRefusedError("Type the fruitlet's diameter.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
     listed = season.load_list(tag_id, day)
@@ -187,9 +238,16 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     if diameter_mm is None:
         visit.store.append(*stated)
         return f"This is fruitlet {number}."
-    where, seen_at = (visit.get_id_on(day), tag_id), locate_detection(season, row.refs[0])
-    size = events.Calipered(*where, number=number, seen_at=seen_at, diameter_mm=diameter_mm)
+    size = events.Calipered(
+        visit.get_id_on(day),
+        tag_id,
+        number=number,
+        seen_at=_locate_row(season, row),
+        diameter_mm=diameter_mm,
+        overrides=True,
+    )
     visit.store.append(size, *stated)
+    finish_if_done(visit)
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
 
 
@@ -203,7 +261,7 @@ def _iter_size_warnings(
         yield f"Another fruitlet already has the number {number}. Move it to this one?"
     if calipers_mm is None:
         return
-    camera_mm = row.diameter_mm or calipers_mm
+    camera_mm = row.camera_mm or calipers_mm
     if abs(calipers_mm - camera_mm) > max(MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm):
         yield f"The camera measured {camera_mm:.2f} mm."
         yield f"Is the caliper size really {calipers_mm:.2f} mm?"

@@ -32,7 +32,7 @@ from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, ti
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import mark_expected, sketch_photo
-from fieldcam.types import Answer, EntryId
+from fieldcam.types import Answer, EntryId, SizeSource
 
 NO_PHOTO = "This cluster has no photo yet."
 MAX_NUMBER = 999
@@ -47,7 +47,7 @@ class ClusterScreen(Page):
         "A fruitlet has the same number in both photos. To correct a match, select a\nfruitlet and"
         " type the number that it wrongly has in the other photo."
     )
-    DATA_ACTIONS = frozenset({"king", "undo", "match", "answer", "finish"})
+    DATA_ACTIONS = frozenset({"king", "undo", "match", "answer", "finish", "strike"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "app.pop_screen", "Back", tooltip="Back"),
         Binding("left", "browse(-1)", "Photo", key_display="←→", tooltip="Previous or next photo"),
@@ -64,6 +64,7 @@ class ClusterScreen(Page):
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
+        Binding("x", "strike", "Strike", show=False, tooltip="It is not a fruitlet"),
         Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
         Binding("tab", "next_pane", "Next tab", show=False, tooltip="Visits and changes"),
@@ -129,7 +130,7 @@ class ClusterScreen(Page):
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
         shown, day = history.shown, history.earlier and history.earlier.capture.day
         caption = shown and text.format_caption(shown.capture, numbers[shown.id], len(numbers))
-        self.query_one("#now-panel").border_title = caption or "Photo"
+        self.query_one("#now-panel").border_title = caption or format_day(history.day)
         self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
         if listed.ambiguity is not None:
             self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
@@ -144,12 +145,13 @@ class ClusterScreen(Page):
         self.query_one("#now", Picture).draw(now, NO_PHOTO)
 
     def action_browse(self, by: int) -> None:
-        """Show the previous or next photo."""
-        if (shown := self._history.shown) is not None and self.state is not None:
-            ids = [capture.id for capture in self._history.captures]
+        """Show the previous or next photo, or a visit that has none."""
+        history, pages = self._history, self._history.pages
+        if pages and self.state is not None:
             # The display may lag one key behind the selection.
-            index = ids.index(str(self._capture) if self._capture in ids else shown.id)
-            self._capture = ids[(index + by) % len(ids)]
+            shown = history.day if history.shown is None else history.shown.id
+            index = pages.index(self._capture if self._capture in pages else shown)
+            self._capture = pages[(index + by) % len(pages)]
             self.show(self.state)
 
     def action_other_tag(self, by: int) -> None:
@@ -224,10 +226,15 @@ class ClusterScreen(Page):
         if (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.mark_king, pick)
 
+    def action_strike(self) -> None:
+        """Mark the selected row as not being a fruitlet."""
+        if (pick := self._require_selection()) is not None:
+            self.walk.do(fruitlets.strike, pick)
+
     def action_add_by_hand(self) -> None:
         """Ask for the diameter of an undetected fruitlet and add it."""
         history = self._history
-        if self.state is None or history.shown is None or history.tag_id is None:
+        if self.state is None or not history.days or history.tag_id is None:
             self.show_notice(Notice(NO_PHOTO))
             return
         new = Pick.of_new(self.state.season, history.tag_id, history.day, history.fruitlets)
@@ -272,18 +279,15 @@ def _list_notes(history: ClusterHistory) -> dict[int, str]:
     """Return by number what was entered about the displayed visit's fruitlets, or is asked."""
     notes = {}
     for each in history.fruitlets.fruitlets:
-        size_mm = (
-            history.calipers[each.number].diameter_mm
-            if each.number in history.calipers and each.refs
-            else None
-        )
-        is_asked = bool(history.fruitlets.used) and not (each.is_settled or each.refs)
-        parts = (
-            *each.marks,
-            size_mm and f"caliper {size_mm:.2f}",
-            "F fallen, H still there" * is_asked,
-        )
-        notes[each.number] = " ".join(part for part in parts if part)
+        parts = list(each.marks)
+        checked = history.calipers.get(each.number)
+        if each.source is SizeSource.CAMERA and checked and checked.diameter_mm:
+            parts.append(f"caliper {checked.diameter_mm:.2f}")
+        if each.source is SizeSource.CALIPERS and each.camera_mm:
+            parts.append(f"camera {each.camera_mm:.2f}")
+        if history.fruitlets.used and not (each.is_settled or each.refs):
+            parts.append("F fallen, H still there")
+        notes[each.number] = " ".join(parts)
     return notes
 
 

@@ -22,7 +22,7 @@ from fieldcam.tui.widgets.sketch import (
     mark_live,
     sketch_photo,
 )
-from fieldcam.types import Presence
+from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 
@@ -85,6 +85,8 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     number, rate = str(row.number), row.rate_mm_per_day
     if row.diameter_mm is not None:
         sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
+        if row.source is SizeSource.CALIPERS:
+            sd = "hand"
         size: list[Cell] = [
             (number, "bold"),
             (f"{row.diameter_mm:.1f}", "bold"),

@@ -40,6 +40,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Restarted(first, 21),
         e.Skipped(first, 21),
         e.ClusterConfirmed(first, 11),
+        e.Retracted(first, 11, number=8),
         e.Added(first, 11, number=9, diameter_mm=8.0),
         e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
         e.KingChosen(first, 11, number=2),
