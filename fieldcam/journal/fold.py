@@ -46,6 +46,8 @@ SAME_FRUIT_PX = 8
 """Another analysis moves a fruitlet's center by less, and two fruitlets are farther apart."""
 
 Statements = tuple[Statement[Event], ...]
+_Claim = Statement[events.Numbered | events.Added]
+"""A statement that gives out a number."""
 _by_order = attrgetter("entry.order")
 
 
@@ -212,20 +214,10 @@ def _fold_clusters(
 def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
-    resets = [e for e in statements if isinstance(e.event, events.Restarted | events.Retracted)]
-    live = (each for each in statements if not any(_is_reset(each, e) for e in resets))
+    restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
+    live = (each for each in statements if not any(e.knew(each.entry) for e in restarts))
     current = tuple(_follow_fruit(each, captures) for each in live)
     return Scan(tag_id, day, captures, _settle.__wrapped__(current))
-
-
-def _is_reset(statement: Statement[Event], reset: Statement[Event]) -> bool:
-    """Return whether starting a scan again, or removing a fruitlet, cancels a statement."""
-    if not reset.entry.knew(statement.entry):
-        return False
-    if isinstance(reset.event, events.Retracted):
-        event = statement.event
-        return isinstance(event, events.FruitletEvent) and event.number == reset.event.number
-    return True
 
 
 def _follow_fruit(statement: Statement[Event], captures: Iterable[Capture]) -> Statement[Event]:
@@ -265,8 +257,64 @@ def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
         if is_used or not any(map(entry.is_concurrent, relied_on)):
             chosen += [] if any(map(entry.is_concurrent, chosen)) else [entry]
     counting = (each for each in stored if each.entry in chosen or each.event.is_confirmed)
-    numbers = tuple(each.event for each in sorted(counting, key=_by_order))
-    return Cluster(tag_id, {scan.day: scan for scan in scans}, numbers)
+    numbered = sorted(counting, key=_by_order)
+    scans = tuple(map(_drop_retracted, _separate_added(scans, numbered)))
+    return Cluster(tag_id, {scan.day: scan for scan in scans}, tuple(e.event for e in numbered))
+
+
+def _separate_added(
+    scans: tuple[Scan, ...], numbered: Sequence[Statement[events.Numbered]]
+) -> tuple[Scan, ...]:
+    """Renumber each fruitlet that was added by hand under a number that another crew had used.
+
+    The new number is above all that were given out before the crews knew of each other, so it does
+    not change later.
+    """
+    added = [(scan.day, each) for scan in scans for each in scan.facts.select(events.Added)]
+    claims: list[_Claim] = [*numbered, *(each for _, each in added)]
+    highest = 0
+    for day, own in sorted(added, key=lambda each: each[1].entry.order):
+        # Two crews who add the same number on one day state one fact.
+        others: list[_Claim] = [*numbered]
+        others += (e for on, e in added if on != day and e.entry.order < own.entry.order)
+        rivals = [
+            each.entry
+            for each in others
+            if each.event.number == own.event.number and each.entry.is_concurrent(own.entry)
+        ]
+        if rivals:
+            apart = (e for e in claims if not (e.entry.knew(own.entry) and e.entry.knew(rivals[0])))
+            highest = max(highest, *(each.event.number for each in apart)) + 1
+            scans = tuple(_move_statements(scan, own, rivals[0], highest) for scan in scans)
+    return scans
+
+
+def _move_statements(scan: Scan, added: Statement[events.Added], rival: Entry, to: int) -> Scan:
+    """Give an added fruitlet's new number to what its crew said before it knew of the `rival`."""
+    statements = []
+    for each in scan.facts.statements:
+        event, entry = each.event, each.entry
+        is_about_it = isinstance(event, events.FruitletEvent) and event.number == added.event.number
+        if (
+            is_about_it
+            and (entry is added.entry or entry.knew(added.entry))
+            and not entry.knew(rival)
+        ):
+            each = Statement(msgspec.structs.replace(event, number=to), entry)
+        statements.append(each)
+    return replace(scan, facts=replace(scan.facts, statements=tuple(statements)))
+
+
+def _drop_retracted(scan: Scan) -> Scan:
+    """Return a scan without what was said about a fruitlet before it was removed."""
+    statements = scan.facts.statements
+    for removal in scan.facts.select(events.Retracted):
+        about = scan.facts.select(events.FruitletEvent)
+        void = [e for e in about if e.event.number == removal.event.number]
+        statements = tuple(e for e in statements if not (e in void and removal.entry.knew(e.entry)))
+    if statements == scan.facts.statements:
+        return scan
+    return replace(scan, facts=replace(scan.facts, statements=statements))
 
 
 def _fold_visits(

@@ -163,6 +163,7 @@ class StoredSeason(Season):
                 s for part in (scan.facts, *(v.facts for v in scan.views)) for s in part.statements
             ]
             parts += scan.day, scan.state, [each.entry.id for each in statements]
+            parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
         return sha256(msgspec.json.encode(parts)).hexdigest()
 
     def _read_stored(self, tag_id: int, key: str) -> ClusterLists | None:

@@ -3,9 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
+from itertools import count
 from pathlib import Path
 
 import pytest
+from support.exchange import send_all
 from support.factories.clusters import Sphere, later, ring
 from support.outcomes import read_counted
 from support.requests import apply, do, on, one_more
@@ -17,7 +19,7 @@ from fieldcam.evaluation.blocks import compare_block
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal import events
 from fieldcam.session.actions.calipers import enter_caliper
-from fieldcam.session.actions.fruitlets import enter_size, mark_missing, match, strike
+from fieldcam.session.actions.fruitlets import enter_size, mark_king, mark_missing, match, strike
 from fieldcam.session.actions.navigation import go_to, skip_cluster
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
@@ -172,3 +174,23 @@ def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
     apply(visit, do(skip_cluster))
     with pytest.raises(CommandRefusedError):
         apply(visit, on(1, enter_size, 1, 12.0, tag_id=TAG_ID))
+
+
+def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
+    made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    apply(scan(made, 0, ring()), on(1, mark_king))
+    with small_store(tmp_path_factory.mktemp("other")) as store:
+        unaware = scan(StoredWalk(store, count(5000)), 4, later(ring(without=0)))
+        apply(unaware, one_more(11.5))
+        apply(unaware, on(6, enter_size, 6, 11.6))
+        send_all(store, made.store)
+    visit = OpenVisit(made.store, made.visit(4))
+    counted = read_counted(visit)
+    assert (counted[7], counted[1][1]) == ((SIZED, 11.6), None)
+    assert counted[6][1] not in (None, 11.5, 11.6)
+    apply(visit, do(go_to, TAG_ID))
+    apply(visit, one_more(5.5))
+    assert read_counted(visit) == counted | {8: (SIZED, 5.5)}
+    apply(visit, on(7, match, 1))
+    assert (read_counted(visit)[1], 7 in read_counted(visit)) == ((SIZED, 11.6), False)

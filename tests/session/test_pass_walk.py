@@ -13,6 +13,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 from support.crews import describe
+from support.exchange import send_all
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import tag
 from support.factories.results import encoded
@@ -374,12 +375,7 @@ class Corrector(Walker):
     @rule(to_other=st.booleans())
     def sync(self, to_other: bool) -> None:
         source, target = (self.store, self.other) if to_other else (self.other, self.store)
-        for path in source.objects.iter_paths():
-            target.objects.save(path.read_bytes(), path.suffix)
-        devices = source.journal.list_devices()
-        target.ingest(
-            [e for each in devices for e in source.journal.read_range(each, 1, 10**6)][::-1]
-        )
+        send_all(source, target)
         self.walk.settle()
 
     @rule()

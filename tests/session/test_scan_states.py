@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from support.exchange import send_all
 from support.factories.clusters import later, ring
 from support.outcomes import read_counted, read_list
 from support.requests import START_PREVIEW, apply, do, on
@@ -140,3 +141,17 @@ def test_scan_is_finished_if_its_last_analysis_fails_after_walking_on(tmp_path: 
         walk.settle()
         assert walk.state.route.stops[0].state is ScanState.BY_CAMERA
         assert len(walk.state.season.load_list(TAG_ID, walk.state.day).used) == 4
+
+
+def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
+    made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    with small_store(tmp_path_factory.mktemp("other")) as store:
+        send_all(made.store, store)
+        visit = finish(add_views(made, 4, later(ring())))
+        other = go_back(StoredWalk(store))
+        for _ in range(20):  # This makes the skip the later statement.
+            store.append(events.VisitNoted(other.id, "Windy."))
+        apply(other, do(skip_cluster))
+        send_all(store, made.store)
+    assert get_state(visit) is ScanState.BY_CAMERA and all(get_counted_sizes(visit))
