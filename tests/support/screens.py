@@ -39,7 +39,7 @@ ABOUT_TO_DRAW_S = 2 / 60
 """Two Textual frames, because the next one may have been deferred."""
 MAX_FRAMES = 30
 MENU_KEYS = {
-    **dict(zip("vise", ("cluster", "device", "sound", "setup"), strict=True)),
+    **{"v": "cluster", "i": "device", "s": "sound", "e": "setup"},
     **dict(zip("dkwtc", ("theme", "skip", "next_tree", "tag", "target"), strict=True)),
     **{"x": "strike", "n": "note", "a": "automatic"},
     **{"left": "previous_tag", "right": "next_tag"},
