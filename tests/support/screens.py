@@ -161,7 +161,8 @@ class AppDriver:
     async def click_ring(self, picture: str, text: str) -> None:
         """Click the middle of the ring with this label in the picture with this selector."""
         view = self.app.screen.query_one(picture, Picture)
-        x, y, _ = {each.ring.text: each.disk for each in view._drawn.placed}[text]
+        fruit = {each.ring.text: each.fruit for each in view._drawn.placed}[text]
+        x, y = fruit.x, fruit.y
         await self.click(view, (int(x / view.cell_px[0]), int(y / view.cell_px[1])))
 
     async def resize(self, size: tuple[int, int]) -> None:

@@ -1,7 +1,6 @@
 """Screen components: colors and pictures."""
 
 from dataclasses import replace
-from math import dist
 from pathlib import Path
 
 import numpy as np
@@ -14,9 +13,10 @@ from textual.theme import Theme
 from fieldcam.calibration.rectification import load_calibrated_camera
 from fieldcam.dataset.decoder import demosaic_region, load_rectified_region
 from fieldcam.io.images_raw import encode_raw
+from fieldcam.report.canvas import Canvas
+from fieldcam.report.photos import draw_rings, place_labels
 from fieldcam.tui.appearance import DARK, FILLS, LIGHT, Tone
 from fieldcam.tui.runner import iter_variable_warnings
-from fieldcam.tui.widgets.drawing import draw_lines, place_labels
 from fieldcam.tui.widgets.sketch import Marks, PhotoSketch, sketch_photo, to_preview_rgb
 from fieldcam.types import (
     PixelFormat,
@@ -97,14 +97,17 @@ def test_rings_and_labels_leave_the_fruit_visible(tmp_path: Path) -> None:
     sketch, size = sketch_photo(replace(shown, numbers=numbers), Tone.GOOD), (300, 200)
     assert sketch is not None
     bare, crop = sketch.render(size)
-    draw_lines(image := bare.copy(), sketch.marks, crop, 2.0)
-    placed = place_labels(sketch.marks.rings, crop, size, 10.0)
+    canvas = Canvas(bare)
+    draw_rings(canvas, sketch.marks.rings, crop, 2.0)
+    image = canvas.to_array()
+    placed = place_labels(sketch.marks.rings, crop, size, 20.0)
     assert [each.ring.text for each in placed] == ["4", "3", "2"]
-    for x, y, radius in (each.disk for each in placed):
+    for fruit in (each.fruit for each in placed):
+        x, y, radius = fruit.x, fruit.y, fruit.radius
         is_changed = (image != bare).any(axis=2)[round(y)]
         assert not is_changed[round(x - radius) + 2 : round(x + radius) - 2].any()
         assert is_changed[round(x + radius) + 2]
-        assert all(dist((x, y), each.label[:2]) >= radius + 10 for each in placed)
+        assert all(fruit.measure_gap(each.label) >= 0 for each in placed)
 
 
 @pytest.mark.parametrize("pixel_format", BAYER_CELLS)

@@ -7,11 +7,13 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container
 
+from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.photos import Ring
 from fieldcam.session.actions.undo import undo_fruitlets
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import DisplayedCapture, WalkState
-from fieldcam.tui.appearance import ImageStyle, Tone
+from fieldcam.tui.appearance import FILLS, ImageStyle, Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Band
@@ -20,8 +22,6 @@ from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.sketch import (
     Marks,
     PhotoSketch,
-    Point,
-    Ring,
     get_cluster_center,
     list_weak_detections,
     mark_photo,
@@ -198,7 +198,7 @@ class PhotoScreen(Page):
                 Ring(
                     Ellipse(center_px, WEAK_PX, WEAK_PX, 0.0),
                     "?",
-                    Tone.ASK,
+                    FILLS[Tone.ASK],
                     center_px,
                     is_dashed=True,
                 )

@@ -21,27 +21,22 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from fieldcam.errors import ImageReadError
+from fieldcam.report.canvas import INK, Canvas, Point
+from fieldcam.report.photos import (
+    Crop,
+    Patch,
+    Placed,
+    draw_labels,
+    draw_rings,
+    list_extremes,
+    place_labels,
+)
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.contrast import Readable
 from fieldcam.tui.pixels import encode_kitty, encode_sixel, erase_kitty
 from fieldcam.tui.terminal import LINK, PROBE
-from fieldcam.tui.widgets.drawing import (
-    INK,
-    Placed,
-    draw_labels,
-    draw_lines,
-    get_color,
-    place_labels,
-)
-from fieldcam.tui.widgets.sketch import (
-    Crop,
-    LiveSketch,
-    PhotoSketch,
-    Point,
-    Sketch,
-    format_image_error,
-)
+from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, Sketch, format_image_error
 from fieldcam.types import DetectionRef, EntryId, ImageU8
 
 LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
@@ -73,7 +68,7 @@ class Picture(Widget):
     """The base of the widgets that draw a sketch, one at a time and in a worker thread."""
 
     cell_px = (1, 2)
-    """The columns and rows of sketch pixels per cell."""
+    """The columns and rows of picture pixels per cell."""
 
     @dataclass
     class Picked(Message):
@@ -183,25 +178,25 @@ class DiagramPicture(Picture):
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Put each fruitlet's number where it is, and a box where the tag is."""
         marks, (columns, rows) = sketch.marks, cells
-        points = [*marks.list_extremes(), *(marks.tag.corners_px if marks.tag else ())]
+        points = [*list_extremes(marks.rings), *(marks.tag.corners_px if marks.tag else ())]
         if not points:
             is_live = isinstance(sketch, LiveSketch)
             return Drawn(text="No tag is in view." if is_live else "No fruitlets to show.")
         crop = Crop.around(points, (columns, 2 * rows), 1.3 if marks.rings else 4.0)
         grid, placed = [[Segment(" ")] * columns for _ in range(rows)], list[Placed]()
         if marks.tag is not None:
-            x, y = crop.to_sketch(np.mean(marks.tag.corners_px, axis=0))
+            x, y = crop.to_picture(np.mean(marks.tag.corners_px, axis=0))
             inside = f" {marks.tag.id} ".center(5)
             for down, line in enumerate(("╭{}╮", "│{}│", "╰{}╯"), -1):
                 filling = "─" * len(inside) if down else inside
                 _write(grid, line.format(filling), (x, y + 2 * down), Style())
         for ring in marks.rings:
-            x, y = crop.to_sketch(ring.outline.center_px)
+            x, y = crop.to_picture(ring.outline.center_px)
             # One fruitlet may be right behind another, but each number must be readable.
             places = ((x + across, y + down) for across in (0, 5, -5) for down in (0, 2, -2))
             x, y = next((each for each in places if _is_free(each, placed, rows)), (x, y))
-            placed.append(Placed(ring, (x, y, 1.5), (x, y, 1.5)))
-            style = Style(color=get_color(ring), bgcolor=INK, bold=True, reverse=True)
+            placed.append(Placed(ring, Patch(x, y, 1.5), Patch(x, y, 1.5)))
+            style = Style(color=ring.shown_color, bgcolor=INK, bold=True, reverse=True)
             _write(grid, f"{'>' if ring.is_chosen else ' '}{ring.text:2}", (x, y), style)
         return Drawn([Strip(line, columns).simplify() for line in grid], placed=placed)
 
@@ -213,7 +208,7 @@ class DiagramPicture(Picture):
 
 def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
     x, y = point
-    is_taken = any(y // 2 == e.disk[1] // 2 and abs(x - e.disk[0]) < 4.5 for e in placed)
+    is_taken = any(y // 2 == e.fruit.y // 2 and abs(x - e.fruit.x) < 4.5 for e in placed)
     return 0 <= y < 2 * rows and not is_taken
 
 
@@ -228,15 +223,17 @@ class MosaicPicture(Picture):
         """Render the photo at two pixels per cell, and write its labels as text."""
         size = cells[0], 2 * cells[1]
         image, crop = sketch.render(size)
-        draw_lines(image, sketch.marks, crop, 1.0)
+        canvas = Canvas(image)
+        draw_rings(canvas, sketch.marks.rings, crop, 1.0)
+        sketch.marks.draw_pointer(canvas, crop, 1.0)
+        image = canvas.to_array()
         glyph = "▀" if self._has_half_blocks else " "
         pairs = LEVELS[np.concatenate([image[::2], image[1::2]], axis=2)].tolist()
         grid = [[_make_cell(glyph, *each) for each in row] for row in pairs]
-        placed = place_labels(sketch.marks.rings, crop, size, 1.5)
+        placed = place_labels(sketch.marks.rings, crop, size, 3.0)
         for each in placed:
-            _write(
-                grid, each.ring.text, each.label[:2], Style(color=INK, bgcolor=get_color(each.ring))
-            )
+            style = Style(color=INK, bgcolor=each.ring.shown_color)
+            _write(grid, each.ring.text, (each.label.x, each.label.y), style)
         return Drawn([Strip(line, cells[0]) for line in grid], placed=placed, crop=crop)
 
     def get_line_filters(self) -> Sequence[LineFilter]:
@@ -247,7 +244,7 @@ class MosaicPicture(Picture):
 
 
 def _write(grid: list[list[Segment]], text: str, center: Point, style: Style) -> None:
-    """Write text into rows of cells, centered on a sketch pixel but always inside."""
+    """Write text into rows of cells, centered on a picture pixel but always inside."""
     row = grid[min(max(int(center[1] / 2), 0), len(grid) - 1)]
     first = max(min(round(center[0] - len(text) / 2), len(row) - len(text)), 0)
     row[first : first + len(text)] = [Segment(letter, style) for letter in text[: len(row)]]
@@ -297,9 +294,13 @@ class PixelPicture(DiagramPicture):
             size = min(size[0], limit_px[0]), min(size[1], limit_px[1])
         image, crop = sketch.render(size)
         marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
-        draw_lines(image, marks, crop, line_px / 9)
-        placed = place_labels(marks.rings, crop, size, 0.62 * line_px)
-        image = draw_labels(image, placed, marks.badge)
+        canvas = Canvas(image)
+        draw_rings(canvas, marks.rings, crop, line_px / 9)
+        marks.draw_pointer(canvas, crop, line_px / 9)
+        placed = place_labels(marks.rings, crop, size, 1.24 * line_px)
+        draw_labels(canvas, placed)
+        marks.draw_badge(canvas)
+        image = canvas.to_array()
         pixels: str | ImageU8 = image
         if self._is_kitty:
             pixels = encode_kitty(image, self._image_id, cells)

@@ -1,14 +1,14 @@
 """Pictures of a cluster: a photo, a zoomed part of one, or the live preview, with numbered rings.
 
-A sketch says what to show. `widgets.pictures` draws it in pixels, in cells or as a diagram. Image
-pixels are those of the rectified left image, and sketch pixels those of the drawing.
+A sketch says what to show. `widgets.pictures` draws it in pixels, in cells or as a diagram. The
+rings and labels are those of `fieldcam.report.photos`, and its image is the rectified left one.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from math import ceil, dist, floor
+from math import dist
 from typing import Protocol
 
 import numpy as np
@@ -16,11 +16,12 @@ from PIL import Image
 
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
+from fieldcam.report.canvas import Canvas, Point, Size, measure_pill_px
+from fieldcam.report.photos import Crop, Ring, get_outline, list_extremes
 from fieldcam.session.messages import Previewed
 from fieldcam.session.state import DisplayedCapture, WalkState
-from fieldcam.tui.appearance import Tone
+from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
-    Detection,
     DetectionRef,
     Ellipse,
     ImageU8,
@@ -33,63 +34,15 @@ from fieldcam.types.aiming import compute_bearing, measure_angle_deg
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
 
-Size = tuple[int, int]
-"""A width and height in sketch pixels."""
-Point = tuple[float, float]
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
-MARGIN = 1.45
-"""The size of a crop relative to the cluster's extent, which leaves room for the labels."""
-MIN_PX = 130.0
-"""The smallest crop's shorter side, which shows one fruitlet with its surroundings."""
 LIVE_FIELD_MM = 210.0
 """The width that the live preview shows in the middle of the working range."""
 MAX_GAP_MM = 60.0
 """A fruitlet that is farther than this from all members of a cluster is on another spur."""
 TYPICAL_MM = 8.0
+BADGE_ROUNDNESS = 0.22
 SAME_VIEW_DEG = 8.0
 """Farther from the last photo, the card's swing puts the live rings beside the fruit."""
-
-
-@dataclass(frozen=True, slots=True)
-class Ring:
-    """A mark around a fruitlet, in image pixels."""
-
-    outline: Ellipse
-    text: str
-    tone: Tone
-    target: DetectionRef | Point
-    """What a click means: the fruitlet to select, or the point to measure."""
-    is_dashed: bool = False
-    """Whether the fruitlet has no size, or is only expected there."""
-    is_chosen: bool = False
-
-
-@dataclass(frozen=True, slots=True)
-class Crop:
-    """The displayed part of an image, in image pixels."""
-
-    x0: float
-    y0: float
-    scale: float
-    """The number of image pixels per sketch pixel."""
-
-    @classmethod
-    def around(cls, points: Sequence[Point], size: Size, margin: float = MARGIN) -> Crop:
-        """Return the centered crop that shows all points in a sketch of this size."""
-        low, high = np.min(points, axis=0), np.max(points, axis=0)
-        scale = float(max(*((high - low) * margin / size), MIN_PX / min(size)))
-        x0, y0 = (low + high) / 2 - scale * np.array(size) / 2
-        return cls(float(x0), float(y0), scale)
-
-    def to_sketch(self, point_px: Point) -> Point:
-        """Convert image coordinates to sketch coordinates."""
-        return (point_px[0] + 0.5 - self.x0) / self.scale, (
-            point_px[1] + 0.5 - self.y0
-        ) / self.scale
-
-    def to_image(self, x: float, y: float) -> Point:
-        """Convert sketch coordinates to image coordinates."""
-        return self.x0 + x * self.scale - 0.5, self.y0 + y * self.scale - 0.5
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,14 +59,27 @@ class Marks:
     is_rough: bool = False
     """Whether the rings are good enough only for a diagram."""
 
-    def list_extremes(self) -> list[Point]:
-        """Return two opposite corners of the square around each ring."""
-        outlines = (each.outline for each in self.rings)
-        return [
-            (each.center_px[0] + side * each.major_px, each.center_px[1] + side * each.major_px)
-            for each in outlines
-            for side in (-0.5, 0.5)
-        ]
+    def draw_pointer(self, canvas: Canvas, crop: Crop, line_px: float) -> None:
+        """Draw the crosshair and the line to it, if there are any."""
+        middle = np.array(canvas.size) // 2 + 0.5
+        if self.line_from is not None:
+            start = np.array(crop.to_picture(self.line_from))
+            canvas.draw_lines([[start, middle]], FILLS[Tone.ASK], line_px)
+        if self.has_crosshair:
+            ways = np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])
+            arms = [[middle + 2 * line_px * way, middle + 8 * line_px * way] for way in ways]
+            canvas.draw_lines(arms, FILLS[Tone.BUSY], line_px)
+
+    def draw_badge(self, canvas: Canvas) -> None:
+        """Draw the badge in the top right corner, if there is one."""
+        if self.badge is None:
+            return
+        text, tone = self.badge
+        width, height = canvas.size
+        badge_px = max(min(height // 8, width // 7), 12)
+        inset = badge_px // 4
+        x = width - inset - measure_pill_px(text, badge_px, BADGE_ROUNDNESS) / 2
+        canvas.draw_pill((x, inset + badge_px / 2), text, FILLS[tone], badge_px, BADGE_ROUNDNESS)
 
 
 class Sketch(Protocol):
@@ -147,26 +113,19 @@ class PhotoSketch:
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
-        whole, points = load_raw_image(self.shown), self.marks.list_extremes()
+        whole = load_raw_image(self.shown)
         if self.window is not None:
             (x, y), scale = self.window[0], self.window[1] / size[1]
             crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
-        elif points:
-            crop = Crop.around(points, size)
+        elif self.marks.rings:
+            crop = Crop.around(list_extremes(self.marks.rings), size)
         else:
             image = to_preview_rgb(whole, self.shown.files.exposure.pixel_format)
             width_px = self.shown.result.calibration.width_px if self.shown.result else None
             return _render_center(brighten(image), (width_px or 1) / image.shape[1], size, np.inf)
-        x0, y0 = floor(crop.x0), floor(crop.y0)
-        left, top = crop.x0 - x0, crop.y0 - y0
-        right, bottom = left + size[0] * crop.scale, top + size[1] * crop.scale
-        part = load_rectified_region(
-            self.shown, Region(x0, y0, x0 + ceil(right), y0 + ceil(bottom))
-        )
+        part = load_rectified_region(self.shown, crop.find_region(size))
         # The whole photo sets the brightness, so that it does not change as the crop moves.
-        picture = Image.fromarray(brighten(part, whole))
-        resized = picture.resize(size, Image.Resampling.BICUBIC, (left, top, right, bottom))
-        return np.array(resized), crop
+        return crop.resample(brighten(part, whole), size), crop
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -208,7 +167,9 @@ def mark_photo(shown: DisplayedCapture, tone: Tone, chosen: int | None = None) -
         if (number := shown.numbers.get(each.id)) is not None:
             ref = DetectionRef(shown.id, each.id)
             is_unsized = each.diameter_mm is None
-            yield Ring(get_outline(each), str(number), tone, ref, is_unsized, number == chosen)
+            yield Ring(
+                get_outline(each), str(number), FILLS[tone], ref, is_unsized, number == chosen
+            )
 
 
 def mark_expected(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring]:
@@ -216,7 +177,9 @@ def mark_expected(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Rin
     if shown.id in listed.used[-1:]:
         for each in listed.unsettled:
             if (outline := each.expected) is not None:
-                yield Ring(outline, f"{each.number}?", Tone.ASK, outline.center_px, is_dashed=True)
+                yield Ring(
+                    outline, f"{each.number}?", FILLS[Tone.ASK], outline.center_px, is_dashed=True
+                )
 
 
 def mark_live(frame: Previewed, state: WalkState) -> Marks:
@@ -233,7 +196,7 @@ def mark_live(frame: Previewed, state: WalkState) -> Marks:
         width_px = (each.diameter_mm or each.last_mm or TYPICAL_MM) * camera.px_per_mm(center_mm[2])
         outline, is_sized = Ellipse((x, y), width_px, width_px, 0.0), each.diameter_mm is not None
         text, tone = (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
-        rings.append(Ring(outline, text, tone, refs[0], is_dashed=not is_sized))
+        rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
     corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
     last = state.shown.result.tag if state.shown and state.shown.result else None
     is_exact = (
@@ -252,13 +215,6 @@ def sketch_photo(
         return None
     rings = (*mark_photo(shown, tone, chosen), *more)
     return PhotoSketch(shown, Marks(rings, shown.result.tag if shown.result else None))
-
-
-def get_outline(fruitlet: Detection) -> Ellipse:
-    """Return a fruitlet's fitted outline, or a circle in its box if it has none."""
-    x0, y0, x1, y1 = fruitlet.box_px
-    side_px = max(x1 - x0, y1 - y0)
-    return fruitlet.outline or Ellipse(fruitlet.center_px, side_px, side_px, 0.0)
 
 
 def format_image_error(error: OSError | ImageReadError) -> str:
