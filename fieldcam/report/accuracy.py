@@ -7,8 +7,8 @@ import numpy as np
 
 from fieldcam._util.text import format_count
 from fieldcam.io.output import Json, round_all, round_optional
-from fieldcam.report.coverage_plot import DROPPED, FAINT, INK, KEPT, PAPER, SMALL, TEXT
-from fieldcam.report.drawing import Canvas, Color, Rect
+from fieldcam.report.canvas import Canvas, Color, Rect, trace_circle
+from fieldcam.report.coverage_plot import DROPPED, FAINT, INK, KEPT, PAPER, SMALL_PX, TEXT_PX
 from fieldcam.types import ImageU8
 from fieldcam.types.accuracy import (
     MIN_MEASUREMENTS,
@@ -28,7 +28,7 @@ CAUSES = (
     "Lighting: the error changes with the light or the background, and is larger on\n"
     "  small balls. Repeat the check in even shade, with larger matte balls.",
 )
-TOLERATED: Color = (214, 236, 222)
+TOLERATED: Color = "#d6ecde"
 PLOT = Rect(70, 70, 870, 440)
 
 
@@ -84,7 +84,7 @@ def draw_accuracy(result: AccuracyResult) -> ImageU8:
     ranges_cm = [each.range_mm / 10 for each in result.balls]
     xs = _choose_ticks(min(ranges_cm) - 1, max(ranges_cm) + 1)
     ys = _choose_ticks(min(*errors, -TOLERANCE_PCT) - 0.5, max(*errors, TOLERANCE_PCT) + 0.5)
-    canvas = Canvas(np.full((500, 900, 3), PAPER, np.uint8))
+    canvas = Canvas.blank((900, 500), PAPER)
 
     def to_x(range_cm: float) -> float:
         return float(np.interp(range_cm, (xs[0], xs[-1]), (PLOT.x0, PLOT.x1)))
@@ -93,27 +93,31 @@ def draw_accuracy(result: AccuracyResult) -> ImageU8:
         return float(np.interp(error_pct, (ys[0], ys[-1]), (PLOT.y1, PLOT.y0)))
 
     def shade(low_pct: float, high_pct: float, color: Color, alpha: float) -> None:
-        canvas.panel(Rect(PLOT.x0, to_y(high_pct), PLOT.x1, to_y(low_pct)), color, alpha)
+        canvas.fill_polygon(
+            Rect(PLOT.x0, to_y(high_pct), PLOT.x1, to_y(low_pct)).corners, color, alpha
+        )
 
     shade(-TOLERANCE_PCT, TOLERANCE_PCT, TOLERATED, 1.0)
     for x in xs:
-        canvas.polyline([(to_x(x), PLOT.y0), (to_x(x), PLOT.y1)], FAINT, 1.0)
-        canvas.text((to_x(x) - 8, PLOT.y1 + 20), f"{x:g}", SMALL, INK)
+        canvas.draw_lines([[(to_x(x), PLOT.y0), (to_x(x), PLOT.y1)]], FAINT, 1.0)
+        canvas.draw_text((to_x(x) - 8, PLOT.y1 + 20), f"{x:g}", SMALL_PX, INK)
     for y in ys:
-        canvas.polyline([(PLOT.x0, to_y(y)), (PLOT.x1, to_y(y))], FAINT if y else INK, 1.0)
-        canvas.text((PLOT.x0 - 48, to_y(y) + 5), f"{y:+g}%" if y else "0%", SMALL, INK)
+        canvas.draw_lines([[(PLOT.x0, to_y(y)), (PLOT.x1, to_y(y))]], FAINT if y else INK, 1.0)
+        canvas.draw_text((PLOT.x0 - 48, to_y(y) + 5), f"{y:+g}%" if y else "0%", SMALL_PX, INK)
     if bias.interval95 is not None:
         shade(*bias.interval95, DROPPED, 0.2)
-    canvas.polyline([(PLOT.x0, to_y(bias.value)), (PLOT.x1, to_y(bias.value))], DROPPED, 2.0)
+    canvas.draw_lines([[(PLOT.x0, to_y(bias.value)), (PLOT.x1, to_y(bias.value))]], DROPPED, 2.0)
     for range_cm, error_pct in zip(ranges_cm, errors, strict=True):
-        canvas.dot((to_x(range_cm), to_y(error_pct)), 4.5, KEPT, 0.8)
-    canvas.text(
-        (PLOT.x0, 30), f"{result.outcome.upper()}: bias {_format_estimate(bias)}", TEXT, INK
+        canvas.fill_polygon(trace_circle((to_x(range_cm), to_y(error_pct)), 4.5), KEPT, 0.8)
+    canvas.draw_text(
+        (PLOT.x0, 30), f"{result.outcome.upper()}: bias {_format_estimate(bias)}", TEXT_PX, INK
     )
     legend = f"Dots: the error of each ball. Orange: the bias. Green: ±{TOLERANCE_PCT:g}%."
-    canvas.text((PLOT.x0, 54), legend, SMALL, INK)
-    canvas.text((PLOT.center[0] - 100, PLOT.y1 + 46), "distance from the camera (cm)", SMALL, INK)
-    return canvas.image
+    canvas.draw_text((PLOT.x0, 54), legend, SMALL_PX, INK)
+    canvas.draw_text(
+        (PLOT.center[0] - 100, PLOT.y1 + 46), "distance from the camera (cm)", SMALL_PX, INK
+    )
+    return canvas.to_array()
 
 
 def _explain_outcome(result: AccuracyResult) -> str:

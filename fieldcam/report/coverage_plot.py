@@ -10,19 +10,20 @@ import numpy as np
 
 from fieldcam.calibration.coverage import COLUMN_EDGES, ROW_EDGES
 from fieldcam.calibration.procedure import CalibrationResult, ViewReport
-from fieldcam.report.drawing import Canvas, Color, Rect, Typeface, circle
+from fieldcam.report.canvas import Canvas, Color, Rect, trace_circle
 from fieldcam.types import ImageU8, WorkingRange
 
 WIDTH_PX = 1200
 MARGIN_PX, TITLE_PX, LOWER_PX = 30, 40, 250
-PAPER: Color = (250, 250, 248)
-INK: Color = (30, 34, 40)
-FAINT: Color = (200, 204, 208)
-UNSEEN: Color = (247, 222, 206)
+PAPER: Color = "#fafaf8"
+INK: Color = "#1e2228"
+FAINT: Color = "#c8ccd0"
+UNSEEN: Color = "#f7dece"
 # Okabe and Ito's colorblind-safe palette.
-KEPT: Color = (0, 114, 178)
-DROPPED: Color = (213, 94, 0)
-TEXT, SMALL = Typeface(17), Typeface(14)
+KEPT: Color = "#0072b2"
+DROPPED: Color = "#d55e00"
+TEXT_PX = 17
+SMALL_PX = 14
 STEEPEST_DEG = 60.0
 BAR_PX = 9
 TALLEST_BAR = 2.0
@@ -38,7 +39,7 @@ def draw_coverage(result: CalibrationResult) -> ImageU8:
     panel_px = (WIDTH_PX - 3 * MARGIN_PX) / 2
     tall_px = panel_px * height / width
     rows = round(TITLE_PX + tall_px + LOWER_PX + 2 * MARGIN_PX)
-    canvas = Canvas(np.full((rows, WIDTH_PX, 3), PAPER, np.uint8))
+    canvas = Canvas.blank((WIDTH_PX, rows), PAPER)
     for i, side in enumerate(("left", "right")):
         x0 = MARGIN_PX + i * (panel_px + MARGIN_PX)
         panel = Rect(x0, TITLE_PX, x0 + panel_px, TITLE_PX + tall_px)
@@ -48,50 +49,52 @@ def draw_coverage(result: CalibrationResult) -> ImageU8:
     _draw_tilts(canvas, box[0], result.views)
     _draw_distances(canvas, box[1], result.views, result.coverage.working_range)
     _draw_residuals(canvas, box[2], result.views)
-    return canvas.image
+    return canvas.to_array()
 
 
 def _draw_camera(canvas: Canvas, panel: Rect, result: CalibrationResult, side: str) -> None:
     """Draw where one camera saw board corners and which image areas were not covered."""
     title = f"{side} camera: corners found in {len(result.kept)} views"
-    canvas.text((panel.x0, panel.y0 - 12), title, TEXT, INK)
+    canvas.draw_text((panel.x0, panel.y0 - 12), title, TEXT_PX, INK)
     unseen = {cell[1:] for cell in result.coverage.missing_cells if cell.side == side}
     xs = [panel.x0 + edge * (panel.x1 - panel.x0) for edge in COLUMN_EDGES]
     ys = [panel.y0 + edge * (panel.y1 - panel.y0) for edge in ROW_EDGES]
     for row, column in np.ndindex(len(ys) - 1, len(xs) - 1):
         cell = Rect(xs[column], ys[row], xs[column + 1], ys[row + 1])
         if (row, column) in unseen:
-            canvas.panel(cell, UNSEEN, 1.0)
-        canvas.polyline(cell.corners, FAINT, 1.0, closed=True)
+            canvas.fill_polygon(cell.corners, UNSEEN)
+        canvas.draw_polygon(cell.corners, FAINT, 1.0)
     scale = (panel.x1 - panel.x0) / result.rig.size_px[0]
     for view in result.views:
         corners = view.fit.view.left_px if side == "left" else view.fit.view.right_px
         for x, y in corners:
             at = panel.x0 + (x + 0.5) * scale, panel.y0 + (y + 0.5) * scale
-            canvas.dot(at, 2.2, _view_color(view), 0.8)
+            canvas.fill_polygon(trace_circle(at, 2.2), _view_color(view), 0.8)
 
 
 def _draw_tilts(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
     """Plot the tilts. The center is a flat board, and up means that its upper edge is nearer."""
-    canvas.text((box.x0, box.y0 - 12), "tilts", TEXT, INK)
+    canvas.draw_text((box.x0, box.y0 - 12), "tilts", TEXT_PX, INK)
     x, y = box.center
     radius_px = min(box.x1 - box.x0, box.y1 - box.y0) / 2
     for degrees in (20.0, 40.0, STEEPEST_DEG):
         r = radius_px * degrees / STEEPEST_DEG
-        canvas.polyline(circle((x, y), r, 71), FAINT, 1.0, closed=True)
-        canvas.text((x + 3, y - r + 14), f"{degrees:.0f}°", SMALL, INK)
+        canvas.draw_polygon(trace_circle((x, y), r), FAINT, 1.0)
+        canvas.draw_text((x + 3, y - r + 14), f"{degrees:.0f}°", SMALL_PX, INK)
     for view in views:
         pose = view.fit.pose
         direction = -pose.normal[:2] / max(float(np.linalg.norm(pose.normal[:2])), 1e-9)
         r = radius_px * min(pose.tilt_deg / STEEPEST_DEG, 1.0)
-        canvas.dot((x + r * direction[0], y + r * direction[1]), 4.0, _view_color(view), 0.9)
+        canvas.fill_polygon(
+            trace_circle((x + r * direction[0], y + r * direction[1]), 4.0), _view_color(view), 0.9
+        )
 
 
 def _draw_distances(
     canvas: Canvas, box: Rect, views: Sequence[ViewReport], working: WorkingRange
 ) -> None:
     """Plot the distance of each board view from the camera along a scale in mm."""
-    canvas.text((box.x0, box.y0 - 12), "distances, mm", TEXT, INK)
+    canvas.draw_text((box.x0, box.y0 - 12), "distances, mm", TEXT_PX, INK)
     y, first_mm, last_mm = box.center[1], working.interpolate_mm(-0.3), working.interpolate_mm(1.6)
 
     def at(range_mm: float) -> float:
@@ -99,27 +102,29 @@ def _draw_distances(
         return box.x0 + (box.x1 - box.x0) * min(max(fraction, 0.0), 1.0)
 
     for mark in (working.interpolate_mm(step / 3) for step in range(4)):
-        canvas.polyline([(at(mark), y - 60), (at(mark), y + 60)], FAINT, 1.0)
-        canvas.text((at(mark) - 12, y + 80), f"{mark:.0f}", SMALL, INK)
+        canvas.draw_lines([[(at(mark), y - 60), (at(mark), y + 60)]], FAINT, 1.0)
+        canvas.draw_text((at(mark) - 12, y + 80), f"{mark:.0f}", SMALL_PX, INK)
     for i, view in enumerate(views):
         # Stagger the dots so that views at the same distance do not overlap.
         lift = (i % 7 - 3) * 14
-        canvas.dot((at(view.fit.pose.range_mm), y + lift), 4.0, _view_color(view), 0.9)
+        canvas.fill_polygon(
+            trace_circle((at(view.fit.pose.range_mm), y + lift), 4.0), _view_color(view), 0.9
+        )
 
 
 def _draw_residuals(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
     """Draw one bar per view, in name order, clipping the tallest ones."""
     limit_px = max(each.fit.worst_px for each in views if not each.fit.drop_reason)
     title = f"residuals by view (largest used: {limit_px:.2f} px)"
-    canvas.text((box.x0, box.y0 - 12), title, TEXT, INK)
+    canvas.draw_text((box.x0, box.y0 - 12), title, TEXT_PX, INK)
     step = min(2.0 * BAR_PX, (box.x1 - box.x0) / len(views))
     for i, view in enumerate(views):
         tall = min(view.fit.worst_px / limit_px, TALLEST_BAR) / TALLEST_BAR
         x0 = box.x0 + i * step
         bar = Rect(x0, box.y1 - tall * (box.y1 - box.y0), x0 + step / 2, box.y1)
-        canvas.panel(bar, _view_color(view), 1.0)
-    canvas.text((box.x0, box.y1 + 18), "used", SMALL, KEPT)
-    canvas.text((box.x0 + 50, box.y1 + 18), "dropped", SMALL, DROPPED)
+        canvas.fill_polygon(bar.corners, _view_color(view))
+    canvas.draw_text((box.x0, box.y1 + 18), "used", SMALL_PX, KEPT)
+    canvas.draw_text((box.x0 + 50, box.y1 + 18), "dropped", SMALL_PX, DROPPED)
 
 
 def _view_color(view: ViewReport) -> Color:
