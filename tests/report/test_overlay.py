@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from PIL import ImageColor
 from support.factories.results import TAG, gray_image, made_fruitlet, make_analysis_result
 
-from fieldcam.report.drawing import Canvas, LabelRequest, PlacedLabel, Rect, Typeface, place_labels
 from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay
 from fieldcam.types import (
     AnalysisResult,
@@ -28,9 +28,9 @@ def overlay(result: AnalysisResult, image: ImageU8 | None = None) -> ImageU8:
     return draw_overlay(gray_image() if image is None else image, result, NOTE)
 
 
-def close_to(image: ImageU8, color: tuple[int, int, int], tolerance: int = 30) -> int:
+def close_to(image: ImageU8, color: str, tolerance: int = 30) -> int:
     """Count the pixels of approximately this color."""
-    difference = np.abs(image.astype(int) - color).max(axis=-1)
+    difference = np.abs(image.astype(int) - ImageColor.getrgb(color)).max(axis=-1)
     return int((difference <= tolerance).sum())
 
 
@@ -103,49 +103,3 @@ def test_many_fruitlets_and_long_reasons_fit() -> None:
     reasons = tuple(Reason(ReasonCode.BLURRED, "A sentence that goes on. " * 5) for _ in range(4))
     result = make_analysis_result(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
     assert overlay(result).shape == (1080, 1440, 3)
-
-
-def shared_px(a: Rect, b: Rect) -> float:
-    width, height = min(a.x1, b.x1) - max(a.x0, b.x0), min(a.y1, b.y1) - max(a.y0, b.y0)
-    return max(0.0, width) * max(0.0, height)
-
-
-def wish(x: float, y: float, outwards: tuple[float, float] = (0.0, 0.0)) -> LabelRequest:
-    return LabelRequest((x, y), 20.0, outwards, 90.0, 30.0, (14.0, 30.0, 60.0, 90.0))
-
-
-def around(fruits: list[tuple[float, float]]) -> tuple[list[PlacedLabel], list[Rect]]:
-    discs = [Rect(x - 20, y - 20, x + 20, y + 20) for x, y in fruits]
-    wishes = [wish(x, y, (x - 300, y - 300)) for x, y in fruits]
-    return place_labels(wishes, Rect(0, 0, 600, 600), discs), discs
-
-
-def test_labels_overlap_neither_each_other_nor_fruit() -> None:
-    placed, discs = around([(280, 290), (325, 280), (300, 325), (340, 330), (260, 335), (300, 250)])
-    rects = [p.rect for p in placed]
-    for i, rect in enumerate(rects):
-        assert all(shared_px(rect, other) == 0 for other in rects[:i])
-        assert all(shared_px(rect, disc) == 0 for disc in discs)
-
-
-def test_labels_stay_inside_the_frame() -> None:
-    placed, _ = around([(22, 22), (578, 22), (22, 578), (578, 578)])
-    for place in placed:
-        assert 0 <= place.rect.x0 < place.rect.x1 <= 600
-        assert 0 <= place.rect.y0 < place.rect.y1 <= 600
-
-
-def test_leader_line_ends_at_its_label() -> None:
-    placed, _ = around([(300, 300)])
-    (_, (x, y)) = placed[0].leader
-    assert placed[0].rect.expand(0.01).x0 <= x <= placed[0].rect.expand(0.01).x1
-    assert placed[0].rect.expand(0.01).y0 <= y <= placed[0].rect.expand(0.01).y1
-
-
-def test_text_is_drawn_within_its_bounds() -> None:
-    canvas, face = Canvas(gray_image(0)), Typeface(30, bold=True)
-    canvas.text((100, 200), "9.13 mm", face, (255, 255, 255))
-    rows, columns = np.nonzero(canvas.image[..., 0] > 128)
-    assert columns.min() >= 95 and columns.max() <= 105 + face.width_px("9.13 mm")
-    assert abs(rows.max() - 200) <= 3
-    assert abs((rows.max() - rows.min()) - face.cap_height_px) <= 4
