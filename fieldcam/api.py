@@ -53,7 +53,7 @@ from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.dataset.forecast import Progress
-    from fieldcam.report.block_forecast import BlockForecast
+    from fieldcam.report.summary import ForecastSummary
     from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.store.store import StoreReader
     from fieldcam.vision.pipeline import Pipeline
@@ -455,27 +455,24 @@ class Recommendation:
 class Forecast:
     """The predicted fruit set and crop load of a block, by the Fruitlet Growth Model."""
 
-    details: BlockForecast
+    details: ForecastSummary
     """The complete internal result. Its fields may change."""
 
     @property
     def recommendation(self) -> Recommendation:
         """The spray advice."""
-        from fieldcam.report.growth_text import format_condition, format_reason
-
-        report, advice = self.details.report, self.details.report.recommendation
-        return Recommendation(advice.code.value, format_reason(report), format_condition(advice))
+        advice = self.details.advice
+        return Recommendation(advice.code.value, advice.reason_with_options, advice.condition)
 
     @property
     def set_pct(self) -> float | None:
         """The percentage of the baseline visit's fruitlets that will persist; None if unknown."""
-        return self.details.report.recommendation.evidence.set_pct
+        return self.details.prediction.set_pct
 
     @property
     def fruit_per_tree(self) -> float | None:
         """The predicted crop load; None without a bloom count, or if the set is unknown."""
-        crop = self.details.report.crop
-        return None if crop is None else crop.fruit
+        return self.details.prediction.fruit_per_tree
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam growth --json` prints."""
@@ -503,21 +500,16 @@ class Forecast:
         from fieldcam.report.growth_text import format_percent
 
         fruit = "" if self.fruit_per_tree is None else f", {self.fruit_per_tree:.0f} fruit/tree"
-        fruit += (
-            ", provisional" if self.details.report.recommendation.evidence.is_provisional else ""
-        )
+        if self.details.is_provisional:
+            fruit += ", provisional"
         return f"<Forecast {self.recommendation.code}, set {format_percent(self.set_pct)}{fruit}>"
 
     def _repr_html_(self) -> str:
         """Return the recommendation, key figures and warnings as HTML for Jupyter."""
-        from fieldcam.report.growth_text import figure_lines, format_recommendation
-        from fieldcam.report.growth_warnings import format_warning
-
-        report = self.details.report
-        figures = "<br>".join(map(escape, figure_lines(report)))
-        texts = (format_warning(each, in_full=False) for each in report.warnings)
-        warnings = "".join(f"<li>{escape(text)}</li>" for text in texts)
-        headline = escape(format_recommendation(report))
+        summary = self.details
+        figures = "<br>".join(map(escape, summary.figure_lines))
+        warnings = "".join(f"<li>{escape(each.brief)}</li>" for each in summary.warnings)
+        headline = escape(f"{summary.advice.title}: {summary.advice.reason_with_options}")
         return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
 
 
@@ -602,7 +594,7 @@ class Calipers:
         """
         from fieldcam.growth.crop import CropPlan, trunk_cm2
         from fieldcam.growth.report import compute_growth_report
-        from fieldcam.report.block_forecast import BlockForecast
+        from fieldcam.report.summary import summarize_forecast
         from fieldcam.types.trunks import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
@@ -624,7 +616,7 @@ class Calipers:
         report = compute_growth_report(
             table.observed, between, plan, sprays, date.today(), assumptions
         )
-        return Forecast(BlockForecast(report, table.notes, summary=table.summary))
+        return Forecast(summarize_forecast(report, table.notes, table=table.summary))
 
     def __repr__(self) -> str:
         block = self._table.record

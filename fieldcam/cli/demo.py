@@ -82,7 +82,6 @@ def _run_headless(arguments: argparse.Namespace) -> None:
     from fieldcam.dataset.forecast import forecast_block
     from fieldcam.demo.block import count_sample_clusters, create_block
     from fieldcam.demo.headless import walk_block
-    from fieldcam.report.growth_text import format_recommendation
     from fieldcam.store.tables import open_with_tables
 
     models, scans = load_verified_models(arguments.data), []
@@ -97,8 +96,8 @@ def _run_headless(arguments: argparse.Namespace) -> None:
             if not arguments.json:
                 emit("\n".join(_format_scan(scan)) + "\n")
         season = store.load_season(block)
-    growth, samples = forecast_block(season).report, count_sample_clusters()
-    advice, code = format_recommendation(growth, False), growth.recommendation.code
+    found, samples = forecast_block(season).advice, count_sample_clusters()
+    advice, code = f"{found.title}: {found.reason}", found.code
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}
     basis = f"With {samples} more clusters, whose sizes are samples from a table:"

@@ -1,69 +1,111 @@
-"""The text output of `fieldcam growth`: the recommendation first, then its figures."""
+"""The layout of a forecast's summary as text: the recommendation first, then its figures."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import astuple
 
 from fieldcam._util.text import format_count, format_table
-from fieldcam.growth.forecast import count_states
-from fieldcam.growth.report import GrowthReport
-from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.report.growth_text import (
-    Gauge,
-    assumption_lines,
-    basis_lines,
-    figure_lines,
-    format_recommendation,
-    histogram_lines,
-    reading_lines,
-    trend_lines,
-)
-from fieldcam.report.growth_warnings import format_warning
+from fieldcam.report.growth_text import format_percent
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.summary import ForecastSummary, Gauge, GrowthRates, Prediction
 
-GAUGE_WIDTH = 60
+WIDTH = 60
+"""The columns of the gauge and the histogram."""
+GAUGE_GLYPHS = {"predicted": "█", "target": "▼"}
 HISTOGRAM_ROWS = 12
+BIN_WIDTHS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
+LABEL_WIDTH = 8
+"""The width of a bar's label, including the space after it."""
 
 
-def format_growth(forecast: BlockForecast, details: bool = False) -> Iterator[str]:
+def format_growth(summary: ForecastSummary, details: bool = False) -> Iterator[str]:
     """Format a growth report; `details` adds the counts, the warnings in full and the clusters."""
-    growth, notes = forecast.report, forecast.notes
-    yield format_recommendation(growth)
+    yield f"{summary.advice.title}: {summary.advice.reason_with_options}"
     yield ""
-    crop_load, *other_figures = figure_lines(growth)
+    crop_load, *other_figures = summary.figure_lines
     yield crop_load
-    if growth.crop is not None:
-        yield from (f"  {line}" for line in Gauge.from_crop(growth.crop).render(GAUGE_WIDTH))
-    yield from (*other_figures, "", _format_subject(growth))
+    if summary.gauge is not None:
+        yield from (f"  {line}" for line in format_gauge(summary.gauge, WIDTH))
+    yield from (*other_figures, "", _format_subject(summary))
     warnings = [
-        f"! {format_warning(each, details)}"
-        for each in growth.warnings
-        if each != growth.recommendation.obstacle
+        f"! {each.text if details else each.brief}"
+        for each in summary.warnings
+        if not each.is_in_reason
     ]
     yield from _format_section("Warnings", warnings)
-    if forecast.summary is not None:
-        yield from _format_section("What was read", [*reading_lines(forecast.summary)])
-    bars = histogram_lines(growth.forecast, GAUGE_WIDTH, HISTOGRAM_ROWS)
-    yield from _format_section("Predicted fruit set by visit", [*trend_lines(growth)])
-    yield from _format_section("Fruitlets by growth in mm/day", [*bars])
-    yield from _format_section("Assumptions", [*_add_periods(assumption_lines(growth)), *notes])
+    yield from _format_section("What was read", summary.reading_lines)
+    if summary.has_trend:
+        trend = [_format_prediction(each) for each in summary.trend]
+        yield from _format_section("Predicted fruit set by visit", trend)
+    if summary.rates is not None and summary.rates.judged:
+        bars = list(_format_histogram(summary.rates))
+        yield from _format_section("Fruitlets by growth in mm/day", bars)
+    assumptions = [*_add_periods(summary.assumption_lines), *summary.notes]
+    yield from _format_section("Assumptions", assumptions)
     if details:
-        yield from _format_details(growth)
+        yield from _format_details(summary)
     else:
         yield from ("", "Add --details for the counts, the clusters and the warnings in full.")
 
 
-def _format_subject(growth: GrowthReport) -> str:
+def format_gauge(gauge: Gauge, width: int) -> tuple[str, str]:
+    """Return a gauge's scale as a line of text, and a second line that labels the marks on it."""
+
+    def column(fruit: float) -> int:
+        return round(gauge.locate(fruit) * (width - 1))
+
+    scale = ["─"] * width
+    low, high = map(column, gauge.interval)
+    scale[low : high + 1] = "═" * (high + 1 - low)
+    labels = ""
+    for name, fruit in sorted(gauge.marks.items(), key=lambda mark: column(mark[1])):
+        at = column(fruit)
+        scale[at] = GAUGE_GLYPHS[name]
+        label = f"{name} {fruit:.0f}"
+        if not labels:  # The left label ends under its mark.
+            labels = label.rjust(at + 1)
+        else:  # The right one starts under its own, as far as the left one and the width allow.
+            labels = f"{labels}  ".ljust(min(at, width - len(label))) + label
+    excess = max(0, len(labels) - width)
+    return "".join(scale), labels.removeprefix(" " * excess)
+
+
+def _format_subject(summary: ForecastSummary) -> str:
     """Name the block and the two visits, and say how long after a spray the second one was."""
-    found, since = growth.forecast, growth.days_since_spray
+    visits = f"{summary.prediction.start} to {summary.prediction.end}"
+    since = summary.days_since_spray
     spray = "" if since is None else f", {format_count(since, 'day')} after the last spray"
-    return f"Block {found.block.name}, {found.start} to {found.end}{spray}."
+    return f"Block {summary.block_name}, {visits}{spray}."
 
 
-def _format_details(growth: GrowthReport) -> Iterator[str]:
-    yield from _format_section("Details", [*_add_periods(basis_lines(growth))])
+def _format_prediction(each: Prediction) -> str:
+    days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
+    fruit = "" if each.fruit_per_tree is None else f", {each.fruit_per_tree:.0f}/tree"
+    return f"{days}: {format_percent(each.set_pct)}{fruit}"
+
+
+def _format_histogram(rates: GrowthRates) -> Iterator[str]:
+    """Yield the finest bars that fit, fastest first, with the cutoff between two of them."""
+    for step in BIN_WIDTHS_MM_PER_DAY:
+        bins, counts = rates.count_bins(step)
+        if len(bins) + 2 <= HISTOGRAM_ROWS:
+            break
+    cutoff = rates.reference.cutoff_mm_per_day
+    most = max(counts.values())
+    for index in reversed(bins):
+        count = counts[index]
+        wide = round(count / most * (WIDTH - LABEL_WIDTH - len(f" {most}")))
+        bar = f"{'█' * max(1, wide)} {count}" if count else ""
+        low = round(cutoff + index * step, 2) + 0.0  # Adding 0.0 avoids -0.
+        yield f"{low:{LABEL_WIDTH - 2}.2f}  {bar}".rstrip()
+        if index == 0:
+            yield f"-- cutoff {cutoff:.2f}: faster fruit will set --"
+
+
+def _format_details(summary: ForecastSummary) -> Iterator[str]:
+    yield from _format_section("Details", [*_add_periods(summary.basis_lines)])
     rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
-    for tag, fruitlets in growth.forecast.by_tag.items():
-        counts = map(str, astuple(count_states(fruitlets)))
-        rows.append((str(tag), growth.forecast.block.tree_of.get(tag, ""), *counts))
+    for each in summary.clusters:
+        rows.append((str(each.tag_id), each.tree or "", *map(str, astuple(each.counts))))
     yield from ("", "Clusters:", *format_table(rows, "><>>>>>"))
 
 

@@ -15,7 +15,7 @@ from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Season
-from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
@@ -37,7 +37,7 @@ def forecast_block(
     size_rule: SizeRule | None = None,
     with_thumbnails: bool = False,
     progress: Progress | None = None,
-) -> BlockForecast:
+) -> ForecastSummary:
     """Compute a block's forecast from its fruitlet lists, with all warnings about its data.
 
     Args:
@@ -74,7 +74,9 @@ def forecast_block(
         from fieldcam.dataset.images import render_thumbnails
 
         thumbnails = render_thumbnails(season, clusters, report.forecast.end.days[-1])
-    return BlockForecast(report, tuple(_iter_notes(season)), season.is_simulated, trees, thumbnails)
+    return summarize_forecast(
+        report, tuple(_iter_notes(season)), season.is_simulated, trees, thumbnails
+    )
 
 
 def load_clusters(
@@ -179,7 +181,7 @@ def write_block_report(
     return write_report(get_documents_folder(), forecast.block_name, forecast)
 
 
-def write_report(folder: Path, name: str, forecast: BlockForecast) -> Path:
+def write_report(folder: Path, name: str, forecast: ForecastSummary) -> Path:
     """Write or replace a file such as "Gala fruit set 2026-05-26.html", or raise StorageError.
 
     The date is that of the last visit. `folder` should not be hidden, because a browser that is
@@ -188,7 +190,7 @@ def write_report(folder: Path, name: str, forecast: BlockForecast) -> Path:
     from fieldcam.report.growth_page import render_forecast_page
 
     words = [" ".join(re.findall(r"[\w-]+", name))[:60], "simulated" * forecast.simulated]
-    last_visit = forecast.report.recommendation.evidence.visits[1]
+    last_visit = forecast.prediction.end.first
     path = folder / " ".join(filter(None, [*words, f"fruit set {last_visit}.html"]))
     write_durably(path, render_forecast_page(forecast).encode())
     return path

@@ -20,7 +20,7 @@ from fieldcam.errors import StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.report.block_forecast import BlockForecast
+from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.spreadsheets.ledger import is_positional
 from fieldcam.types import SprayRecord
 
@@ -122,18 +122,22 @@ def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     return table.confirm(sheet.confirmed)
 
 
-def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> BlockForecast:
+def forecast_spreadsheet(sheet: Spreadsheet, today: date) -> ForecastSummary:
     """Read a spreadsheet and compute its forecast, raising InputError if there is none."""
     return forecast_table(read_spreadsheet(sheet), sheet, today)
 
 
-def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> BlockForecast:
+def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> ForecastSummary:
     """Compute the forecast of a spreadsheet that has been read, or raise InputError."""
+    # This loads SciPy, which the app must not do at startup.
+    from fieldcam.growth.trees import compute_tree_forecasts
+
     bloom, assumptions = sheet.bloom_clusters, sheet.load_assumptions()
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
-    return BlockForecast(report, table.notes, summary=table.summary)
+    trees = compute_tree_forecasts(report.forecast, {}, {})
+    return summarize_forecast(report, table.notes, trees=trees, table=table.summary)
 
 
 def write_spreadsheet_report(sheet: Spreadsheet, today: date) -> Path:

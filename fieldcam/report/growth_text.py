@@ -1,17 +1,23 @@
-"""The wording of a forecast, shared by the command line, the screen, JSON and the HTML report.
+"""The wording of a forecast, which `summary` collects, and of what was read from a table.
 
 Lines have no final period, so that screens can use them as labels. A reason is full sentences.
 """
 
-import math
-from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 
-from fieldcam._util.text import format_count, format_interval
-from fieldcam.growth.bootstrap import Interval
+from fieldcam._util.text import format_count, format_interval, format_sd
 from fieldcam.growth.crop import CropForecast
-from fieldcam.growth.forecast import Forecast, FruitletState
+from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.rates import (
+    CUTOFF_FRACTION,
+    MIN_MATCH_CONFIDENCE,
+    REFERENCE_COUNT,
+    GrowthFlag,
+    Measured,
+    find_endpoints,
+    find_flagged_sizes,
+    is_present,
+)
 from fieldcam.growth.recommendation import (
     THINNING_LIMIT_MM,
     Evidence,
@@ -19,12 +25,14 @@ from fieldcam.growth.recommendation import (
     RecommendationCode,
 )
 from fieldcam.growth.report import GrowthReport
+from fieldcam.growth.visits import BlockVisit
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import (
     ANSWERS,
     QUESTIONS,
     format_choice,
     format_day,
+    format_flag,
     format_warning,
 )
 from fieldcam.spreadsheets.ledger import LeftOut, Reason
@@ -32,9 +40,6 @@ from fieldcam.spreadsheets.sheets import quote
 from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
 
-STEPS_MM_PER_DAY = (0.1, 0.2, 0.25, 0.5, 1.0)
-LABEL_WIDTH = 8
-"""The width of a bar's label, including the space after it."""
 MAX_PART_LINES = 10
 MARK_MEANINGS = {
     Presence.FALLEN: "dropped",
@@ -42,13 +47,19 @@ MARK_MEANINGS = {
     Presence.SEEN: "not measured",
     None: "empty",
 }
-JUDGED = (FruitletState.PERSIST, FruitletState.ABSCISE)
 HEADLINES = {
     RecommendationCode.THIN_AGAIN: "THIN AGAIN",
     RecommendationCode.HAND_THIN: "HAND-THIN",
     RecommendationCode.ON_TARGET: "ON TARGET",
     RecommendationCode.DO_NOT_THIN: "DO NOT THIN",
     RecommendationCode.NONE: "NO RECOMMENDATION",
+}
+STATE_LABELS = {
+    FruitletState.PERSIST: "will set",
+    FruitletState.ABSCISE: "will drop",
+    FruitletState.FALLEN: "dropped",
+    FruitletState.NOT_SEEN: "unsized",
+    FruitletState.NEW: "new, not counted",
 }
 _PLAN_OPTIONS = {
     WarningCode.NO_BLOOM_COUNT: "--bloom-clusters and --target",
@@ -62,24 +73,13 @@ def format_condition(recommendation: Recommendation) -> str | None:
     return None if since is None else f"if you have not sprayed since {format_day(since)}"
 
 
-def format_recommendation(report: GrowthReport, names_options: bool = True) -> str:
-    """Return the headline with its condition, followed by `format_reason`."""
-    parts = HEADLINES[report.recommendation.code], format_condition(report.recommendation)
-    return f"{' '.join(filter(None, parts))}: {format_reason(report, names_options)}"
-
-
-def format_reason(report: GrowthReport, names_options: bool = True) -> str:
-    """Return what the grower should do, or what would allow a recommendation.
-
-    With `names_options`, the text also says which command-line options supply a missing answer.
-    """
+def format_reason(report: GrowthReport) -> str:
+    """Return what the grower should do, or what would allow a recommendation."""
     advice, crop = report.recommendation, report.crop
     if advice.obstacle is not None:
         sentences = [format_warning(advice.obstacle)]
         if advice.question is not None:
             sentences.append(QUESTIONS[advice.question.chosen.question].question)
-        if names_options:
-            sentences.append(_format_options(report))
         return " ".join(filter(None, sentences))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
@@ -90,7 +90,8 @@ def format_reason(report: GrowthReport, names_options: bool = True) -> str:
     return "No further spray. Hand-thin later if needed."
 
 
-def _format_options(report: GrowthReport) -> str:
+def format_options(report: GrowthReport) -> str:
+    """Return the command-line options that supply a missing answer, or "" if none do."""
     advice = report.recommendation
     if advice.question is not None:
         question = advice.question.chosen.question
@@ -120,7 +121,7 @@ def format_percent(value_pct: float | None, spec: str = ".0f") -> str:
     return "unknown" if value_pct is None else f"{value_pct:{spec}}%"
 
 
-def format_set(forecast: Forecast) -> str:
+def _format_set(forecast: Forecast) -> str:
     """Return the predicted fruit set with its confidence interval for the whole block."""
     if forecast.set_pct is None:
         return "unknown"
@@ -134,14 +135,9 @@ def key_figures(report: GrowthReport) -> dict[str, str]:
     provisional = " (provisional)" if report.recommendation.evidence.is_provisional else ""
     return {
         f"Crop load{provisional}": _format_crop_load(report.crop),
-        f"Predicted fruit set{provisional}": format_set(report.forecast),
-        "Thinning window": format_window(report.recommendation.evidence),
+        f"Predicted fruit set{provisional}": _format_set(report.forecast),
+        "Thinning window": _format_window(report.recommendation.evidence),
     }
-
-
-def figure_lines(report: GrowthReport) -> Iterator[str]:
-    """Yield each of the key figures after its label."""
-    yield from (f"{label}: {value}" for label, value in key_figures(report).items())
 
 
 def _format_crop_load(crop: CropForecast | None) -> str:
@@ -152,47 +148,6 @@ def _format_crop_load(crop: CropForecast | None) -> str:
     within = "" if interval is None else f" (90% CI {format_interval(interval)})"
     against = "" if target is None else f", target {target:.10g}"
     return f"{crop.fruit:.0f} fruit/tree{within}{against}"
-
-
-@dataclass(frozen=True, slots=True)
-class Gauge:
-    """The predicted crop load and its target on one scale, in fruit per tree."""
-
-    value: float
-    interval: Interval
-    target: float | None
-
-    @classmethod
-    def from_crop(cls, crop: CropForecast) -> "Gauge":
-        """Build the gauge of a crop forecast. Without an interval, it has only its value."""
-        interval = crop.interval90_fruit or (crop.fruit, crop.fruit)
-        return cls(crop.fruit, interval, crop.plan.target_fruit)
-
-    def locate(self, fruit: float) -> float:
-        """Return the position of a crop load on the scale, from 0 to 1."""
-        highest = 1.2 * max(self.value, self.interval[1], self.target or 0.0, 1.0)
-        return min(max(fruit / highest, 0.0), 1.0)
-
-    def render(self, width: int) -> tuple[str, str]:
-        """Render the scale as a line of text, and a second line that labels the marks on it."""
-
-        def column(fruit: float) -> int:
-            return round(self.locate(fruit) * (width - 1))
-
-        scale = ["─"] * width
-        low, high = map(column, self.interval)
-        scale[low : high + 1] = "═" * (high + 1 - low)
-        marks = [(column(self.value), "█", f"predicted {self.value:.0f}")]
-        if self.target is not None:
-            marks.append((column(self.target), "▼", f"target {self.target:.0f}"))
-        labels = ""
-        for number, (at, glyph, label) in enumerate(sorted(marks, key=lambda mark: mark[0])):
-            scale[at] = glyph
-            # The left label ends under its mark, and the right one starts under its own.
-            start = at + 1 - len(label) if number == 0 else min(at, width - len(label))
-            labels = labels.ljust(max(start, len(labels) + 2 * number)) + label
-        excess = max(0, len(labels) - width)
-        return "".join(scale), labels.removeprefix(" " * excess)
 
 
 def basis_lines(report: GrowthReport) -> Iterator[str]:
@@ -271,7 +226,7 @@ def _format_outcome(recommendation: Recommendation) -> str:
     return f"{crop.fruit:.0f} fruit/tree" if crop else f"fruit set {format_percent(set_pct)}"
 
 
-def format_window(evidence: Evidence) -> str:
+def _format_window(evidence: Evidence) -> str:
     """Return until when chemical thinners work, with the size of the fruitlets that will set."""
     window = evidence.window
     if window is None:
@@ -282,43 +237,80 @@ def format_window(evidence: Evidence) -> str:
     return f"{state} (fruit {window.diameter_mm:.1f} mm, limit {THINNING_LIMIT_MM:g} mm)"
 
 
-def trend_lines(report: GrowthReport) -> Iterator[str]:
-    """Yield the forecast of each visit, or nothing if there is only one forecast."""
-    for each in report.trend if len(report.trend) > 1 else ():
-        days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
-        fruit = "" if each.fruit_per_tree is None else f", {each.fruit_per_tree:.0f}/tree"
-        yield f"{days}: {format_percent(each.set_pct)}{fruit}"
+def format_fruitlet(
+    each: FruitletForecast, forecast: Forecast, visits: Sequence[BlockVisit]
+) -> str:
+    """Describe a fruitlet's growth in one line: first and last size, state and flags.
+
+    `visits` are the block's visits from the forecast's start to its end.
+    """
+    began, ended = find_endpoints(each.fruitlet, visits)
+    later = began is not None and began[0] not in forecast.start.days
+    since = f" ({began[0]:%d %b})" if began is not None and later else ""
+    grown = f"{_format_size(began)}{since} \N{RIGHTWARDS ARROW} {_format_size(ended)}"
+    flag_note = f" (check: {_format_flags(each, forecast, began, ended)})" if each.flags else ""
+    return f"{each.fruitlet.fruitlet}: {grown} {_format_state(each, ended)}{flag_note}"
 
 
-def histogram_lines(found: Forecast, columns: int, rows: int) -> Iterator[str]:
-    """Yield a histogram of the growth rates as text, with the cutoff on the edge of a bin."""
-    rates = [
-        each.rate_mm_per_day
-        for each in found.fruitlets
-        if each.state in JUDGED and each.rate_mm_per_day is not None
-    ]
-    if not rates or found.reference is None:
+def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
+    """Describe a fruitlet's state, or which size is missing if it is still on the tree.
+
+    `ended` is the (day, sighting) at the end of the forecast interval, or None.
+    """
+    if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
+        return STATE_LABELS[each.state]
+    if GrowthFlag.GROWTH in each.flags or GrowthFlag.MATCH in each.flags:
+        return "excluded"
+    sized = ended is not None and ended[1].diameter_mm is not None
+    return "no earlier size" if sized else "no later size"
+
+
+def _format_flags(
+    each: FruitletForecast, forecast: Forecast, began: Measured | None, ended: Measured | None
+) -> str:
+    """Describe a fruitlet's warning flags on the days of its first and last sighting.
+
+    `began` and `ended` are (day, sighting) pairs, or None.
+    """
+    days = [known[0] for known in (began, ended) if known is not None]
+    flagged = find_flagged_sizes(each.fruitlet, days, forecast.block.source)
+    return "; ".join(map(format_flag, flagged))
+
+
+def _format_size(known: Measured | None) -> str:
+    """Format the diameter and standard deviation of a (day, sighting) pair, or a dash."""
+    if known is None or known[1].diameter_mm is None:
+        return "\N{EN DASH}"
+    digits = 1 if known[1].sd_mm is None else 2
+    return f"{known[1].diameter_mm:.{digits}f}{format_sd(known[1].sd_mm)}"
+
+
+def explain_method(forecast: Forecast) -> Iterator[str]:
+    """Yield sentences that explain the growth model and its confidence interval."""
+    yield (
+        "Fruitlet Growth Model (Greene et al. 2013): a fruitlet is predicted to set if it"
+        f" grows faster than {CUTOFF_FRACTION:.0%} of the mean rate of the block's"
+        f" {REFERENCE_COUNT} fastest fruitlets."
+    )
+    yield (
+        "Fruit set is based on all fruitlets of the baseline visit's clusters, including dropped"
+        " ones. A fruitlet without a growth rate is estimated from others of its size."
+    )
+    yield (
+        "The confidence interval is for the whole block. It includes measurement error and"
+        " the sampling error from the choice of clusters."
+    )
+    if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
+        yield (
+            f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
+            " from the reference rate."
+        )
+    if forecast.reference is None:
         return
-    cutoff = found.reference.cutoff_mm_per_day
-    step = _choose_bin_width(rates, cutoff, rows)
-    # Rounded, so that a rate exactly at the cutoff counts as abscising.
-    bars = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
-    most = max(bars.values())
-    for index in range(max(*bars, 0), min(*bars, -1) - 1, -1):
-        count = bars[index]
-        wide = round(count / most * (columns - LABEL_WIDTH - len(f" {most}")))
-        bar = f"{'█' * max(1, wide)} {count}" if count else ""
-        low = round(cutoff + index * step, 2) + 0.0  # Adding 0.0 avoids -0.
-        yield f"{low:{LABEL_WIDTH - 2}.2f}  {bar}".rstrip()
-        if index == 0:
-            yield f"-- cutoff {cutoff:.2f}: faster fruit will set --"
-
-
-def _choose_bin_width(rates: Sequence[float], cutoff: float, rows: int) -> float:
-    """Return the finest bin width at which all bars fit, or else the coarsest."""
-
-    def bars(step: float) -> int:
-        above, below = (max(rates) - cutoff) / step, (cutoff - min(rates)) / step
-        return max(1, math.ceil(above)) + max(1, math.ceil(below))
-
-    return next((s for s in STEPS_MM_PER_DAY if bars(s) + 2 <= rows), STEPS_MM_PER_DAY[-1])
+    measured, used = forecast.reference.measured_mm_per_day, forecast.reference.rate_mm_per_day
+    if measured != used:
+        yield (
+            f"The fastest fruitlets grew {measured:.2f} mm/day as measured. The reference"
+            f" rate of {used:.2f} mm/day is corrected for measurement error and unsized"
+            " fruitlets."
+        )

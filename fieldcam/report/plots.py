@@ -17,9 +17,8 @@ import numpy as np
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import Forecast, FruitletState
-from fieldcam.growth.reference import Reference
 from fieldcam.report.page import Html
+from fieldcam.report.summary import ForecastSummary, GrowthRates
 from fieldcam.types import Floats
 
 if TYPE_CHECKING:
@@ -109,26 +108,18 @@ def _to_inline_svg(svg: str, size_in: tuple[float, float], alt_text: str) -> Htm
     )
 
 
-_BARS = {
-    "will set": ((FruitletState.PERSIST,), GOOD, ""),
-    "will drop": ((FruitletState.ABSCISE,), BAD, "///"),
-    "not counted": ((FruitletState.NEW,), QUIET, "..."),
-}
-"""The states, color and grayscale hatch pattern for each legend label."""
-
-
-def plot_trend(trend: Sequence[Forecast], sprays: Sequence[date] = ()) -> Html:
+def plot_trend(summary: ForecastSummary) -> Html:
     """Plot the forecast at each visit, as crop load with a plan and otherwise as fruit set.
 
     Error bars are 90% confidence intervals for the block, and are omitted for a single cluster.
-    `trend` must not be empty.
+    The trend must not be empty.
     """
-    plan = trend[0].plan
+    plan = summary.plan
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
-        values, intervals = _trend_values(trend, plan)
-        days = [step.end.first for step in trend]
+        values, intervals = _trend_values(summary)
+        days = [step.end.first for step in summary.trend]
         low = [value - interval[0] for value, interval in zip(values, intervals, strict=True)]
         high = [interval[1] - value for value, interval in zip(values, intervals, strict=True)]
         positions = _to_ordinals(days)
@@ -140,25 +131,31 @@ def plot_trend(trend: Sequence[Forecast], sprays: Sequence[date] = ()) -> Html:
                 f"{value:.0f}", (position, value), (7, 5), textcoords="offset points", fontsize=9
             )
         axes.set_ylabel("fruit set (%)" if plan is None else "fruit/tree")
-        _mark_sprays(axes, sprays)
+        _mark_sprays(axes, [spray.sprayed_on for spray in summary.sprays])
         _mark_target(axes, plan)
-        _date_axis(axes, trend[0].baseline.first, days)
+        _date_axis(axes, summary.baseline.first, days)
         axes.set_ylim(bottom=0)
 
     return render_svg(SIZE_IN, draw, "The forecast at each visit")
 
 
-def plot_rate_histogram(forecast: Forecast, known: Reference) -> Html:
+def plot_rate_histogram(rates: GrowthRates) -> Html:
     """Plot a histogram of growth rates by state, with the reference and the cutoff."""
+    # The hatch patterns are for grayscale printing.
+    bars = (
+        ("will set", rates.setting, GOOD, ""),
+        ("will drop", rates.dropping, BAD, "///"),
+        ("not counted", rates.uncounted, QUIET, "..."),
+    )
 
     def draw(figure: Figure) -> None:
         axes = figure.subplots()
-        rates = {name: _rates(forecast, states) for name, (states, *_) in _BARS.items()}
-        cutoff, reference = known.cutoff_mm_per_day, known.rate_mm_per_day
-        edges = compute_bin_edges(np.concatenate(list(rates.values())), cutoff)
+        cutoff = rates.reference.cutoff_mm_per_day
+        reference = rates.reference.rate_mm_per_day
+        edges = compute_bin_edges(np.array(rates.judged + rates.uncounted), cutoff)
         below = np.zeros(len(edges) - 1)
-        for name, (_, color, pattern) in _BARS.items():
-            counts = np.histogram(rates[name], edges)[0]
+        for name, values, color, pattern in bars:
+            counts = np.histogram(values, edges)[0]
             if counts.any():
                 axes.bar(
                     edges[:-1], counts, np.diff(edges), below, align="edge", color=color,
@@ -175,24 +172,21 @@ def plot_rate_histogram(forecast: Forecast, known: Reference) -> Html:
         axes.set_xlabel("growth (mm/day)")
         axes.set_ylabel("fruitlets")
         axes.locator_params(axis="y", integer=True)
-        figure.legend(loc="outside lower center", ncols=len(_BARS))
+        figure.legend(loc="outside lower center", ncols=len(bars))
 
     return render_svg(SIZE_IN, draw, "Histogram of growth rates")
 
 
-def _trend_values(
-    trend: Sequence[Forecast], plan: CropPlan | None
-) -> tuple[list[float], list[Interval]]:
-    """Return each forecast's value and 90% interval for the trend plot.
+def _trend_values(summary: ForecastSummary) -> tuple[list[float], list[Interval]]:
+    """Return each prediction's value and 90% interval for the trend plot.
 
-    Values are fruit per tree if there is a crop `plan`, and otherwise fruit set in percent. Unknown
+    Values are fruit per tree if there is a crop plan, and otherwise fruit set in percent. Unknown
     values are NaN.
     """
-    if plan is None:
-        steps = [(step.set_pct, step.interval90_pct) for step in trend]
+    if summary.plan is None:
+        steps = [(step.set_pct, step.interval90_pct) for step in summary.trend]
     else:
-        crops = (step.crop for step in trend)
-        steps = [(crop.fruit, crop.interval90_fruit) if crop else (None, None) for crop in crops]
+        steps = [(step.fruit_per_tree, step.interval90_fruit) for step in summary.trend]
     values = [np.nan if value is None else value for value, _ in steps]
     known = [interval for _, interval in steps]
     intervals = [each or (value, value) for value, each in zip(values, known, strict=True)]
@@ -235,11 +229,6 @@ def _date_axis(axes: Axes, first: date, days: Sequence[date]) -> None:
 
 def _to_ordinals(days: Sequence[date]) -> list[float]:
     return [float(day.toordinal()) for day in days]
-
-
-def _rates(forecast: Forecast, states: Sequence[FruitletState]) -> Floats:
-    rates = [e.rate_mm_per_day for e in forecast.fruitlets if e.state in states]
-    return np.array([rate for rate in rates if rate is not None], np.float64)
 
 
 def compute_bin_edges(rates: Floats, cutoff: float) -> Floats:

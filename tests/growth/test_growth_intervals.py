@@ -16,9 +16,9 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.rates import NOISE, SizingNoise
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.trees import compute_tree_forecasts
-from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
+from fieldcam.report.summary import summarize_forecast
 from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, SizeSource
 
@@ -30,13 +30,13 @@ def test_one_cluster_gives_no_block_interval() -> None:
     assert growth.forecast.interval90_pct is None
     assert growth.crop is not None
     assert growth.crop.interval90_fruit is None
-    document = growth_document(BlockForecast(growth))
+    document = growth_document(summarize_forecast(growth))
     assert document["interval90_pct"] is None and document["crop"]["verdict"] is None
     assert document["crop"]["interval90_fruit_per_tree"] is None
-    text = "\n".join(format_growth(BlockForecast(growth)))
+    text = "\n".join(format_growth(summarize_forecast(growth)))
     assert "no confidence interval" in text and "NO RECOMMENDATION" in text
-    assert "one cluster" in extract_page_text(render_forecast_page(BlockForecast(growth)))
-    assert not any(" to " in caption for _, caption in list_figures(growth))
+    assert "one cluster" in extract_page_text(render_forecast_page(summarize_forecast(growth)))
+    assert not any(" to " in caption for _, caption in list_figures(summarize_forecast(growth)))
 
 
 def test_noise_does_not_inflate_the_reference() -> None:

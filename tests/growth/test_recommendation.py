@@ -21,7 +21,8 @@ from fieldcam.growth.recommendation import (
 from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
-from fieldcam.report.growth_text import HEADLINES, format_reason
+from fieldcam.report.growth_text import HEADLINES
+from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
 THIN, HAND_THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
@@ -65,7 +66,7 @@ def make_report(
     report = compute_growth_report(
         made_block(fruitlets, source), plan=plan, assumptions=assumptions
     )
-    assert format_reason(report).endswith(".")
+    assert summarize_forecast(report).advice.reason_with_options.endswith(".")
     return report
 
 

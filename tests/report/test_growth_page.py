@@ -14,12 +14,12 @@ from support.html import extract_page_text
 from export.simulator.plan import BlockPlan
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import format_reason
 from fieldcam.report.growth_warnings import format_warnings
 from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
 from fieldcam.report.plots import compute_bin_edges
+from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
 
 JPEG_BYTES = b"\xff\xd8\xff"
@@ -55,7 +55,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     assert crop is not None
     text = extract_page_text(
         render_forecast_page(
-            BlockForecast(growth, ("Somebody guessed.",), True, thumbnails={8: JPEG_BYTES})
+            summarize_forecast(growth, ("Somebody guessed.",), True, thumbnails={8: JPEG_BYTES})
         )
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
@@ -78,7 +78,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     ids=["one fruitlet", "all will drop", "no growth"],
 )
 def test_small_blocks_have_a_page_too(growth: GrowthReport, verdict: str) -> None:
-    text = extract_page_text(render_forecast_page(BlockForecast(growth)))
+    text = extract_page_text(render_forecast_page(summarize_forecast(growth)))
     assert verdict in text
     assert "There is only one forecast so far" in text
 
@@ -98,7 +98,7 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     seen = {day: replace(each, confidence=0.53) for day, each in other.sightings.items()}
     leaf = fruitlet(6, "1", 8.0, 24.0)
     text = extract_page_text(
-        render_forecast_page(BlockForecast(small(sure, replace(other, sightings=seen), leaf)))
+        render_forecast_page(summarize_forecast(small(sure, replace(other, sightings=seen), leaf)))
     )
     assert f"2: 8.0 → 11.0 excluded (check: 53% sure on {day_date(0)}; 53% sure" in text
     assert "Excluded 1 size as implausible (tag 6 fruitlet 1)" in text
@@ -111,7 +111,7 @@ def test_unsized_fruitlet_is_not_called_unseen() -> None:
     unsized = FruitletRecord(5, "5", {**sizes, day_date(4): Sighting(Presence.SEEN)})
     hidden = FruitletRecord(5, "6", {**sizes, day_date(4): Sighting(Presence.NOT_SEEN)})
     found = small(fruitlet(5, "1", 8.0, 12.0), late, unsized, hidden, source=SizeSource.CAMERA)
-    text = extract_page_text(render_forecast_page(BlockForecast(found)))
+    text = extract_page_text(render_forecast_page(summarize_forecast(found)))
     assert "4: \N{EN DASH} → 14.3 no earlier size" in text
     assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
@@ -131,6 +131,8 @@ def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
 def test_plot_and_text_show_the_same_target() -> None:
     block = measured()
     text = extract_page_text(
-        render_forecast_page(BlockForecast(compute_growth_report(block, plan=CropPlan(100, 90.25))))
+        render_forecast_page(
+            summarize_forecast(compute_growth_report(block, plan=CropPlan(100, 90.25)))
+        )
     )
     assert text.count("target 90.25") == 2

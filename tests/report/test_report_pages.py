@@ -15,9 +15,9 @@ from export.simulator.plan import BlockPlan
 from fieldcam.evaluation.page import render_comparison_page
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.report.block_forecast import BlockForecast
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.page import bullet_list, element, figure, section, table
+from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import SizeSource
 
 PHONE_PX = 390
@@ -35,7 +35,9 @@ onload = () => {
 
 def growth() -> str:
     record = measured_block(BlockPlan.plan(5, 12), Measuring(SizeSource.CALIPERS, (0, 4, 8)), 1)
-    return render_forecast_page(BlockForecast(compute_growth_report(record), trees=tuple(ROWS)))
+    return render_forecast_page(
+        summarize_forecast(compute_growth_report(record), trees=tuple(ROWS))
+    )
 
 
 def browsed(page: Path, *options: str) -> str:
@@ -92,7 +94,7 @@ def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> N
     found = compute_growth_report(record, plan=CropPlan(70, 100, 14))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
     page.write_text(
-        render_forecast_page(BlockForecast(found, trees=tuple(ROWS), simulated=True)),
+        render_forecast_page(summarize_forecast(found, trees=tuple(ROWS), simulated=True)),
         encoding="utf-8",
     )
     browsed(page, f"--print-to-pdf={printed}")

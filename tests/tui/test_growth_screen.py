@@ -20,10 +20,8 @@ from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_sto
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.journal.events import Added, Analyzed, SettingChanged, Sprayed
-from fieldcam.report.growth_text import Gauge
-from fieldcam.report.growth_warnings import format_warning
+from fieldcam.report.summary import WarningSummary
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import OpenVisit
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
@@ -290,16 +288,6 @@ def test_block_growth_is_computed_from_store(grown: Grown) -> None:
     assert set(growth.forecast.block.tree_of.values()) == {"tree 1", "tree 2"}
 
 
-def test_gauge_labels_the_prediction_and_the_target() -> None:
-    assert Gauge(50, (25, 75), 100).render(49) == (
-        "──────────══════════█══════════─────────▼────────",
-        "         predicted 50                  target 100",
-    )
-    for gauge in (Gauge(0, (0, 0), None), Gauge(100, (99, 101), 100), Gauge(5, (0, 9), 1000)):
-        scale, labels = gauge.render(49)
-        assert len(scale) == 49 and len(labels) <= 49 and f"predicted {gauge.value}" in labels
-
-
 def test_report_is_written_from_the_palette(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
@@ -325,13 +313,13 @@ def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys:
         next(iter(reversed(list(made.season.captures.values())))).facts.all(Analyzed)[0].file.name
     ).unlink()
     forget_caches()
-    shown: list[ForecastWarning] = []
+    shown: list[WarningSummary] = []
 
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)
         await driven.press("g")
         shown.extend(vars(driven.app.screen)["_growth"].warnings)
-        assert format_warning(shown[0], in_full=False)[:20] in driven.read("#check")
+        assert shown[0].brief[:20] in driven.read("#check")
 
     drive(LARGE, script)
     _, out, _ = run(capsys, "--data", made.store.folder.path, "growth", "--json")

@@ -4,24 +4,19 @@ from collections.abc import Iterable
 from dataclasses import asdict, fields
 
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.forecast import Forecast, FruitletForecast, count_states
+from fieldcam.growth.forecast import Forecast, FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
-from fieldcam.growth.recommendation import Recommendation, RecommendationCode
 from fieldcam.growth.reference import Reference
-from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.io.output import Json, round_optional
-from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.report.growth_text import HEADLINES, format_condition, format_reason
-from fieldcam.report.growth_warnings import format_choice, format_warning
+from fieldcam.report.summary import (
+    Advice,
+    AssumptionSummary,
+    ForecastSummary,
+    Prediction,
+)
 from fieldcam.spreadsheets.summary import TableSummary
 
-_VERDICTS = {
-    RecommendationCode.THIN_AGAIN: "too_many",
-    RecommendationCode.HAND_THIN: "too_many",
-    RecommendationCode.ON_TARGET: "on_target",
-    RecommendationCode.DO_NOT_THIN: "too_few",
-}
 DEGREE_DIGITS = 7
 """Seven decimal places resolve about one centimeter."""
 
@@ -79,113 +74,99 @@ def tree_coordinates(tree: TreeForecast) -> list[float] | None:
     return [round(degrees, DEGREE_DIGITS) for degrees in location]
 
 
-def growth_document(details: BlockForecast) -> Json:
-    """Return a block's growth report as JSON, with dates as YYYY-MM-DD and None for unknowns."""
-    report, forecast = details.report, details.report.forecast
-    reference = forecast.reference
+def growth_document(summary: ForecastSummary) -> Json:
+    """Return a forecast's summary as JSON, with dates as YYYY-MM-DD and None for unknowns."""
+    prediction = summary.prediction
+    reference = None if summary.rates is None else summary.rates.reference
     unknown = dict.fromkeys(each.name for each in fields(Reference)) | {"n": 0}
     return {
-        "block": forecast.block.name,
-        "recommendation": _recommendation(report),
-        "provisional": report.recommendation.evidence.is_provisional,
-        "from": str(forecast.start.first),
-        "to": str(forecast.end.first),
-        "days": forecast.days,
+        "block": summary.block_name,
+        "recommendation": _recommendation(summary.advice),
+        "provisional": summary.is_provisional,
+        **_dates(prediction),
+        "days": summary.days,
         "reference": unknown if reference is None else asdict(reference),
         "cutoff_mm_per_day": reference and reference.cutoff_mm_per_day,
-        **asdict(forecast.counts),
-        **_fruit_set(forecast),
-        "warnings": _warnings(report),
-        "assumptions": _assumptions(report.recommendation),
-        "notes": list(details.notes),
-        "read": details.summary and _reading(details.summary),
-        "measured_by": forecast.block.source,
-        "baseline": str(forecast.baseline.first),
-        "from_days": [str(day) for day in forecast.start.days],
-        "to_days": [str(day) for day in forecast.end.days],
-        "crop": _crop(report.recommendation),
-        "days_since_spray": report.days_since_spray,
+        **asdict(summary.counts),
+        **_fruit_set(prediction),
+        "warnings": [{"code": each.code, "text": each.text} for each in summary.warnings],
+        "assumptions": [_assumption(each) for each in summary.assumptions],
+        "notes": list(summary.notes),
+        "read": summary.table and _reading(summary.table),
+        "measured_by": summary.measured_by,
+        "baseline": str(summary.baseline.first),
+        "from_days": [str(day) for day in prediction.start.days],
+        "to_days": [str(day) for day in prediction.end.days],
+        "crop": _crop(summary),
+        "days_since_spray": summary.days_since_spray,
         "sprays": [
-            {"date": str(each.sprayed_on), "product": each.product}
-            for each in report.recommendation.evidence.sprays
+            {"date": str(each.sprayed_on), "product": each.product} for each in summary.sprays
         ],
-        "trend": [
-            {"from": str(each.start.first), "to": str(each.end.first), **_fruit_set(each)}
-            for each in report.trend
-        ],
+        "trend": [_dates(each) | _fruit_set(each) for each in summary.trend],
         "clusters": [
-            {"tag": tag, "tree": forecast.block.tree_of.get(tag), **asdict(count_states(fruitlets))}
-            for tag, fruitlets in forecast.by_tag.items()
+            {"tag": each.tag_id, "tree": each.tree, **asdict(each.counts)}
+            for each in summary.clusters
         ],
         "trees": [
             tree_properties(each) | {"coordinates": tree_coordinates(each)}
-            for each in details.trees
+            for each in summary.trees
         ],
-        "fruitlets": [_fruitlet(each) for each in forecast.fruitlets],
+        "fruitlets": [_fruitlet(each) for each in summary.fruitlets],
     }
 
 
-def _recommendation(report: GrowthReport) -> Json:
-    advice = report.recommendation
+def _recommendation(advice: Advice) -> Json:
     return {
         "code": advice.code,
-        "reason": format_reason(report),
-        "headline": HEADLINES[advice.code],
-        "condition": format_condition(advice),
-        "cause": advice.obstacle and advice.obstacle.code,
-        "question": advice.question and advice.question.chosen.question,
+        "reason": advice.reason_with_options,
+        "headline": advice.headline,
+        "condition": advice.condition,
+        "cause": advice.cause,
+        "question": advice.question,
     }
 
 
-def _reading(summary: TableSummary) -> Json:
+def _reading(table: TableSummary) -> Json:
     return {
-        "days": [asdict(each) | {"day": str(each.day)} for each in summary.days],
-        "marks": [asdict(each) for each in summary.marks],
+        "days": [asdict(each) | {"day": str(each.day)} for each in table.days],
+        "marks": [asdict(each) for each in table.marks],
         "left_out": [
             {"part": k.part, "reason": k.reason, "cells": k.cells, "examples": list(k.texts[:10])}
-            for k in summary.left_out
+            for k in table.left_out
         ],
     }
 
 
-def _warnings(report: GrowthReport) -> list[Json]:
-    return [{"code": each.code, "text": format_warning(each)} for each in report.warnings]
+def _assumption(assumption: AssumptionSummary) -> Json:
+    """Return an assumption, with the result of the other plausible answers."""
+    return {
+        "question": assumption.choice.chosen.question,
+        "answer": assumption.choice.chosen.answer,
+        "count": assumption.choice.count,
+        "text": assumption.text,
+        "alternatives": [
+            {
+                "answer": answer.answer,
+                "code": other.code,
+                "set_pct_of_initial": other.evidence.set_pct,
+                "fruit_per_tree": other.evidence.crop and other.evidence.crop.fruit,
+            }
+            for answer, other in assumption.alternatives.items()
+        ],
+    }
 
 
-def _assumptions(recommendation: Recommendation) -> list[Json]:
-    """Return each assumption, with the result of the other plausible answers."""
-    return [
-        {
-            "question": choice.chosen.question,
-            "answer": choice.chosen.answer,
-            "count": choice.count,
-            "text": format_choice(choice),
-            "alternatives": [
-                {
-                    "answer": answer.answer,
-                    "code": other.code,
-                    "set_pct_of_initial": other.evidence.set_pct,
-                    "fruit_per_tree": other.evidence.crop and other.evidence.crop.fruit,
-                }
-                for answer, other in recommendation.alternatives.items()
-                if answer in choice.alternatives
-            ],
-        }
-        for choice in recommendation.evidence.choices
-    ]
-
-
-def _crop(recommendation: Recommendation) -> Json | None:
+def _crop(summary: ForecastSummary) -> Json | None:
     """Return the crop load and the plan behind it; None without a bloom count."""
-    plan, crop = recommendation.evidence.plan, recommendation.evidence.crop
+    plan = summary.plan
     if plan is None:
         return None
     return {
         "bloom_clusters_per_tree": plan.bloom_clusters,
         "target_fruit_per_tree": plan.target_fruit,
-        "fruit_per_tree": None if crop is None else crop.fruit,
-        "interval90_fruit_per_tree": None if crop is None else _interval(crop.interval90_fruit),
-        "verdict": _VERDICTS.get(recommendation.code),
+        "fruit_per_tree": summary.prediction.fruit_per_tree,
+        "interval90_fruit_per_tree": _interval(summary.prediction.interval90_fruit),
+        "verdict": summary.advice.verdict,
         "trunk_cm2": plan.trunk_cm2,
     }
 
@@ -195,11 +176,15 @@ def _interval(interval: Interval | None) -> list[float] | None:
     return None if interval is None else list(interval)
 
 
-def _fruit_set(forecast: Forecast) -> Json:
+def _dates(prediction: Prediction) -> Json:
+    return {"from": str(prediction.start.first), "to": str(prediction.end.first)}
+
+
+def _fruit_set(prediction: Prediction) -> Json:
     """Return the JSON fields for the predicted fruit set and its 90% confidence interval."""
     return {
-        "set_pct_of_initial": forecast.set_pct,
-        "interval90_pct": _interval(forecast.interval90_pct),
+        "set_pct_of_initial": prediction.set_pct,
+        "interval90_pct": _interval(prediction.interval90_pct),
     }
 
 

@@ -13,9 +13,8 @@ from textual.worker import get_current_worker
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import InputError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
-from fieldcam.growth.forecast import find_uncertain_matches
-from fieldcam.growth.report import GrowthReport
-from fieldcam.report.growth_warnings import format_day, format_warning
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.summary import ForecastSummary
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
@@ -51,7 +50,7 @@ class ForecastScreen(FullScreen):
     """The answers given so far."""
     notes: Sequence[str] = ()
     """Further lines for the details."""
-    _growth: GrowthReport | None = None
+    _growth: ForecastSummary | None = None
 
     def body(self) -> ComposeResult:
         """Yield the recommendation, and below it the summary or the details."""
@@ -128,7 +127,7 @@ class ForecastScreen(FullScreen):
         """Say in the band what is being done."""
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", sentence))
 
-    def show_growth(self, growth: GrowthReport | None, problem: str = "") -> None:
+    def show_growth(self, growth: ForecastSummary | None, problem: str = "") -> None:
         """Remember and display a finished forecast, or the reason why there is none."""
         self._growth = growth
         self.set_class(growth is not None, "-ready")
@@ -145,15 +144,15 @@ class ForecastScreen(FullScreen):
         trees, rows = self.query_one("#by-tree", Table), list(text.list_tree_rows(growth))
         trees.display = bool(rows)
         trees.fill(text.TREE_HEADINGS, rows)
-        chart, found = self.query_one(RateHistogram), growth.forecast
+        chart = self.query_one(RateHistogram)
+        found = growth.prediction
         chart.border_title = (
             f"Growth from {format_day(found.start.first)} to {format_day(found.end.first)}"
         )
-        chart.show(found)
+        chart.show(growth.rates)
         self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(growth))
         warnings = [
-            Content.assemble(("! ", "bold $warning"), format_warning(each, in_full=False))
-            for each in growth.warnings
+            Content.assemble(("! ", "bold $warning"), each.brief) for each in growth.warnings
         ] or [Content.assemble(("✓ ", "$success"), "There are no warnings.")]
         self.query_one("#warnings", PlainText).update(Content("\n").join(warnings))
         self.query_one("#check").border_title = (
@@ -206,13 +205,13 @@ class GrowthScreen(ForecastScreen, Page):
 
     def _compute(
         self, state: WalkState, assumptions: Assumptions
-    ) -> tuple[GrowthReport | None, str]:
+    ) -> tuple[ForecastSummary | None, str]:
         """Return the forecast, or None with the reason. This runs in a worker thread."""
         try:
             found = forecast_block(state.season, assumptions=assumptions, progress=self._track)
         except InputError as error:
             return None, str(error)
-        return found.report, ""
+        return found, ""
 
     def _track(self, tags: Iterable[int], count: int) -> Iterator[int]:
         """Show the progress of tracking, and end it if a newer state has replaced this one."""
@@ -256,10 +255,8 @@ class GrowthScreen(ForecastScreen, Page):
         if self._growth is None or not self._lists_matches:
             super().show_list()
             return
-        table, matches = (
-            self.query_one("#clusters", Table),
-            find_uncertain_matches(self._growth.forecast),
-        )
+        table = self.query_one("#clusters", Table)
+        matches = self._growth.uncertain_matches
         table.border_title = "Uncertain matches" if matches else "No match is uncertain"
         table.fill(text.MATCH_HEADINGS, map(text.format_match_row, matches))
         table.select(table.cursor_row)
@@ -269,9 +266,9 @@ class GrowthScreen(ForecastScreen, Page):
         table = self.query_one("#clusters", Table)
         if self._growth is None or not self.has_class("-details") or not table.row_count:
             return
-        forecast, page = self._growth.forecast, partial(ClusterScreen, self.walk, self.state)
+        page = partial(ClusterScreen, self.walk, self.state)
         if self._lists_matches:
-            match = find_uncertain_matches(forecast)[table.cursor_row]
+            match = self._growth.uncertain_matches[table.cursor_row]
             self.app.push_screen(page(match.tag_id, match.day, parse_fruit_number(match.fruitlet)))
         else:
-            self.app.push_screen(page(list(forecast.by_tag)[table.cursor_row]))
+            self.app.push_screen(page(self._growth.clusters[table.cursor_row].tag_id))

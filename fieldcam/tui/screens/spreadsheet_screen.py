@@ -18,8 +18,7 @@ from fieldcam.dataset.spreadsheets import (
 )
 from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import Assumptions
-from fieldcam.report.block_forecast import BlockForecast
-from fieldcam.report.growth_text import reading_lines
+from fieldcam.report.summary import ForecastSummary
 from fieldcam.tui.dialogs.spreadsheets import review_spreadsheet
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.growth_screen import ForecastScreen
@@ -58,11 +57,11 @@ class SpreadsheetScreen(ForecastScreen):
         else:
             self.call_later(self._show_forecast, forecast)  # A closing screen drops this call.
 
-    def _show_forecast(self, forecast: BlockForecast) -> None:
-        read = reading_lines(forecast.summary) if forecast.summary else ()
-        self.notes, self.assumptions = (*read, *forecast.notes), self._sheet.load_assumptions()
-        self.show_growth(forecast.report)
-        if forecast.report.recommendation.question is not None and self.is_active:
+    def _show_forecast(self, forecast: ForecastSummary) -> None:
+        self.notes = forecast.reading_lines + forecast.notes
+        self.assumptions = self._sheet.load_assumptions()
+        self.show_growth(forecast)
+        if forecast.advice.question is not None and self.is_active:
             self.action_answer()
 
     def assume(self, assumptions: Assumptions) -> None:

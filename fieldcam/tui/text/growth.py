@@ -1,33 +1,21 @@
-"""The text and tables of the Growth screen."""
+"""The layout of a forecast's summary as the band, tiles and tables of the Growth screen."""
 
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import date
-from statistics import mean
 
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice
-from fieldcam.growth.forecast import FruitletState, UncertainMatch, count_states
-from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.report import GrowthReport
-from fieldcam.growth.visits import group_visits
+from fieldcam.growth.bootstrap import Interval
+from fieldcam.growth.forecast import FruitletState, UncertainMatch
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.report.growth_text import (
-    HEADLINES,
-    assumption_lines,
-    basis_lines,
-    figure_lines,
-    format_condition,
-    format_percent,
-    format_reason,
-)
+from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import (
     ANSWERS,
     QUESTIONS,
     format_choice,
     format_day,
-    format_warning,
 )
+from fieldcam.report.summary import CropVerdict, ForecastSummary
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.text.walk import Band
@@ -39,58 +27,54 @@ BAR_CELLS, MAX_TREE_CHARS = 15, 6
 TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
 LOOKS = {
-    RecommendationCode.THIN_AGAIN: (Tone.BAD, "!"),
-    RecommendationCode.HAND_THIN: (Tone.BAD, "!"),
-    RecommendationCode.DO_NOT_THIN: (Tone.ASK, "!"),
-    RecommendationCode.ON_TARGET: (Tone.GOOD, "✓"),
-    RecommendationCode.NONE: (Tone.PLAIN, "?"),
+    CropVerdict.TOO_MANY: (Tone.BAD, "!"),
+    CropVerdict.TOO_FEW: (Tone.ASK, "!"),
+    CropVerdict.ON_TARGET: (Tone.GOOD, "✓"),
+    None: (Tone.PLAIN, "?"),
 }
 TILES = ("Crop load", "Target", "Fruit set", "Time to thin")
 
 
-def build_advice_band(growth: GrowthReport) -> Band:
+def build_advice_band(summary: ForecastSummary) -> Band:
     """Return the recommendation, followed by the key that supplies a missing answer."""
-    advice, sentence = growth.recommendation, format_reason(growth, names_options=False)
-    plan, (tone, symbol) = advice.evidence.plan, LOOKS[advice.code]
-    if condition := format_condition(advice):
-        sentence = f"Only {condition}. {sentence} Press A to enter your last spray."
-    elif advice.obstacle is not None and advice.obstacle.code is WarningCode.UNREAD:
+    advice = summary.advice
+    sentence = advice.reason
+    if advice.condition is not None:
+        sentence = f"Only {advice.condition}. {sentence} Press A to enter your last spray."
+    elif advice.cause is WarningCode.UNREAD:
         sentence += " Press C to see it."
-    elif advice.question is not None or plan is None or not plan.target_fruit:
+    elif advice.question is not None or summary.plan is None or not summary.plan.target_fruit:
         sentence += " Press A to answer."
-    return Band(tone, f"{symbol} {HEADLINES[advice.code]}", sentence)
+    tone, symbol = LOOKS[advice.verdict]
+    return Band(tone, f"{symbol} {advice.headline}", sentence)
 
 
-def list_figures(growth: GrowthReport) -> Iterator[tuple[str, str]]:
+def list_figures(summary: ForecastSummary) -> Iterator[tuple[str, str]]:
     """Yield the figure of each of the `TILES` with its unit, and its caption."""
-    crop, forecast, evidence = growth.crop, growth.forecast, growth.recommendation.evidence
+    prediction, plan = summary.prediction, summary.plan
 
-    def likely(interval: tuple[float, float] | None) -> str:
-        if evidence.is_provisional:
+    def likely(interval: Interval | None) -> str:
+        if summary.is_provisional:
             return "provisional"
         return "" if interval is None else f"likely {interval[0]:.0f} to {interval[1]:.0f}"
 
-    if crop is None:
-        yield "unknown", "" if evidence.plan else "no bloom count"
+    if prediction.fruit_per_tree is None:
+        yield "unknown", "" if plan else "no bloom count"
     else:
-        yield f"{crop.fruit:.0f} fruit/tree", likely(crop.interval90_fruit)
-    target = evidence.plan.target_fruit if evidence.plan else None
-    bloom = f"{evidence.plan.bloom_clusters:.0f} clusters/tree" if evidence.plan else ""
+        yield f"{prediction.fruit_per_tree:.0f} fruit/tree", likely(prediction.interval90_fruit)
+    target = plan.target_fruit if plan else None
+    bloom = f"{plan.bloom_clusters:.0f} clusters/tree" if plan else ""
     yield "not set" if target is None else f"{target:.0f} fruit/tree", bloom
-    yield format_percent(forecast.set_pct), likely(forecast.interval90_pct)
-    if (window := evidence.window) is None:
+    yield format_percent(prediction.set_pct), likely(prediction.interval90_pct)
+    if (left := summary.time_to_thin) is None:
         yield "unknown", ""
     else:
-        now = max(evidence.visits[1], evidence.today or date.min)
-        days = max(((window.closes_on or now) - now).days, 0)
-        yield format_count(days, "more day"), f"fruit is {window.diameter_mm:.1f} mm"
+        yield format_count(left.days, "more day"), f"fruit is {left.diameter_mm:.1f} mm"
 
 
-def list_tree_rows(growth: GrowthReport) -> Iterator[tuple[Cell, ...]]:
+def list_tree_rows(summary: ForecastSummary) -> Iterator[tuple[Cell, ...]]:
     """Yield each tree's fruit set under `TREE_HEADINGS`, with its interval drawn to scale."""
-    from fieldcam.growth.trees import compute_tree_forecasts  # This loads SciPy.
-
-    for tree in compute_tree_forecasts(growth.forecast, {}, {}):
+    for tree in summary.trees:
         if tree.set_pct is None or tree.interval90_pct is None:
             yield tree.label[:MAX_TREE_CHARS], "-", "", ""
             continue
@@ -101,66 +85,60 @@ def list_tree_rows(growth: GrowthReport) -> Iterator[tuple[Cell, ...]]:
         yield tree.label[:MAX_TREE_CHARS], f"{tree.set_pct:.0f}%", likely, (bar, "$primary")
 
 
-def list_visit_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:
+def list_visit_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
     """Yield each visit's cells under `VISIT_HEADINGS`."""
-    block = growth.forecast.block
-    crops = {each.end.first: each.fruit_per_tree for each in (*growth.trend, growth.forecast)}
-    for visit in group_visits(block):
-        seen = filter(None, map(visit.sighting, block.fruitlets))
-        sizes_mm = [each.diameter_mm for _, each in seen if each.diameter_mm is not None]
+    for visit in summary.visits:
         yield (
-            format_day(visit.first),
-            str(len(visit.clusters)),
-            str(len(sizes_mm)),
-            format_optional(mean(sizes_mm) if sizes_mm else None, ".1f"),
-            format_optional(crops.get(visit.first), ".0f"),
+            format_day(visit.day),
+            str(visit.clusters),
+            str(visit.sizes),
+            format_optional(visit.mean_mm, ".1f"),
+            format_optional(visit.fruit_per_tree, ".0f"),
         )
 
 
-def format_details(growth: GrowthReport) -> Iterator[str]:
+def format_details(summary: ForecastSummary) -> Iterator[str]:
     """Yield the counts behind the forecast, its assumptions, and every warning in full."""
-    yield from (*figure_lines(growth), "", *basis_lines(growth))
-    for line in (*assumption_lines(growth), *(f"! {format_warning(w)}" for w in growth.warnings)):
+    yield from (*summary.figure_lines, "", *summary.basis_lines)
+    for line in (*summary.assumption_lines, *(f"! {each.text}" for each in summary.warnings)):
         yield from ("", line)
 
 
 def list_answers(
-    growth: GrowthReport, given: Assumptions
+    summary: ForecastSummary, given: Assumptions
 ) -> tuple[str, dict[str, Assumptions | Subject]]:
     """Return a question, and for each answer the new assumptions or the Setup line to open.
 
     Without an open question, the answers include every other assumption that could be made.
     """
-    advice, plan = growth.recommendation, growth.recommendation.evidence.plan
-    if advice.question is not None:
-        question = advice.question.chosen.question
+    if (question := summary.advice.question) is not None:
         return QUESTIONS[question].question, {
             ANSWERS[each].capitalize(): given.with_answers(each)
             for each in question.answers.values()
         }
     answers: dict[str, Assumptions | Subject] = {}
-    if plan is None:
+    if summary.plan is None:
         answers["Enter the bloom count"] = Subject.BLOOM
-    elif plan.target_fruit is None:
+    elif summary.plan.target_fruit is None:
         answers["Enter the target"] = Subject.TARGET
     answers["Enter a spray"] = Subject.SPRAYS
-    for choice in advice.evidence.choices:
+    for choice in (each.choice for each in summary.assumptions):
         for other in choice.chosen.question.answers.values():
             if other is not choice.chosen:
                 answers[format_choice(Choice(other, (), choice.count))] = given.with_answers(other)
-    for visit in group_visits(growth.forecast.block)[:-1]:
-        if visit.first != growth.forecast.baseline.first:
-            label = f"Baseline: the visit on {format_day(visit.first)}"
-            answers[label] = replace(given, baseline=visit.first)
+    for visit in summary.visits[:-1]:
+        if visit.day != summary.baseline.first:
+            label = f"Baseline: the visit on {format_day(visit.day)}"
+            answers[label] = replace(given, baseline=visit.day)
     return "What do you want to enter or change?", answers
 
 
-def list_cluster_rows(growth: GrowthReport) -> Iterator[tuple[str, ...]]:
+def list_cluster_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
     """Yield each cluster's cells under `CLUSTER_HEADINGS`."""
-    for tag, fruitlets in growth.forecast.by_tag.items():
-        counts, tree = count_states(fruitlets), growth.forecast.block.tree_of.get(tag, "")
+    for cluster in summary.clusters:
+        counts = cluster.counts
         numbers = counts.initial, counts.persist, counts.abscise, counts.not_seen
-        yield str(tag), tree, *map(str, numbers)
+        yield str(cluster.tag_id), cluster.tree or "", *map(str, numbers)
 
 
 def format_match_row(match: UncertainMatch) -> tuple[str, ...]:

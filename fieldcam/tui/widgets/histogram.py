@@ -6,8 +6,7 @@ from collections import Counter
 from textual.content import Content
 from textual.widget import Widget
 
-from fieldcam.growth.forecast import Forecast
-from fieldcam.report.growth_text import JUDGED
+from fieldcam.report.summary import GrowthRates
 
 EIGHTHS = " ▁▂▃▄▅▆▇█"
 STEPS_MM_PER_DAY = (0.05, 0.1, 0.2, 0.25, 0.5, 1.0)
@@ -17,25 +16,23 @@ AXIS_CELLS, MIN_BAR_CELLS = 5, 2
 class RateHistogram(Widget):
     """Bars of fruitlets by growth rate, on either side of the cutoff."""
 
-    _forecast: Forecast | None = None
+    _rates: GrowthRates | None = None
 
-    def show(self, forecast: Forecast | None) -> None:
+    def show(self, rates: GrowthRates | None) -> None:
         """Display a forecast's rates, or nothing."""
-        self._forecast = forecast
+        self._rates = rates
         self.refresh()
 
     def render(self) -> Content:
         """Draw the bars as finely as the width allows, above an axis and a legend."""
-        (columns, rows), found = self.size, self._forecast
-        judged = [each for each in found.fruitlets if each.state in JUDGED] if found else []
-        rates = [each.rate_mm_per_day for each in judged if each.rate_mm_per_day is not None]
-        if found is None or found.reference is None or not rates or rows < 4:
+        columns, rows = self.size
+        rates = self._rates
+        if rates is None or not rates.judged or rows < 4:
             return Content()
-        cutoff, room = found.reference.cutoff_mm_per_day, columns - AXIS_CELLS - 3
+        cutoff = rates.reference.cutoff_mm_per_day
+        room = columns - AXIS_CELLS - 3
         for step in STEPS_MM_PER_DAY:
-            # Rounded, so that a rate exactly at the cutoff counts as abscising.
-            counts = Counter(math.ceil(round((rate - cutoff) / step, 6)) - 1 for rate in rates)
-            bins = range(min(*counts, -1), max(*counts, 0) + 1)
+            bins, counts = rates.count_bins(step)
             if len(bins) * (MIN_BAR_CELLS + 1) <= room:
                 break
         width, most = max(room // len(bins), 1), max(counts.values())
@@ -49,12 +46,11 @@ class RateHistogram(Widget):
         middle = f"cutoff {cutoff:.2f}"
         scale = f"{'':{AXIS_CELLS}}{ends[0]:{max(left - len(middle) // 2, 5)}}{middle} "
         scale += ends[1].rjust(len(axis) - len(scale))
-        slow = sum(counts[index] for index in range(bins.start, 0))
         legend = Content.assemble(
             (f"{'■':>{AXIS_CELLS + 1}} ", "$secondary"),
-            f"{slow} will drop    ",
+            f"{len(rates.dropping)} will drop    ",
             ("■ ", "$success"),
-            f"{len(rates) - slow} will set",
+            f"{len(rates.setting)} will set",
         )
         footer = Content.styled(axis, "$line"), Content.styled(scale, "$secondary"), legend
         return Content("\n").join([*lines, *footer])
