@@ -21,11 +21,12 @@ from fieldcam._util.paths import get_documents_folder
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.crop import CropPlan
 from fieldcam.journal.events import Added, Analyzed, SettingChanged, Sprayed
-from fieldcam.report.summary import WarningSummary
+from fieldcam.report.summary import ForecastSummary, WarningSummary
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import OpenVisit
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
+from fieldcam.tui.screens.growth_screen import ForecastScreen
 from fieldcam.tui.widgets.basic import Table
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.types import DataKind, Setting
@@ -106,6 +107,29 @@ def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
         assert driven.title == "Walk"
 
     drive(SMALL, script)
+
+
+def test_trees_are_shown_after_an_early_layout(
+    grown: Grown, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    show_growth = ForecastScreen.show_growth
+
+    def show_and_lay_out(
+        screen: ForecastScreen, growth: ForecastSummary | None, problem: str
+    ) -> None:
+        """Lay out the screen before its tables have measured their rows, as on a busy machine."""
+        show_growth(screen, growth, problem)
+        screen._refresh_layout()  # noqa: SLF001
+
+    monkeypatch.setattr(ForecastScreen, "show_growth", show_and_lay_out)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(grown.state)
+        await driven.press("g")
+        table = driven.app.screen.query_one("#by-tree", Table)
+        assert table.size.height == table.row_count + 1 > 1
+
+    drive(LARGE, script)
 
 
 def test_details_can_be_scrolled(grown: Grown, monkeypatch: pytest.MonkeyPatch) -> None:

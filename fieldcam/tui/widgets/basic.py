@@ -89,6 +89,15 @@ class Table(DataTable[Text], can_focus=False):
         """Recolor the cells whenever the theme changes."""
         self.app.theme_changed_signal.subscribe(self, lambda _: self._refill())
 
+    def watch_virtual_size(self) -> None:
+        """Ask for another layout if the table's height follows its rows.
+
+        A table measures its rows when it is idle. If a layout was already pending then, Textual
+        keeps the height that it cached before.
+        """
+        if self.styles.auto_dimensions:
+            self.call_later(self.refresh, layout=True)
+
     def fill(self, headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
         """Replace the content. Columns are aligned right, unless their heading begins with `<`."""
         if (content := (headings, list(rows))) != self._content:
