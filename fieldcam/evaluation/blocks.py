@@ -48,6 +48,8 @@ class Comparison:
     """The assumptions and warnings about the caliper sizes."""
     withheld: tuple[str, ...] = ()
     """A note for each statistic that is withheld for lack of data."""
+    photo_days: tuple[date, ...] = ()
+    """The visits that have accepted photos."""
 
 
 def read_caliper_table(
@@ -129,6 +131,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Co
             *explain_withheld_sizes(score_sizes(pairs)),
             *explain_unmatched_days(calipers.visits, days),
         ),
+        photo_days=tuple(days),
     )
 
 

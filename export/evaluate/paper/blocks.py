@@ -38,12 +38,11 @@ def evaluate_block(
     """
     compared = compare_block(season, table)
     calipers = compared.calipers
-    days = [v.day for v in season.visits.values() if v.accepted]
     photographed = frozenset(
         s.tag_id for v in season.visits.values() for s in v.scans if s.state.is_finished and s.views
     )
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
-    forecasts = _Forecasts(calipers, days, photographed & measured)
+    forecasts = _Forecasts(calipers, compared.photo_days, photographed & measured)
     predict = forecasts.predict_set_pct
     scores = [score_results(STORED_RESULTS, iter_named_clusters(season), calipers, predict)]
     if by_sgbm is not None:
