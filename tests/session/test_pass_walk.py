@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from itertools import count
+from itertools import count, product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -12,22 +12,23 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
+from support.commands import COMMANDS, Case
 from support.crews import describe
 from support.exchange import send_all
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import tag
 from support.factories.results import encoded
+from support.outcomes import Rows, read_counted, read_list
 from support.requests import SHOOT, START_PREVIEW, STOP_PREVIEW, Request, apply, ask, do, on
 from support.walks.grown import photograph
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, Revisited
 from support.walks.stepped import SteppedWalk
-from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, select, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
 
-from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.dataset.reprocess import activate_results, list_candidates
 from fieldcam.errors import StorageFullError
-from fieldcam.journal.events import BlockCreated, FruitletEvent
+from fieldcam.journal.events import BlockCreated, FruitletEvent, Moved
 from fieldcam.session import messages
 from fieldcam.session.actions.captures import retake
 from fieldcam.session.actions.fruitlets import (
@@ -45,8 +46,7 @@ from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.folder import DiskSpace
-from fieldcam.store.tables import update_tables
-from fieldcam.types import Action, Answer, EntryId, Presence, ScanState
+from fieldcam.types import Action, Answer, EntryId, ScanState
 from fieldcam.types.scans import (
     MAX_TURN_DEG,
     MAX_VIEWS,
@@ -303,6 +303,10 @@ TestWalker.settings = settings(max_examples=settings().max_examples // 3, statef
 
 Fact = tuple[int, Callable[[FruitletList], bool]]
 """A tag, and what its list must show because of a correction."""
+STEPS = st.tuples(
+    st.sampled_from(sorted(COMMANDS)), st.integers(0, 7), st.integers(0, 7), st.booleans()
+)
+"""A command's name, the indexes of two rows, and whether it is then undone."""
 
 
 class Corrector(Walker):
@@ -409,28 +413,60 @@ class Corrector(Walker):
             if key in [each.entry.id for each in statements]:  # It was not undone or replaced.
                 assert is_shown(season.load_list(tag_id, self.day))
 
+    @rule(steps=st.lists(STEPS, min_size=1, max_size=6))
+    def give_commands(self, steps: list[tuple[str, int, int, bool]]) -> None:
+        for each in steps:
+            self.give_command(*each)
+            self.check_screen_table_and_forecast_agree()
+
+    def give_command(self, name: str, row: int, other: int, is_undone: bool) -> None:
+        """Check that a command is refused or does what it says, and that undo takes it back."""
+        walk = self.walk
+        walk.send(STOP_PREVIEW)  # The end of a pass is a step of its own.
+        walk.expose()
+        if walk.state.tag_id is None:
+            walk.send(do(go_to, TAGS[0]))
+        self.corrections.clear()
+        case = Case(OpenVisit(self.store, walk.harness.visit), row, other)
+        request, check = COMMANDS[name](case)
+        before, entries = self.read_all(), case.before.season.entries
+        message = self.send_confirmed(request)
+        new = (each for each in case.visit.now.season.entries if each not in entries)
+        has_written = any(not isinstance(each.events[0], Moved) for each in new)
+        if message is None:
+            assert not has_written
+        else:
+            assert check(message), message
+        if has_written and is_undone:
+            assert self.send_confirmed(do(undo_last)) is not None
+            assert self.read_all() == before
+        walk.send(ask("set_preview", self.is_live))
+
+    def send_confirmed(self, request: Request) -> str | None:
+        """Send a request, answer yes if asked, and return its message or None if it is refused."""
+        known = len(self.walk.events)
+        self.walk.send(request)
+        for each in self.walk.events[known:]:
+            if isinstance(each, messages.ConfirmationRequested):
+                each.confirm()
+                self.walk.settle()
+        done = (each for each in self.walk.events[known:] if isinstance(each, messages.Done))
+        return next((each.message for each in done), None)
+
+    def read_all(self) -> list[tuple[Rows, Rows]]:
+        """Return each cluster's list, and its rows that count, on which all three places agree."""
+        visit = OpenVisit(self.store, self.walk.harness.visit)
+        return [(read_list(visit.now.load_list(each)), read_counted(visit, each)) for each in TAGS]
+
     @invariant()
     def check_screen_table_and_forecast_agree(self) -> None:
-        state, season = self.walk.state, self.walk.harness.made.season
-        if state.tag_id is None or not season.get_scan(state.tag_id, self.day).state.is_finished:
-            return
-        shown = state.fruitlets.fruitlets
-        update_tables(self.store)
-        sql = "SELECT number, state, diameter_mm, rate_mm_per_day FROM fruitlets"
-        sql += " WHERE tag = ? AND date = ?"
-        assert select(self.store, f"{sql} ORDER BY number", state.tag_id, str(self.day)) == [
-            (each.number, each.presence, each.diameter_mm, each.rate_mm_per_day) for each in shown
-        ]
-        record = build_record(season, load_clusters(season))
-        used = [
-            e.sightings[self.day]
-            for e in record.fruitlets
-            if e.tag_id == state.tag_id and self.day in e.sightings
-        ]
-        assert sum(each.presence is not Presence.FALLEN for each in used) == state.fruitlets.on_tree
-        assert sorted(e.diameter_mm for e in used if e.diameter_mm) == sorted(
-            e.diameter_mm for e in shown if e.diameter_mm
-        )
+        state, rows = self.walk.state, dict(zip(TAGS, self.read_all(), strict=True))
+        for stop in state.route.stops[: len(TAGS)]:
+            if stop.tag_id in rows:
+                listed, counted = rows[stop.tag_id]
+                assert counted == (listed if stop.state.is_finished else {})
+        if state.tag_id in rows:
+            assert read_list(state.fruitlets) == rows[state.tag_id][0]
 
     def teardown(self) -> None:
         """Check that both crews see the same once they have exchanged everything."""
@@ -445,3 +481,18 @@ class Corrector(Walker):
 
 TestCorrector = pytest.mark.integration(Corrector.TestCase)
 TestCorrector.settings = settings(max_examples=settings().max_examples // 2, stateful_step_count=30)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_each_command_does_what_it_says_and_can_be_undone(is_finished: bool) -> None:
+    """Random runs are short, so this makes sure that each command meets each row."""
+    machine = Corrector()
+    try:
+        if is_finished:
+            machine.walk.send(do(finish_scan))
+        for name, row in product(COMMANDS, range(6)):
+            machine.walk.send(do(go_to, TAGS[0]))
+            machine.give_command(name, row, row + 1, is_undone=True)
+    finally:
+        machine.teardown()

@@ -40,5 +40,8 @@ def read_counted(visit: OpenVisit, tag_id: int = 11) -> Rows:
     is_finished = now.season.get_scan(tag_id, now.day).state.is_finished
     rows = read_list(now.load_list(tag_id)) if is_finished else {}
     assert read_table(visit.store, tag_id, now.day) == rows
-    assert read_forecast_input(visit.store, now.season.block.id, tag_id, now.day) == rows
+    # A lost fruitlet that is taken to be a new one is in the forecast under that one's number.
+    twice = {each.number for each in now.load_list(tag_id).fruitlets if each.found_as is not None}
+    once = {number: row for number, row in rows.items() if number not in twice}
+    assert read_forecast_input(visit.store, now.season.block.id, tag_id, now.day) == once
     return rows

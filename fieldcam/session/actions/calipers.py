@@ -17,6 +17,7 @@ from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
 ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."
+NOT_YET = "The cluster stays skipped until its sheet is whole."
 CLOSED_MM = 0.1
 """Closed calipers read less than this."""
 
@@ -81,6 +82,8 @@ def enter_caliper(
     if [each for each in sheet.rows if each.is_open] == [row]:
         return f"{message} {_finish(visit, sheet.tag_id, stated)}"
     visit.store.append(*stated)
+    if scan.state is ScanState.SKIPPED:
+        return f"{message} {NOT_YET}"
     return f"{message} {ONLY_A_CHECK}" if is_by_camera and scan.is_calipered else message
 
 

@@ -46,6 +46,8 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
     listed = visit.now.season.load_list(tag_id, day)
     sized = f": {listed.count(Presence.SIZED)} of {format_count(listed.on_tree, 'fruitlet')} sized"
     message = f"{cluster_name(tag_id).capitalize()} is finished{sized if used else ''}."
+    if visit.now.season.get_scan(tag_id, day).state is ScanState.WAITING:
+        message = f"{cluster_name(tag_id).capitalize()} will count once its photo is analyzed."
     return Outcome(message, finished=tag_id if is_today else None)
 
 

@@ -1,0 +1,209 @@
+"""Every command of the operator, with a check of the effect that its message states."""
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+
+from fieldcam.journal.season import Scan
+from fieldcam.session.actions import calipers, captures, fruitlets, navigation, scans
+from fieldcam.session.actions.fruitlets import Pick
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import Answer, Flag, Presence, ScanState
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+from support.factories.results import made_fruitlet
+from support.outcomes import read_counted
+from support.requests import Request, do
+
+Checked = tuple[Request, Callable[[str], bool]]
+"""A request, and whether the store shows what its message says."""
+
+
+class Case:
+    """The current cluster before and after a command, and two of its rows to choose from."""
+
+    def __init__(self, visit: OpenVisit, row: int, other: int) -> None:
+        self.visit = visit
+        self.before = visit.now
+        self.tag_id = visit.require_tag()
+        self.old_scan = self.scan
+        self.old_list = self.listed
+        rows = self.listed.fruitlets or (ListedFruitlet(1, Presence.NOT_SEEN),)
+        self.row = rows[row % len(rows)]
+        self.other = rows[other % len(rows)]
+        self.pick = Pick.of(self.tag_id, self.before.day, self.row)
+        self.size_mm = 9.01 + row / 10
+
+    @property
+    def scan(self) -> Scan:
+        return self.visit.now.season.get_scan(self.tag_id, self.before.day)
+
+    @property
+    def listed(self) -> FruitletList:
+        return self.visit.now.load_list(self.tag_id)
+
+    @property
+    def new_row(self) -> ListedFruitlet:
+        found = self.listed.find(self.row.number)
+        assert found is not None
+        return found
+
+
+def skip(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        return case.scan.state is ScanState.SKIPPED and not read_counted(case.visit, case.tag_id)
+
+    return do(navigation.skip_cluster), check
+
+
+def retake(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        last = case.old_scan.captures[-1]
+        stated = re.match(r"Discarded (\d+)", message)
+        if stated and len(case.old_scan.kept) - len(case.scan.kept) != int(stated[1]):
+            return False
+        passes = {(each.entry.device, each.taken.pass_id or each.id) for each in case.scan.kept}
+        return (last.entry.device, last.taken.pass_id or last.id) not in passes
+
+    return do(captures.retake), check
+
+
+def start_again(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        return case.scan.state.is_due and not case.listed.count(Presence.SIZED, Presence.SEEN)
+
+    return do(captures.start_again), check
+
+
+def correct_tag(case: Case) -> Checked:
+    tag_id = 12 if case.tag_id == 11 else 11
+
+    def check(message: str) -> bool:
+        moved = {each.id for each in case.old_scan.captures} - {e.id for e in case.scan.captures}
+        kept = case.visit.now.season.get_scan(tag_id, case.before.day).kept
+        count = int(message.split()[0]) if message[0].isdigit() else 1
+        return len(moved) == count and moved <= {each.id for each in kept}
+
+    return do(captures.correct_tag, tag_id), check
+
+
+def switch_target(case: Case) -> Checked:
+    return do(captures.switch_target), lambda _: case.listed.numbers != case.old_list.numbers
+
+
+def point(case: Case) -> Checked:
+    if not case.old_scan.captures:
+        return finish(case)
+    found = made_fruitlet(0, (700.0 + 40 * case.row.number, 400.0), 7.0, flags=(Flag.MANUAL,))
+    found = replace(found, cluster=None)
+    photo = case.old_scan.captures[-1].id
+
+    def check(message: str) -> bool:
+        is_listed = any(
+            r.view == photo and r not in case.old_list.numbers for r in case.listed.numbers
+        )
+        return is_listed or len(case.listed.fruitlets) > len(case.old_list.fruitlets)
+
+    return do(captures.add_outline, photo, found, False), check
+
+
+def finish(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        return case.scan.state.is_finished == ("is finished" in message)
+
+    return do(scans.finish_scan), check
+
+
+def confirm_cluster(case: Case) -> Checked:
+    request = do(scans.confirm_cluster, case.tag_id, case.before.day)
+    return request, lambda _: case.listed.ambiguity is None
+
+
+def mark_fallen(case: Case) -> Checked:
+    request = do(fruitlets.mark_missing, case.pick, Answer.FALLEN)
+    return request, lambda _: case.new_row.presence is Presence.FALLEN
+
+
+def mark_still_there(case: Case) -> Checked:
+    request = do(fruitlets.mark_missing, case.pick, Answer.HIDDEN)
+    return request, lambda _: case.new_row.presence is Presence.SEEN
+
+
+def mark_king(case: Case) -> Checked:
+    return do(fruitlets.mark_king, case.pick), lambda _: "king" in case.new_row.marks
+
+
+def strike(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        is_gone = case.row.before is not None or case.listed.find(case.row.number) is None
+        return is_gone and case.listed.numbers.keys().isdisjoint(case.row.refs)
+
+    return do(fruitlets.strike, case.pick), check
+
+
+def match(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        if stated := re.match(r"Fruitlet (\d+) is now", message):
+            return case.listed.find(int(stated[1])) is None
+        numbers = case.listed.numbers
+        one, other = case.row, case.other
+        if not (other.before and one.refs):
+            one, other = other, one
+        return len({numbers[ref] for ref in (*one.refs, *(other.earlier_refs or other.refs))}) == 1
+
+    return do(fruitlets.match, case.pick, case.other.number), check
+
+
+def add_by_hand(case: Case) -> Checked:
+    new = Pick.of_new(case.before.season, case.tag_id, case.before.day, case.old_list)
+
+    def check(message: str) -> bool:
+        added = case.listed.find(new.number)
+        is_one_more = len(case.listed.fruitlets) == len(case.old_list.fruitlets) + 1
+        return is_one_more and added is not None and added.diameter_mm == case.size_mm
+
+    return do(fruitlets.add_by_hand, new, case.size_mm), check
+
+
+def enter_size(case: Case) -> Checked:
+    request = do(fruitlets.enter_size, case.pick, case.row.number, case.size_mm)
+    return request, lambda _: case.new_row.diameter_mm == case.size_mm
+
+
+def enter_caliper(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        if case.scan.state is ScanState.SKIPPED:
+            return calipers.NOT_YET in message
+        is_check = calipers.ONLY_A_CHECK in message
+        expected_mm = (case.new_row.camera_mm if is_check else None) or case.size_mm
+        return case.new_row.diameter_mm == expected_mm
+
+    return do(calipers.enter_caliper, case.size_mm, case.row.number), check
+
+
+def finish_calipers(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        is_check = calipers.ONLY_A_CHECK in message
+        return case.scan.state.is_finished and is_check == bool(case.listed.used)
+
+    return do(calipers.finish_calipers), check
+
+
+def fill_sheet(case: Case) -> Checked:
+    """Enter all rows but the chosen one beforehand, so that its size makes the sheet whole."""
+    case.visit.is_confirmed = True
+    for row in case.old_list.fruitlets:
+        if row is not case.row and case.visit.now.tag_id == case.tag_id:
+            case.visit.store.transact(calipers.enter_caliper, case.visit, 10.0, row.number)
+    case.visit.store.transact(case.visit.move_to, case.tag_id)
+    case.before = case.visit.now
+    return enter_caliper(case)
+
+
+COMMANDS = {
+    each.__name__: each
+    for each in (
+        *(skip, retake, start_again, correct_tag, switch_target, point, finish, confirm_cluster),
+        *(mark_fallen, mark_still_there, mark_king, strike, match, add_by_hand, enter_size),
+        *(enter_caliper, finish_calipers, fill_sheet),
+    )
+}
