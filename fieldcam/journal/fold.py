@@ -259,7 +259,18 @@ def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
     counting = (each for each in stored if each.entry in chosen or each.event.is_confirmed)
     numbered = sorted(counting, key=_by_order)
     scans = tuple(map(_drop_retracted, _separate_added(scans, numbered)))
-    return Cluster(tag_id, {scan.day: scan for scan in scans}, tuple(e.event for e in numbered))
+    numbers = tuple(each.event for each in numbered)
+    return Cluster(tag_id, {scan.day: scan for scan in _add_last_numbers(scans, numbers)}, numbers)
+
+
+def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered]) -> Iterator[Scan]:
+    """Yield the scans, each with the numbers of the last one that was finished with views."""
+    last = frozenset[int]()
+    for scan in scans:
+        yield replace(scan, last_numbers=last) if scan.facts.last(events.Missing) else scan
+        if scan.state.is_finished and (views := {each.id for each in scan.views}):
+            current = {(e.capture, e.at_px): e.number for e in numbers if e.capture in views}
+            last = frozenset(current.values())
 
 
 def _separate_added(

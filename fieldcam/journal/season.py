@@ -210,6 +210,8 @@ class Scan:
     captures: tuple[Capture, ...] = ()
     """Oldest first, including the rejected ones."""
     facts: Facts = Facts()
+    last_numbers: frozenset[int] = frozenset()
+    """The fruitlets that were last photographed, if this scan has answers about them."""
 
     @cached_property
     def state(self) -> ScanState:
@@ -219,13 +221,23 @@ class Scan:
             return ScanState.EXTENDED if self.is_analyzing or is_usable else ScanState.BY_CAMERA
         if is_usable:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
-        if self.is_calipered:
+        if self.is_calipered or self._is_all_answered():
             return ScanState.BY_CALIPERS
         if any(each.result is None for each in self.kept):
             return ScanState.WAITING
         if any(map(self._is_last_word, self.facts.select(events.Skipped))):
             return ScanState.SKIPPED
         return ScanState.DISCARDED if self.captures else ScanState.TODO
+
+    def _is_all_answered(self) -> bool:
+        """Return whether the operator accounted for each fruitlet instead of taking a photo.
+
+        Version 0.5.0 recorded no end for such a scan.
+        """
+        if self.kept or self.facts.last(events.Skipped) or not self.last_numbers:
+            return False
+        answered = {each.number for each in self.facts.all(events.Missing) if each.seen_at}
+        return self.last_numbers <= answered
 
     def _is_last_word(self, skip: Statement[events.Skipped]) -> bool:
         """Return whether every photo since a skip was undone."""

@@ -155,3 +155,19 @@ def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
         apply(other, do(skip_cluster))
         send_all(store, made.store)
     assert get_state(visit) is ScanState.BY_CAMERA and all(get_counted_sizes(visit))
+
+
+@pytest.mark.parametrize(("answers", "is_finished"), [(5, False), (6, True)])
+def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
+    made: StoredWalk, answers: int, is_finished: bool
+) -> None:
+    visit = go_back(made)
+    stored = {each.number: each for each in made.season.get_cluster(TAG_ID).numbers}
+    for number in range(1, answers + 1):
+        place = stored[number].capture, stored[number].at_px
+        answer = events.Missing(
+            visit.id, TAG_ID, number=number, seen_at=place, answer=Answer.FALLEN
+        )
+        made.store.append(answer)
+    assert get_state(visit).is_finished is is_finished
+    assert len(read_counted(visit)) == (6 if is_finished else 0)
