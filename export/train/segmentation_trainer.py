@@ -25,7 +25,7 @@ from export.models.mask_rcnn import FruitletMaskRCNN
 from export.train.optimizer import Muon
 from export.train.resume import append_line, handle_stop_signals, open_checkpoint, save_checkpoint
 from fieldcam._util.atomic import write_durably
-from fieldcam.cli.console import format_time_left
+from fieldcam._util.text import format_time_left
 from fieldcam.vision.backbone import Backbone
 
 DETECTOR_CROPS = CropSettings(size_px=352, min_scale=0.85, max_scale=1.35)

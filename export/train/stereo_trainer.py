@@ -23,12 +23,9 @@ from export.data.stereo.dataset import (
 from export.models.raft import RaftStereo
 from export.train.optimizer import freeze_batch_norms, update_average
 from export.train.resume import append_line, handle_stop_signals, warn_on_storage_error
-from export.train.stereo_loss import (
-    StereoLoss,
-    compute_stereo_loss,
-)
+from export.train.stereo_loss import StereoLoss, compute_stereo_loss
 from export.train.stereo_state import EMA_DECAY, TrainingState, load_network, save_network
-from fieldcam.cli.console import format_time_left
+from fieldcam._util.text import format_time_left
 
 SAVE_EVERY_S = 120.0
 REPORT_EVERY = 10

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 
 from fieldcam.errors import InputError
 
+MIN_ETA_S = 10.0
+"""A remaining time below this is not shown."""
 _NO_BREAK = "\N{NO-BREAK SPACE}"
 _THOUSANDS = re.compile(r"[1-9]\d{0,2}(,\d{3})+", re.ASCII)
 
@@ -103,3 +105,13 @@ def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:
     # Never wrap: scripts read one row per line.
     lines = Console(width=100_000).render_lines(table, pad=False)
     return ["".join(segment.text for segment in line).rstrip() for line in lines]
+
+
+def format_time_left(seconds: float) -> str:
+    """Format a remaining time as in ", 12 min left", or as an empty string if it is short."""
+    if seconds < MIN_ETA_S:
+        return ""
+    minutes = round(seconds / 60)
+    if minutes < 2:
+        return f", {seconds:.0f} s left"
+    return f", {minutes} min left" if minutes < 120 else f", {minutes / 60:.0f} h left"

@@ -9,13 +9,11 @@ from time import monotonic
 from typing import Any, TypeVar
 
 from fieldcam._util import system
-from fieldcam._util.text import format_count, sanitize
+from fieldcam._util.text import format_count, format_time_left, sanitize
 from fieldcam.errors import OutputError
 
 PROGRESS_LINES = 10
 """The number of progress lines printed when stderr is not a terminal."""
-MIN_ETA_S = 10.0
-"""A remaining time below this is not shown."""
 Item = TypeVar("Item")
 
 
@@ -164,13 +162,3 @@ def open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
             progress.refresh()
 
         yield draw_bar
-
-
-def format_time_left(seconds: float) -> str:
-    """Format a remaining time as in ", 12 min left", or as an empty string if it is short."""
-    if seconds < MIN_ETA_S:
-        return ""
-    minutes = round(seconds / 60)
-    if minutes < 2:
-        return f", {seconds:.0f} s left"
-    return f", {minutes} min left" if minutes < 120 else f", {minutes / 60:.0f} h left"

@@ -9,16 +9,11 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import pytest
-from support.recorded_pairs import (
-    WARNING,
-    FakeAnalyst,
-    ImmediateAnalyzer,
-    write_image,
-    write_pairs,
-)
+from support.recorded_pairs import WARNING, FakeAnalyst, ImmediateAnalyzer, write_image, write_pairs
 
+from fieldcam._util.text import format_time_left
 from fieldcam.cli import main
-from fieldcam.cli.console import format_time_left, show_progress
+from fieldcam.cli.console import show_progress
 from fieldcam.errors import ExitCode, StorageFullError
 from fieldcam.io.images import write_png
 from fieldcam.store.folder import DiskSpace
