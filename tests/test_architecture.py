@@ -51,7 +51,7 @@ def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
 
 
 def test_the_command_line_defers_heavy_imports() -> None:
-    parse = "from fieldcam.cli.main import build_parser; build_parser().format_help()"
+    parse = "from fieldcam.cli.reference import build_reference; build_reference()"
     assert not loaded_by(parse) & HEAVY
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 from dataclasses import replace
 from pathlib import Path
 from shutil import copyfile
@@ -24,8 +23,6 @@ if TYPE_CHECKING:
     from fieldcam.types import StereoPair
     from fieldcam.vision.segmentation import Segmenter
     from fieldcam.vision.stereo import StereoMatcher
-
-TAG_BLOCK_HELP = "a stored block whose tag size to use"
 
 
 def choose_season(store: StoreReader, wanted: str | None, visits: int = 0) -> StoredSeason:
@@ -129,6 +126,16 @@ def open_raft(models: Models) -> StereoMatcher:
     return RaftMatcher.from_model(models.stereo)
 
 
+def resolve_tag_size(given_mm: float | None, block: str | None, data: Path | None) -> float:
+    """Return the tag size in mm from `--tag-size-mm`, the named block or the default."""
+    if given_mm is not None:
+        return given_mm
+    if block is None:
+        return float(TAG_SIZE_MM)
+    with open_data(data) as store:
+        return store.choose_season(block).tag_size_mm
+
+
 def add_tag_size(parser: Parser) -> None:
     """Add `--tag-size-mm`."""
     parser.add_argument(
@@ -137,11 +144,3 @@ def add_tag_size(parser: Parser) -> None:
         metavar="MM",
         help=f"side of the tag's black square (default: the block's, or {TAG_SIZE_MM})",
     )
-
-
-def resolve_tag_size(arguments: argparse.Namespace) -> float:
-    """Return the tag size in mm from `--tag-size-mm`, the named block or the default."""
-    if arguments.tag_size_mm is not None or arguments.block is None:
-        return float(arguments.tag_size_mm or TAG_SIZE_MM)
-    with open_data(arguments.data) as store:
-        return store.choose_season(arguments.block).tag_size_mm

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import sys
 from contextlib import suppress
 from dataclasses import asdict
@@ -11,11 +10,12 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from fieldcam._util.command_line import Json, Switch
 from fieldcam._util.text import format_count, format_optional, format_table
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
 from fieldcam.cli.launcher import launch
+from fieldcam.cli.options import DataFolder
 from fieldcam.errors import DatabaseVersionError
 from fieldcam.store.folder import find_database, read_data_kind, resolve_data_path
 from fieldcam.types import DataKind, Presence
@@ -32,35 +32,35 @@ NO_SCREEN_NOTICE = (
 )
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `demo` command."""
-    demo = add_command(commands, "demo", "play a recorded walk of two visits", _run_demo)
-    demo.add_argument(
-        "--headless", action="store_true", help="print the sizes beside the true ones instead"
-    )
-    demo.add_argument(
-        "--season", action="store_true", help="skip the walk, and open its finished season"
-    )
-    demo.epilog = (
-        "The demo uses a separate data folder: the one given with --data, or FIELDCAM_DATA with"
-        " -demo appended, or else fieldcam-demo in the user's data folder."
-    )
-    add_json(demo)
+def play_demo(
+    *,
+    headless: Switch = False,
+    season: Switch = False,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Play a recorded walk of two visits.
 
+    The demo uses a separate data folder: the one given with `--data`, or FIELDCAM_DATA with
+    `-demo` appended, or else `fieldcam-demo` in the user's data folder.
 
-def _run_demo(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam demo` in the app if there is a terminal, and otherwise without a screen."""
-    is_interactive = not (arguments.headless or arguments.json) and is_terminal()
-    if arguments.season:
-        _run_season(arguments, is_interactive)
+    Args:
+        headless: Print the sizes beside the true ones instead.
+        season: Skip the walk, and open its finished season.
+    """
+    is_interactive = not (headless or as_json) and is_terminal()
+    if season:
+        _run_season(data, as_json, is_interactive)
     elif is_interactive:
         from fieldcam.demo.app import run_demo
 
-        load_verified_models(arguments.data)
-        path = _prepare_folder(arguments.data)
-        launch(partial(run_demo, path, resolve_data_path(arguments.data)))
+        load_verified_models(data)
+        path = _prepare_folder(data)
+        launch(partial(run_demo, path, resolve_data_path(data)))
     else:
-        _run_headless(arguments)
+        if sys.stdout.isatty() and not (headless or as_json):
+            emit(NO_SCREEN_NOTICE)
+        _run_headless(data, as_json)
 
 
 def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
@@ -77,23 +77,21 @@ def _prepare_folder(given: Path | None, suffix: str = "") -> Path:
     return path
 
 
-def _run_headless(arguments: argparse.Namespace) -> None:
+def _run_headless(data: Path | None, as_json: bool) -> None:
     """Walk both visits without the app, and print the sizes and the recommendation."""
     from fieldcam.dataset.forecast import forecast_block
     from fieldcam.demo.block import count_sample_clusters, create_block
     from fieldcam.demo.headless import walk_block
     from fieldcam.store.tables import open_with_tables
 
-    models, scans = load_verified_models(arguments.data), []
-    if sys.stdout.isatty() and not (arguments.headless or arguments.json):
-        emit(NO_SCREEN_NOTICE)
+    models, scans = load_verified_models(data), []
     narrate("Playing two recorded visits to three clusters …")
-    path = _prepare_folder(arguments.data)
+    path = _prepare_folder(data)
     with open_with_tables(path, DataKind.SIMULATED) as store:
         block = create_block(store)
-        for scan in walk_block(store, block, resolve_data_path(arguments.data)):
+        for scan in walk_block(store, block, resolve_data_path(data)):
             scans.append(asdict(scan) | {"date": scan.date.isoformat()})
-            if not arguments.json:
+            if not as_json:
                 emit("\n".join(_format_scan(scan)) + "\n")
         season = store.load_season(block)
     found, samples = forecast_block(season).advice, count_sample_clusters()
@@ -101,26 +99,26 @@ def _run_headless(arguments: argparse.Namespace) -> None:
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}
     basis = f"With {samples} more clusters, whose sizes are samples from a table:"
-    emit_either(arguments.json, document, (basis, advice, "", SIMULATED_NOTICE, models.notice))
+    emit_either(as_json, document, (basis, advice, "", SIMULATED_NOTICE, models.notice))
 
 
-def _run_season(arguments: argparse.Namespace, is_interactive: bool) -> None:
+def _run_season(data: Path | None, as_json: bool, is_interactive: bool) -> None:
     """Walk the demo once without a screen, and open the result in the app or name its folder."""
     from fieldcam.demo.headless import write_season
 
-    path = _prepare_folder(arguments.data, "-season")
-    load_verified_models(arguments.data)
+    path = _prepare_folder(data, "-season")
+    load_verified_models(data)
     if not find_database(path).exists():
         narrate("Measuring the two recorded visits, which takes up to a minute …")
-        write_season(path, resolve_data_path(arguments.data))
+        write_season(path, resolve_data_path(data))
     if is_interactive:
         from fieldcam.demo.app import run_demo
 
-        launch(partial(run_demo, path, resolve_data_path(arguments.data), is_season=True))
+        launch(partial(run_demo, path, resolve_data_path(data), is_season=True))
         return
     command = f"fieldcam --data {quote(str(path))} growth"
     line = f"The season is in {path}. For its forecast, run: {command}"
-    emit_either(arguments.json, {"simulated": True, "data": str(path)}, [line])
+    emit_either(as_json, {"simulated": True, "data": str(path)}, [line])
 
 
 def _format_scan(scan: ComparedScan) -> list[str]:

@@ -5,7 +5,6 @@ from functools import partial
 from pathlib import Path
 
 from fieldcam._util import system
-from fieldcam.cli.arguments import Parser
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import is_terminal
 from fieldcam.errors import FieldcamError, InputError
@@ -30,22 +29,20 @@ def launch(run_ui: Callable[[], None]) -> None:
     run_guarded(run_ui)
 
 
-def open_app(data: Path | None, parser: Parser) -> None:
+def open_app(data: Path | None, play_demo: Callable[[Path | None], None]) -> None:
     """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
     if not is_terminal():
         raise InputError(*NO_TERMINAL)
-    launch(partial(_run_app_or_demo, data, parser))
+    launch(partial(_run_app_or_demo, data, play_demo))
 
 
-def _run_app_or_demo(data: Path | None, parser: Parser) -> None:
+def _run_app_or_demo(data: Path | None, play_demo: Callable[[Path | None], None]) -> None:
     """Run the app, and then `fieldcam demo` if the user chose it."""
     from fieldcam.tui.launch import launch_app
 
     path = resolve_data_path(data)
     if launch_app(path, *_try_load_models(data)):
-        chosen = parser.parse_args(["demo"])
-        chosen.data = None if data is None else get_demo_path(path)
-        chosen.handler(chosen)
+        play_demo(None if data is None else get_demo_path(path))
 
 
 def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:

@@ -2,37 +2,27 @@
 
 from __future__ import annotations
 
-import argparse
 import math
-from functools import partial
+from collections.abc import Sequence
 from io import BytesIO
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
+
+from cyclopts import Parameter
 
 import fieldcam
+from fieldcam._util.command_line import (
+    Count,
+    Json,
+    PositiveCount,
+    Switch,
+    make_exclusive,
+    parse_with,
+)
 from fieldcam._util.text import format_count, format_optional, format_table
-from fieldcam.cli.arguments import (
-    Parser,
-    Subparsers,
-    add_block,
-    add_command,
-    add_json,
-    add_method,
-    add_networks,
-    add_stereo,
-    parse_count,
-    parse_positive_count,
-    parse_tag_id,
-)
-from fieldcam.cli.common import (
-    TAG_BLOCK_HELP,
-    add_tag_size,
-    load_verified_models,
-    open_raft,
-    open_segmenter,
-    resolve_tag_size,
-)
+from fieldcam.cli.common import load_verified_models, open_raft, open_segmenter, resolve_tag_size
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
+from fieldcam.cli.options import DataFolder, ModelFolder, Name, SizingMethod, Stereo, TagId, TagSize
 from fieldcam.errors import InputError
 from fieldcam.io.output import round_all, round_optional
 from fieldcam.types import (
@@ -42,6 +32,7 @@ from fieldcam.types import (
     FloatMap,
     Instance,
     Matcher,
+    Method,
     StereoPair,
     TagPose,
 )
@@ -54,61 +45,14 @@ PIXEL_DIGITS = 2
 """A hundredth of a pixel, which is finer than any measurement."""
 
 
-def register_size(commands: Subparsers[Parser]) -> None:
-    """Register the `size` command."""
-    size = add_command(commands, "size", "measure the fruitlets in one stereo pair", _run_size)
-    size.add_argument("left", type=Path, help="the left image, or a side-by-side frame")
-    size.add_argument("right", type=Path, nargs="?", help="the right image")
-    size.add_argument(
-        "--side-by-side",
-        action="store_true",
-        help="the one image holds both sides, as the camera sent it",
-    )
-    size.add_argument(
-        "--calibration",
-        type=Path,
-        required=True,
-        metavar="FILE",
-        help="the camera's calibration; see --rectify",
-    )
-    size.add_argument("--rectify", action="store_true", help="rectify the images first")
-    which = size.add_mutually_exclusive_group()
-    which.add_argument("--tag", type=parse_tag_id, metavar="ID", help="the expected tag")
-    which.add_argument(
-        "--without-tag",
-        action="store_true",
-        help="measure the cluster in the center, which has no tag",
-    )
-    add_tag_size(size)
-    add_block(size, TAG_BLOCK_HELP)
-    size.add_argument(
-        "--expect", type=parse_count, metavar="N", help="the number of fruitlets to expect"
-    )
-    add_method(size)
-    add_stereo(size)
-    add_networks(size)
-    size.add_argument(
-        "--whole-image", action="store_true", help="search the whole image, not only around the tag"
-    )
-    size.add_argument(
-        "--point",
-        type=partial(_parse_position, example="720,540"),
-        action="append",
-        default=[],
-        metavar="X,Y",
-        help="also measure the fruit at this pixel of the rectified left image; can be repeated",
-    )
-    size.add_argument(
-        "--span",
-        type=partial(_parse_position, example="700,540,735,545"),
-        action="append",
-        default=[],
-        metavar="X1,Y1,X2,Y2",
-        help="also measure the fruit whose two edges are at these pixels, from stereo depth alone;"
-        " can be repeated",
-    )
-    size.add_argument("--overlay", type=Path, metavar="PNG", help="write an image of the result")
-    add_json(size)
+def _parse_point(text: str) -> tuple[float, float]:
+    x, y = _parse_position(text, "720,540")
+    return x, y
+
+
+def _parse_span(text: str) -> tuple[float, float, float, float]:
+    x1, y1, x2, y2 = _parse_position(text, "700,540,735,545")
+    return x1, y1, x2, y2
 
 
 def _parse_position(text: str, example: str) -> tuple[float, ...]:
@@ -118,45 +62,89 @@ def _parse_position(text: str, example: str) -> tuple[float, ...]:
     except ValueError:
         numbers = ()
     if len(numbers) != len(example.split(",")) or not math.isfinite(sum(numbers)):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a pixel position such as {example}")
+        raise ValueError(f"{text!r} is not a pixel position such as {example}")
     return numbers
 
 
-def _run_size(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam size`: measure one stereo pair and print the verdict and sizes.
+Points = Annotated[Sequence[tuple[float, float]], parse_with(_parse_point, "X,Y", repeated=True)]
+Spans = Annotated[
+    Sequence[tuple[float, float, float, float]],
+    parse_with(_parse_span, "X1,Y1,X2,Y2", repeated=True),
+]
+TagBlock = Annotated[Name | None, Parameter(help="A stored block whose tag size to use.")]
+_WHICH_CLUSTER = make_exclusive()
 
-    An annotated image is also written if `--overlay` is given.
+
+def size(
+    left: Path,
+    right: Path | None = None,
+    /,
+    *,
+    calibration: Path,
+    side_by_side: Switch = False,
+    rectify: Switch = False,
+    tag: Annotated[TagId | None, _WHICH_CLUSTER] = None,
+    without_tag: Annotated[Switch, _WHICH_CLUSTER] = False,
+    tag_size_mm: TagSize = None,
+    block: TagBlock = None,
+    expect: Count | None = None,
+    method: SizingMethod = Method.DEFAULT,
+    stereo: Stereo = Matcher.RAFT,
+    models: ModelFolder = None,
+    whole_image: Switch = False,
+    point: Points = (),
+    span: Spans = (),
+    overlay: Path | None = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Measure the fruitlets in one stereo pair.
+
+    Args:
+        left: The left image, or a side-by-side frame.
+        right: The right image.
+        calibration: The camera's calibration; see `--rectify`.
+        side_by_side: The one image holds both sides, as the camera sent it.
+        rectify: Rectify the images first.
+        tag: The expected tag.
+        without_tag: Measure the cluster in the center, which has no tag.
+        expect: The number of fruitlets to expect.
+        whole_image: Search the whole image, not only around the tag.
+        point: Also measure the fruit at this pixel of the rectified left image. Can be repeated.
+        span: Also measure the fruit whose two edges are at these pixels, from stereo depth alone.
+            Can be repeated.
+        overlay: Write a PNG image of the result.
     """
     from fieldcam.io.images import check_png_target, write_png
 
-    if arguments.overlay is not None:
-        check_png_target(arguments.overlay)
+    if overlay is not None:
+        check_png_target(overlay)
     result = fieldcam.size(
-        arguments.left,
-        arguments.right,
-        arguments.calibration,
-        side_by_side=arguments.side_by_side,
-        rectify=arguments.rectify,
-        tag=arguments.tag,
-        untagged=arguments.without_tag,
-        expect=arguments.expect,
-        method=arguments.method,
-        stereo=arguments.stereo,
-        whole_image=arguments.whole_image,
-        points=arguments.point,
-        spans=arguments.span,
-        tag_size_mm=resolve_tag_size(arguments),
-        models=arguments.models,
-        data=arguments.data,
+        left,
+        right,
+        calibration,
+        side_by_side=side_by_side,
+        rectify=rectify,
+        tag=tag,
+        untagged=without_tag,
+        expect=expect,
+        method=method,
+        stereo=stereo,
+        whole_image=whole_image,
+        points=point,
+        spans=span,
+        tag_size_mm=resolve_tag_size(tag_size_mm, block, data),
+        models=models,
+        data=data,
     )
-    if arguments.overlay is not None:
-        write_png(arguments.overlay, result.overlay())
-    if arguments.json:
+    if overlay is not None:
+        write_png(overlay, result.overlay())
+    if as_json:
         narrate(result.disclaimer)
     at_points = zip(result.points_px, result.fruitlets_at_points, strict=True)
     refused = [f"No fruit was found at {x:g},{y:g}." for (x, y), each in at_points if each is None]
     lines = (*format_result(result.analysis), *refused, "", result.disclaimer)
-    emit_either(arguments.json, result.to_dict(), lines)
+    emit_either(as_json, result.to_dict(), lines)
 
 
 def format_result(result: AnalysisResult) -> list[str]:
@@ -192,46 +180,32 @@ def _format_fruitlet(fruitlet: Detection) -> list[str]:
     ]
 
 
-def register_stages(commands: Subparsers[Parser]) -> None:
-    """Register the `tags`, `segment` and `disparity` commands."""
-    tags = add_command(commands, "tags", "detect the AprilTags in an image", _run_tags)
-    tags.add_argument("image", type=Path, help="a PNG, JPEG, TIFF, PGM or PPM file")
-    tags.add_argument(
-        "--calibration", type=Path, metavar="FILE", help="a calibration, to compute their range"
-    )
-    add_tag_size(tags)
-    add_block(tags, TAG_BLOCK_HELP)
-    add_json(tags)
+def list_tags(
+    image: Path,
+    /,
+    *,
+    calibration: Path | None = None,
+    tag_size_mm: TagSize = None,
+    block: TagBlock = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Detect the AprilTags in an image.
 
-    segment = add_command(commands, "segment", "segment the fruitlets in an image", _run_segment)
-    segment.add_argument("image", type=Path, help="a PNG, JPEG, TIFF, PGM or PPM file")
-    add_json(segment)
-
-    disparity = add_command(
-        commands, "disparity", "compute the disparity of a rectified pair", _run_disparity
-    )
-    disparity.add_argument("left", type=Path, help="the rectified left image")
-    disparity.add_argument("right", type=Path, help="the rectified right image")
-    disparity.add_argument("out", type=Path, metavar="OUT.npy", help="float32, NaN where unknown")
-    add_stereo(disparity)
-    disparity.add_argument(
-        "--max-disparity", type=parse_positive_count, metavar="N", help="the search limit in pixels"
-    )
-    add_json(disparity)
-
-
-def _run_tags(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam tags`: print the AprilTags detected in an image."""
+    Args:
+        image: A PNG, JPEG, TIFF, PGM or PPM file.
+        calibration: A calibration, to compute their range.
+    """
     from fieldcam.io.images import read_image
     from fieldcam.vision.tags import detect_other_family, detect_tags
 
-    image = read_image(arguments.image)
-    calibration = _load_calibration(image, arguments.calibration)
-    tags = detect_tags(image, calibration, resolve_tag_size(arguments))
-    if arguments.json:
+    pixels = read_image(image)
+    camera = _load_calibration(pixels, calibration)
+    tags = detect_tags(pixels, camera, resolve_tag_size(tag_size_mm, block, data))
+    if as_json:
         emit_json({"tags": [_tag_to_dict(tag) for tag in tags]})
         return
-    other = "" if tags else detect_other_family(image)
+    other = "" if tags else detect_other_family(pixels)
     narrate(
         f"{format_count(len(tags), 'tag')} found."
         + (f" The image has a tag of the family {other}." if other else "")
@@ -245,14 +219,18 @@ def _run_tags(arguments: argparse.Namespace) -> None:
         emit(line)
 
 
-def _run_segment(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam segment`: print the fruitlets that the network finds in an image."""
+def segment(image: Path, /, *, as_json: Json = False, data: DataFolder = None) -> None:
+    """Segment the fruitlets in an image.
+
+    Args:
+        image: A PNG, JPEG, TIFF, PGM or PPM file.
+    """
     from fieldcam.io.images import read_image
 
-    models = load_verified_models(arguments.data)
-    instances = open_segmenter(models).segment(read_image(arguments.image)).instances
+    models = load_verified_models(data)
+    instances = open_segmenter(models).segment(read_image(image)).instances
     narrate(models.notice)
-    if arguments.json:
+    if as_json:
         emit_json({"instances": [_instance_to_dict(instance) for instance in instances]})
         return
     narrate(f"{format_count(len(instances), 'fruitlet')} found.")
@@ -265,36 +243,53 @@ def _run_segment(arguments: argparse.Namespace) -> None:
         emit(line)
 
 
-def _run_disparity(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam disparity`: compute and output a stereo pair's disparity map."""
+def compute_disparity(
+    left: Path,
+    right: Path,
+    out: Path,
+    /,
+    *,
+    stereo: Stereo = Matcher.RAFT,
+    max_disparity: PositiveCount | None = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Compute the disparity of a rectified pair.
+
+    Args:
+        left: The rectified left image.
+        right: The rectified right image.
+        out: The .npy file to write: float32, NaN where unknown.
+        max_disparity: The search limit in pixels.
+    """
     from fieldcam.io.images import read_pair
     from fieldcam.vision.stereo import default_max_disparity, match_whole
 
-    pair = StereoPair(*read_pair(arguments.left, arguments.right))
+    pair = StereoPair(*read_pair(left, right))
     width_px = pair.size_px[0]
-    bound = arguments.max_disparity or default_max_disparity(width_px)
+    bound = max_disparity or default_max_disparity(width_px)
     if bound > max(width_px, default_max_disparity(width_px)):
         raise InputError(f"--max-disparity {bound} exceeds the image width of {width_px} px.")
-    matcher = _open_matcher(arguments)
+    matcher = _open_matcher(stereo, data)
     disparity = match_whole(pair, matcher, bound).disparity_px
-    _save_disparity(arguments.out, disparity)
+    _save_disparity(out, disparity)
     known = _compute_known_fraction(disparity)
-    if arguments.json:
-        emit_json({"out": str(arguments.out), "max_disparity": bound, "known_fraction": known})
+    if as_json:
+        emit_json({"out": str(out), "max_disparity": bound, "known_fraction": known})
     else:
-        narrate(f"{arguments.out}: {known:.0%} of the pixels have a disparity of at most {bound}.")
+        narrate(f"{out}: {known:.0%} of the pixels have a disparity of at most {bound}.")
 
 
-def _open_matcher(arguments: argparse.Namespace) -> StereoMatcher:
+def _open_matcher(stereo: Matcher, data: Path | None) -> StereoMatcher:
     """Return the stereo matcher chosen by `--stereo`.
 
     For RAFT-Stereo, this verifies and loads the network and prints its notice to stderr.
     """
     from fieldcam.vision.stereo import SgbmMatcher
 
-    if arguments.stereo is Matcher.SGBM:
+    if stereo is Matcher.SGBM:
         return SgbmMatcher()
-    models = load_verified_models(arguments.data)
+    models = load_verified_models(data)
     narrate(models.notice)
     return open_raft(models)
 

@@ -1,11 +1,12 @@
-"""docs/reference/cli.md matches the argument parsers."""
+"""docs/reference/cli.md matches the commands."""
 
 import re
 from pathlib import Path
 
 import pytest
 
-from fieldcam.cli.main import build_parser, main
+from fieldcam.cli import main
+from fieldcam.cli.commands import COMMANDS, NAMES, build_commands
 from fieldcam.cli.reference import build_reference
 from fieldcam.errors import ExitCode
 
@@ -18,25 +19,31 @@ def test_page_matches_generated_reference() -> None:
 
 def test_page_lists_every_command_and_exit_status() -> None:
     page = build_reference()
-    for action in build_parser()._actions:
-        for name in action.choices or ():
-            assert f"## `fieldcam {name}" in page
+    for name in NAMES:
+        assert f"## fieldcam {name}\n" in page
     assert all(f"| {int(code)} | {code.meaning} |" in page for code in ExitCode)
 
 
 def test_options_with_their_values_and_choices() -> None:
     page = build_reference()
-    assert "| `--calibration FILE` | the camera's calibration; see --rectify |" in page
-    assert "| `--stereo raft/sgbm` |" in page
-    assert "%(" not in page
+    assert "* `--calibration PATH`: The camera's calibration; see `--rectify`." in page
+    assert re.search(r"`--stereo CHOICE`.*choices: raft, sgbm", page)
+
+
+def test_each_summary_is_the_first_line_of_the_docstring() -> None:
+    app = build_commands(show_all=True, described=NAMES)
+    for commands in COMMANDS.values():
+        for name, (_, summary) in commands.items():
+            assert app[name].help.splitlines()[0] == summary
 
 
 def test_help_is_short_and_says_how_to_list_every_command(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    parser, command = build_parser(), re.compile(r"^    (\S+)  +\S", re.MULTILINE)
-    (commands,) = (each.choices for each in parser._actions if isinstance(each.choices, dict))
-    assert len(command.findall(parser.format_help())) <= 10
-    assert "fieldcam --help-all" in parser.format_help()
+    command = re.compile(r"^│ ([a-z]\S+)  +\S", re.MULTILINE)
+    assert main(["--help"]) == 0
+    short = capsys.readouterr().out
+    assert command.findall(short) == [*COMMANDS["Everyone"], *COMMANDS["With a camera"]]
+    assert len(command.findall(short)) <= 10 and "--help-all" in short
     assert main(["--help-all"]) == 0
-    assert sorted(command.findall(capsys.readouterr().out)) == sorted(commands)
+    assert command.findall(capsys.readouterr().out) == list(NAMES)

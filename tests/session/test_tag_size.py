@@ -1,7 +1,6 @@
 """A block's tag size is set once and used everywhere that tags are detected."""
 
 import json
-from argparse import Namespace
 from collections.abc import Iterator
 from pathlib import Path
 from typing import cast
@@ -152,8 +151,7 @@ def test_size_command_uses_tag_size_of_block(
 ) -> None:
     walk = StoredWalk(store)
     store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, 30.0))
-    arguments = Namespace(tag_size_mm=entered_mm, block=block, data=store.folder.path)
-    assert resolve_tag_size(arguments) == counts_mm
+    assert resolve_tag_size(entered_mm, block, store.folder.path) == counts_mm
 
 
 def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:

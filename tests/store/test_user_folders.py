@@ -83,7 +83,7 @@ def test_invalid_user_folder_is_reported(monkeypatch: pytest.MonkeyPatch, kind: 
 @pytest.mark.parametrize("command", [["--data", "", "growth"], ["growth", "--data", ""]])
 def test_an_empty_name_is_not_the_current_folder(capsys: Capture, command: list[str]) -> None:
     assert main(command) == ExitCode.BAD_INPUT
-    assert "Argument --data: the folder name is empty" in capsys.readouterr().err
+    assert "Invalid value for --data: the folder name is empty" in capsys.readouterr().err
 
 
 @pytest.mark.usefixtures("homeless")

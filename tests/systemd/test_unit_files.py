@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from fieldcam._util.command_line import parse_command
 from fieldcam._util.systemd import (
     PROGRAM,
     UNITS,
@@ -15,7 +16,8 @@ from fieldcam._util.systemd import (
     install_units,
     load_unit_files,
 )
-from fieldcam.cli.main import build_parser, main
+from fieldcam.cli import main
+from fieldcam.cli.commands import build_commands
 from fieldcam.errors import ExitCode
 
 Capture = pytest.CaptureFixture[str]
@@ -79,7 +81,7 @@ def test_units_start_valid_commands() -> None:
     ]
     assert len(started) == 4
     for arguments in started:
-        assert build_parser().parse_args(arguments).handler is not None
+        assert callable(parse_command(build_commands(True, ()), arguments, data=None))
 
 
 def placings(capsys: Capture) -> dict[str, str]:
