@@ -9,7 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "growth": "growth.register",
     "export": "export.register",
     "sync": "sync.register",
     "office": "office.register",

@@ -12,7 +12,7 @@ from fieldcam.cli.console import emit
 
 COMMANDS = {
     "Everyone": {
-        "growth": ("bridge:growth", "Predict fruit set and recommend whether to thin again."),
+        "growth": ("growth:growth", "Predict fruit set and recommend whether to thin again."),
         "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
         "sync": ("bridge:sync", "Push captures to a remote, or pull from one."),
         "backup": (

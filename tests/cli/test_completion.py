@@ -25,6 +25,8 @@ printf '%s\\n' "${COMPREPLY[@]}"
     [
         ("fieldcam exp", {"export"}),
         ("fieldcam size --stereo ", {"raft", "sgbm"}),
+        ("fieldcam growth --calip", {"--calipers"}),
+        ("fieldcam growth --calipers ", {"script", r"north\ 1.csv"}),
         ("fieldcam --data ", {"script", r"north\ 1.csv"}),
         ("fieldcam --data x gro", {"growth"}),
         ("fieldcam nothing-like-it", {""}),
