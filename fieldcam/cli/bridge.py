@@ -9,10 +9,8 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "export": "export.register",
     "sync": "sync.register",
     "office": "office.register",
-    "block": "blocks.register",
     "backup": "maintenance.register_backup",
     "verify": "maintenance.register_verify",
     "recover": "maintenance.register_recover",

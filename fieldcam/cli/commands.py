@@ -19,7 +19,7 @@ COMMANDS = {
             "bridge:backup",
             "Copy all photos and records to a folder, and verify every file.",
         ),
-        "export": ("bridge:export", "Export stored data for other programs."),
+        "export": ("export:app", "Export stored data for other programs."),
         "doctor": ("bridge:doctor", "Check that this machine is ready for a walk."),
     },
     "With a camera": {
@@ -45,7 +45,7 @@ COMMANDS = {
         ),
     },
     "Data": {
-        "block": ("bridge:block", "List, rename, merge and split blocks."),
+        "block": ("blocks:app", "List, rename, merge and split blocks."),
         "import": (
             "bridge:import",
             "Store and analyze a video of a walk, or a folder of captures.",

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import create_group
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_block, add_command, add_group
 from fieldcam.cli.common import choose_season, open_data, warn_about_gaps
 from fieldcam.cli.console import narrate, show_progress
+from fieldcam.cli.options import DataFolder, Name
 from fieldcam.errors import FieldcamError, InputError
 
 if TYPE_CHECKING:
@@ -27,99 +29,90 @@ GEOJSON_REASON = "the map is written as GeoJSON"
 NOTHING_TO_EXPORT = "no accepted photo, so there is nothing to export"
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `export` commands."""
-    formats = add_group(commands, "export", "export stored data for other programs", "shape")
-    table = add_command(
-        formats, "csv", "export all results, with a row for each fruitlet in each photo", _run_csv
-    )
-    table.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
-    table.add_argument(
-        "--annotations",
-        type=Path,
-        metavar="CSV",
-        help="also write the annotations: notes, marks and corrections",
-    )
-    table.add_argument(
-        "--captures", type=Path, metavar="CSV", help="also write a table of all photos"
-    )
-    wide = add_command(
-        formats, "wide", "export a row for each fruitlet and a column for each visit", _run_wide
-    )
-    wide.add_argument("out", type=Path, metavar="OUT", help="the CSV file to write")
-    trees = add_command(
-        formats,
-        "geojson",
-        "export trees for a task map, with fruit set, sizes and verdict",
-        _run_geojson,
-    )
-    trees.add_argument("out", type=Path, metavar="OUT", help="the GeoJSON file to write")
-    coco = add_command(
-        formats, "coco", "export accepted photos with masks, for labeling", _run_coco
-    )
-    clouds = add_command(formats, "ply", "export accepted photos as colored point clouds", _run_ply)
-    for parser in (coco, clouds):
-        parser.add_argument("out", type=Path, metavar="OUT", help="the folder to create")
-    for parser in (table, coco, clouds):
-        add_block(parser, "a stored block (default: all)")
-    for parser in (wide, trees):
-        add_block(parser, "a stored block (default: the newest with two visits)")
+AnyBlock = Annotated[Name | None, Parameter(help="A stored block (default: all).")]
+OneBlock = Annotated[
+    Name | None, Parameter(help="A stored block (default: the newest with two visits).")
+]
+app = create_group("export", "Export stored data for other programs.")
 
 
-def _run_csv(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam export csv`: write the table of fruitlets in each photo.
+@app.command(name="csv")
+def export_csv(
+    out: Path,
+    /,
+    *,
+    annotations: Path | None = None,
+    captures: Path | None = None,
+    block: AnyBlock = None,
+    data: DataFolder = None,
+) -> None:
+    """Export all results, with a row for each fruitlet in each photo.
 
-    Tables of annotations and of captures are also written if requested.
+    Args:
+        out: The CSV file to write.
+        annotations: Also write the annotations as CSV: notes, marks and corrections.
+        captures: Also write a CSV table of all photos.
     """
     from fieldcam._util.atomic import check_new_targets, write_target
     from fieldcam.dataset import export
     from fieldcam.io.output import format_csv_table
 
-    targets = [arguments.out, arguments.annotations, arguments.captures]
+    targets = [out, annotations, captures]
     check_new_targets((each for each in targets if each is not None), ".csv", CSV_REASON)
     rows: list[Row] = []
-    annotations: list[Row] = []
-    captures: list[Row] = []
-    for season in _iter_seasons(arguments):
+    correction_rows: list[Row] = []
+    capture_rows: list[Row] = []
+    for season in _iter_seasons(block, data):
         warn_about_gaps(season)
         rows += export.iter_fruitlet_rows(season)
-        annotations += export.iter_correction_rows(season)
-        captures += export.iter_capture_rows(season)
+        correction_rows += export.iter_correction_rows(season)
+        capture_rows += export.iter_capture_rows(season)
     if not rows:
         raise InputError("No photos have been taken yet, so there is nothing to export.")
     columns = export.FRUITLET_COLUMNS, export.CORRECTION_COLUMNS, export.CAPTURE_COLUMNS
-    for target, names, written in zip(targets, columns, (rows, annotations, captures), strict=True):
+    tables = rows, correction_rows, capture_rows
+    for target, names, written in zip(targets, columns, tables, strict=True):
         if target is not None:
             write_target(target, format_csv_table(names, written).encode())
             narrate(f"Wrote {format_count(len(written), 'row')} to {target}.")
 
 
-def _run_wide(arguments: argparse.Namespace) -> None:
-    """Export a block's tracked fruitlet sizes as a CSV in the wide caliper table layout."""
+@app.command(name="wide")
+def export_wide(out: Path, /, *, block: OneBlock = None, data: DataFolder = None) -> None:
+    """Export a row for each fruitlet and a column for each visit.
+
+    Args:
+        out: The CSV file to write.
+    """
     from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.dataset.forecast import build_record, load_clusters
     from fieldcam.report.wide_table import format_wide_table
 
-    check_new_target(arguments.out, ".csv", CSV_REASON)
-    season = _load_measured_season(arguments)
+    check_new_target(out, ".csv", CSV_REASON)
+    season = _load_measured_season(block, data)
     record = build_record(season, load_clusters(season))
-    write_target(arguments.out, format_wide_table(record).encode())
+    write_target(out, format_wide_table(record).encode())
     narrate(
         f"Wrote {format_count(len(record.fruitlets), 'fruitlet')} of block {record.name} to"
-        f" {arguments.out}. Read it with `fieldcam growth --calipers {arguments.out}`."
+        f" {out}. Read it with `fieldcam growth --calipers {out}`."
     )
 
 
-def _run_geojson(arguments: argparse.Namespace) -> None:
-    """Export a block's per-tree forecasts as a GeoJSON map."""
+@app.command(name="geojson")
+def export_geojson(out: Path, /, *, block: OneBlock = None, data: DataFolder = None) -> None:
+    """Export trees for a task map, with fruit set, sizes and verdict.
+
+    Args:
+        out: The GeoJSON file to write.
+    """
     import json
 
     from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.dataset.forecast import forecast_block
     from fieldcam.report.documents.growth import task_map
 
-    check_new_target(arguments.out, ".geojson", GEOJSON_REASON)
-    found = forecast_block(_load_measured_season(arguments))
+    check_new_target(out, ".geojson", GEOJSON_REASON)
+    found = forecast_block(_load_measured_season(block, data))
     trees, name = found.trees, found.block_name
     unplaced = [tree.label for tree in trees if tree.location is None]
     if len(unplaced) == len(trees):
@@ -128,38 +121,48 @@ def _run_geojson(arguments: argparse.Namespace) -> None:
             "Photos get a position when a GPS receiver is plugged in.",
         )
     document = task_map(found.report.forecast, trees, found.simulated)
-    write_target(arguments.out, json.dumps(document, indent=1, allow_nan=False).encode())
+    write_target(out, json.dumps(document, indent=1, allow_nan=False).encode())
     placed = format_count(len(trees) - len(unplaced), "tree")
-    narrate(f"Wrote {placed} of block {name} to {arguments.out}.")
+    narrate(f"Wrote {placed} of block {name} to {out}.")
     if unplaced:
         narrate(f"Omitted trees without a known position: {', '.join(unplaced)}.")
 
 
-def _load_measured_season(arguments: argparse.Namespace) -> StoredSeason:
+def _load_measured_season(block: str | None, data: Path | None) -> StoredSeason:
     """Return the season that `fieldcam growth` would use, or raise InputError if it is empty."""
-    with open_data(arguments.data) as store:
-        season = choose_season(store, arguments.block, visits=2)
+    with open_data(data) as store:
+        season = choose_season(store, block, visits=2)
     if not any(visit.finished for visit in season.visits.values()):
         raise InputError(f"Block {season.block.label} has {NOTHING_TO_EXPORT}.")
     warn_about_gaps(season)
     return season
 
 
-def _run_coco(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam export coco`: write the photos and fruitlet masks as a COCO dataset."""
+@app.command(name="coco")
+def export_coco(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None) -> None:
+    """Export accepted photos with masks, for labeling.
+
+    Args:
+        out: The folder to create.
+    """
     from fieldcam.io.coco import coco_files
 
-    _write_folder(arguments, coco_files)
+    _write_folder(out, block, data, coco_files)
 
 
-def _run_ply(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam export ply`: write the captures as PLY point clouds to a folder."""
+@app.command(name="ply")
+def export_ply(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None) -> None:
+    """Export accepted photos as colored point clouds.
+
+    Args:
+        out: The folder to create.
+    """
     from fieldcam.io.ply import ply_files
 
-    _write_folder(arguments, ply_files)
+    _write_folder(out, block, data, ply_files)
 
 
-def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
+def _write_folder(out: Path, block: str | None, data: Path | None, files_of: FileBuilder) -> None:
     """Export the accepted captures to a new output folder, which appears atomically.
 
     `files_of` converts the captures to the files of the export format.
@@ -167,13 +170,13 @@ def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
     from fieldcam._util.atomic import atomic_folder, check_new_folder
     from fieldcam.dataset.export import list_accepted_captures
 
-    check_new_folder(arguments.out)
+    check_new_folder(out)
     skipped: list[str] = []
-    seasons = _iter_seasons(arguments)
+    seasons = _iter_seasons(block, data)
     captures = [(season, each) for season in seasons for each in list_accepted_captures(season)]
     if not captures:
         raise InputError(f"There is {NOTHING_TO_EXPORT}.")
-    with atomic_folder(arguments.out) as write:
+    with atomic_folder(out) as write:
         written = 0
         for file_name, content in files_of(_iter_captures(captures, skipped)):
             write(file_name, content)
@@ -184,7 +187,7 @@ def _write_folder(arguments: argparse.Namespace, files_of: FileBuilder) -> None:
             raise InputError("None of the accepted photos has depth data.")
     for each in skipped:
         narrate(f"Skipped {each}")
-    narrate(f"Wrote {format_count(written, 'file')} to {arguments.out}.")
+    narrate(f"Wrote {format_count(written, 'file')} to {out}.")
 
 
 def _iter_captures(
@@ -204,7 +207,6 @@ def _iter_captures(
             yield reviewed, left
 
 
-def _iter_seasons(arguments: argparse.Namespace) -> Iterator[StoredSeason]:
-    with open_data(arguments.data) as store:
-        name = arguments.block
-        yield from store.iter_seasons() if name is None else [store.choose_season(name)]
+def _iter_seasons(block: str | None, data: Path | None) -> Iterator[StoredSeason]:
+    with open_data(data) as store:
+        yield from store.iter_seasons() if block is None else [store.choose_season(block)]

@@ -24,6 +24,7 @@ printf '%s\\n' "${COMPREPLY[@]}"
     ("typed", "offered"),
     [
         ("fieldcam exp", {"export"}),
+        ("fieldcam export c", {"csv", "coco"}),
         ("fieldcam size --stereo ", {"raft", "sgbm"}),
         ("fieldcam growth --calip", {"--calipers"}),
         ("fieldcam growth --calipers ", {"script", r"north\ 1.csv"}),

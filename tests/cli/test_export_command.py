@@ -83,7 +83,7 @@ def test_existing_file_is_not_overwritten(capsys: Capture, field: Path, tmp_path
         (["export", "wide", "north.txt"], "north.txt must end in .csv"),
         (["export", "wide", "no/where.csv"], "the folder no does not exist"),
         (["export", "wide", "out.csv", "--block", "South"], 'There is no block "South"'),
-        (["export", "tall", "out.csv"], "invalid choice"),
+        (["export", "tall", "out.csv"], 'Unknown command "tall"'),
     ],
 )
 def test_bad_input_gives_one_line_error(
