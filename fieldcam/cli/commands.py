@@ -25,8 +25,8 @@ COMMANDS = {
     "With a camera": {
         "camera": ("bridge:camera", "Inspect and test cameras."),
         "calibrate": ("bridge:calibrate", "Calibrate the camera from images of a board."),
-        "tags-print": ("bridge:tags-print", "Write a PDF of numbered tags at true size."),
-        "route": ("bridge:route", "Manage the order in which a block is walked."),
+        "tags-print": ("print_tags:print_tags", "Write a PDF of numbered tags at true size."),
+        "route": ("imports:route_app", "Manage the order in which a block is walked."),
     },
     "Field": {
         "monitor": ("bridge:monitor", "Show a running walk in this terminal."),
@@ -47,7 +47,7 @@ COMMANDS = {
     "Data": {
         "block": ("blocks:app", "List, rename, merge and split blocks."),
         "import": (
-            "bridge:import",
+            "imports:import_captures",
             "Store and analyze a video of a walk, or a folder of captures.",
         ),
         "office": ("bridge:office", "Collect the data that several laptops sync."),

@@ -9,12 +9,10 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from fieldcam._util.atomic import to_storage_error
-from fieldcam.cli.arguments import Parser, make_plausible_parser
 from fieldcam.cli.console import narrate, show_progress
 from fieldcam.errors import ModelError
 from fieldcam.store.folder import find_data_path
-from fieldcam.types import TAG_SIZE_MM, Setting
-from fieldcam.types.plausibility import SETTING_RANGES
+from fieldcam.types import TAG_SIZE_MM
 from fieldcam.vision.model_registry import ModelFile, Models, find_models, verify_model
 
 if TYPE_CHECKING:
@@ -134,13 +132,3 @@ def resolve_tag_size(given_mm: float | None, block: str | None, data: Path | Non
         return float(TAG_SIZE_MM)
     with open_data(data) as store:
         return store.choose_season(block).tag_size_mm
-
-
-def add_tag_size(parser: Parser) -> None:
-    """Add `--tag-size-mm`."""
-    parser.add_argument(
-        "--tag-size-mm",
-        type=make_plausible_parser(SETTING_RANGES[Setting.TAG_SIZE_MM]),
-        metavar="MM",
-        help=f"side of the tag's black square (default: the block's, or {TAG_SIZE_MM})",
-    )

@@ -2,32 +2,26 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import date
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import Json, Switch, create_group
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import (
-    Parser,
-    Subparsers,
-    add_block,
-    add_command,
-    add_group,
-    add_json,
-    parse_day,
-)
-from fieldcam.cli.common import add_tag_size, load_verified_models
+from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_json, narrate, open_progress
+from fieldcam.cli.options import DataFolder, Day, Name, TagSize
 from fieldcam.errors import InputError
 from fieldcam.types import ReasonCode, Status
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.importer import ImportedScan, ImportOutcome
+    from fieldcam.dataset.importer import ImportedScan, ImportOptions, ImportOutcome
     from fieldcam.io.capture_folders import FolderProblem
     from fieldcam.store.store import Store
     from fieldcam.vision.model_registry import Models
@@ -42,64 +36,49 @@ DECIDE_HINT = (
 )
 
 
-def register_import(commands: Subparsers[Parser]) -> None:
-    """Register the `import` command."""
-    summary = "store and analyze a video of a walk, or a folder of captures"
-    parser = add_command(commands, "import", summary, _run_import)
-    parser.add_argument(
-        "source",
-        type=Path,
-        metavar="VIDEO|DIR",
-        help="a side-by-side video or a folder of captures",
-    )
-    whose = "the block to import into: one variety in one orchard in one season"
-    add_block(parser, whose, required=True)
-    add_video_options(parser)
-    parser.add_argument(
-        "--accept-confirm",
-        action="store_true",
-        help="also finish the scans that have a photo with the verdict CONFIRM",
-    )
-    add_tag_size(parser)
-    add_json(parser)
+def import_captures(
+    source: Path,
+    /,
+    *,
+    block: Name,
+    calibration: Path | None = None,
+    day: Annotated[Day | None, Parameter(name="--date")] = None,
+    accept_confirm: Switch = False,
+    tag_size_mm: TagSize = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Store and analyze a video of a walk, or a folder of captures.
 
+    Args:
+        source: A side-by-side video or a folder of captures.
+        block: The block to import into: one variety in one orchard in one season.
+        calibration: The calibration of the video's camera (default: the data folder's).
+        day: The day on which the video was recorded (default: the date stored in it).
+        accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
+    """
+    from fieldcam.dataset.importer import ImportOptions
 
-def add_video_options(parser: Parser) -> None:
-    """Add the options that describe a video."""
-    parser.add_argument(
-        "--calibration",
-        type=Path,
-        metavar="FILE",
-        help="the calibration of the video's camera (default: the data folder's)",
-    )
-    parser.add_argument(
-        "--date",
-        type=parse_day,
-        metavar="DAY",
-        help="the day on which the video was recorded (default: the date stored in it)",
-    )
-
-
-def _run_import(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam import`: store and analyze a video's or a folder's pairs, and summarize."""
-    is_video = arguments.source.is_file()
-    if not arguments.source.exists():
-        raise InputError(
-            f"{arguments.source} does not exist.", "Specify a video or a folder of captures."
-        )
-    if arguments.source.is_dir() and (arguments.calibration or arguments.date):
+    if not source.exists():
+        raise InputError(f"{source} does not exist.", "Specify a video or a folder of captures.")
+    if source.is_dir() and (calibration or day):
         raise InputError(
             "--calibration and --date are only for a video.",
             "A folder of captures holds its own calibration and dates.",
         )
-    arguments.folder = arguments.source.parent if is_video else arguments.source
-    found, models, results = (_import_video if is_video else _import_folder)(arguments)
+    options = ImportOptions(accept_confirm, tag_size_mm)
+    if source.is_file():
+        folder = source.parent
+        found, models, results = _import_video(source, calibration, day, block, options, data)
+    else:
+        folder = source
+        found, models, results = _import_folder(source, block, options, data)
     outcomes, scans = _split_results(results)
     problems = _collect_problems(found, outcomes)
     again, unsized = _list_unusable(scans, outcomes), _list_unsized(scans)
-    questions = [] if arguments.accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
+    questions = [] if accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
     counts = _count_outcomes(found, outcomes, scans)
-    if arguments.json:
+    if as_json:
         narrate(models.notice)
         listed = {
             "to_confirm": _to_entries(questions),
@@ -107,69 +86,71 @@ def _run_import(arguments: argparse.Namespace) -> None:
             "to_retake": _to_entries(again),
             "problems": _to_entries(problems),
         }
-        emit_json({"block": arguments.block, **counts, **listed})
+        emit_json({"block": block, **counts, **listed})
     else:
         lines = [
-            *_format_counts(arguments, counts),
-            *_format_section("Need a decision", arguments, questions),
+            *_format_counts(block, counts),
+            *_format_section("Need a decision", folder, questions),
         ]
         if questions:
             lines += ["", DECIDE_HINT]
-        lines += _format_section("Finished without a size for every fruitlet", arguments, unsized)
-        lines += _format_section("Need a retake", arguments, again)
-        lines += _format_section("Problems", arguments, problems)
+        lines += _format_section("Finished without a size for every fruitlet", folder, unsized)
+        lines += _format_section("Need a retake", folder, again)
+        lines += _format_section("Problems", folder, problems)
         emit("\n".join([*lines, "", models.notice]))
     if counts["skipped"] == counts["pairs"]:
-        raise InputError(f"None of the pairs in {arguments.source} could be imported.")
+        raise InputError(f"None of the pairs in {source} could be imported.")
 
 
-def _import_folder(arguments: argparse.Namespace) -> Imported:
+def _import_folder(folder: Path, block: str, options: ImportOptions, data: Path | None) -> Imported:
     """Import a folder into the block, with a progress bar over its pairs."""
-    from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
+    from fieldcam.dataset.importer import ImportOutcome, import_pairs
     from fieldcam.io.capture_folders import read_capture_folder
     from fieldcam.journal.events import BlockCreated
 
-    found, results = read_capture_folder(arguments.folder), []
-    models, done = load_verified_models(arguments.data), 0
-    options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
+    found, results = read_capture_folder(folder), []
+    models, done = load_verified_models(data), 0
     days = {capture.day for capture in found.captures}
-    with _open_block(arguments, days) as (store, analysis), open_progress("capture") as update:
-        for each in import_pairs(
-            store, BlockCreated(arguments.block), analysis, found.captures, options
-        ):
+    with _open_block(block, days, data) as (store, analysis), open_progress("capture") as update:
+        for each in import_pairs(store, BlockCreated(block), analysis, found.captures, options):
             results.append(each)
             done += isinstance(each, ImportOutcome)
             update(done, len(found.captures))
     return found.problems, models, results
 
 
-def _import_video(arguments: argparse.Namespace) -> Imported:
+def _import_video(
+    path: Path,
+    calibration: Path | None,
+    day: date | None,
+    block: str,
+    options: ImportOptions,
+    data: Path | None,
+) -> Imported:
     """Import a video into the block, with a progress bar over its duration."""
-    from fieldcam.dataset.importer import ImportOptions
     from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
     from fieldcam.io.capture_folders import FolderProblem
     from fieldcam.journal.events import BlockCreated
     from fieldcam.store.folder import resolve_data_path
 
-    data, block = resolve_data_path(arguments.data), BlockCreated(arguments.block)
-    video = check_video(arguments.source, arguments.calibration, arguments.date, data)
-    models, total_s = load_verified_models(arguments.data), int(video.info.duration_s or 0)
-    options = ImportOptions(arguments.accept_confirm, arguments.tag_size_mm)
+    created = BlockCreated(block)
+    video = check_video(path, calibration, day, resolve_data_path(data))
+    models, total_s = load_verified_models(data), int(video.info.duration_s or 0)
     narrate(f"Importing {video.path.name} as the visit of {video.day}.")
     with (
-        _open_block(arguments, {video.day}) as (store, analysis),
+        _open_block(block, {video.day}, data) as (store, analysis),
         open_progress("second") as update,
     ):
-        chooser = prepare_chooser(store, block, video, arguments.tag_size_mm)
+        chooser = prepare_chooser(store, created, video, options.tag_size_mm)
         # A video that was not closed properly does not state its duration.
         chooser.on_progress = lambda time_s: update(int(time_s), max(total_s, int(time_s), 1))
-        results = list(import_video(store, block, analysis, chooser, options))
+        results = list(import_video(store, created, analysis, chooser, options))
     return [FolderProblem(video.path, text) for text in chooser.list_problems()], models, results
 
 
 @contextmanager
 def _open_block(
-    arguments: argparse.Namespace, days: set[date]
+    block: str, days: set[date], data: Path | None
 ) -> Iterator[tuple[Store, Supervisor]]:
     """Open the data folder and start the analysis, for captures of these days."""
     from fieldcam.session.walk import start_analysis
@@ -178,12 +159,12 @@ def _open_block(
     from fieldcam.types import DataKind
     from fieldcam.types.state import WorkerConfig
 
-    path = resolve_data_path(arguments.data)
+    path = resolve_data_path(data)
     with (
         open_with_tables(path, DataKind.FIELD) as store,
         start_analysis(WorkerConfig(None, data=path), path) as analysis,
     ):
-        _check_dates(store, arguments.block, days)
+        _check_dates(store, block, days)
         yield store, analysis
 
 
@@ -290,10 +271,10 @@ def _count_outcomes(
     }
 
 
-def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Iterator[str]:
+def _format_counts(block: str, counts: dict[str, int]) -> Iterator[str]:
     """Yield summary lines with the numbers of pairs stored and analyzed, and of scans."""
     yield (
-        f"Block {arguments.block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
+        f"Block {block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
         f" added, {counts['known']} already stored, {counts['skipped']} skipped."
     )
     yield (
@@ -317,13 +298,11 @@ def _format_counts(arguments: argparse.Namespace, counts: dict[str, int]) -> Ite
         )
 
 
-def _format_section(
-    heading: str, arguments: argparse.Namespace, problems: Sequence[FolderProblem]
-) -> Iterator[str]:
+def _format_section(heading: str, folder: Path, problems: Sequence[FolderProblem]) -> Iterator[str]:
     """Yield a heading and one indented line per problem, or nothing if there are none."""
     if problems:
         yield f"\n{heading}:"
-        yield from (f"  {_format_problem(arguments.folder, problem)}" for problem in problems)
+        yield from (f"  {_format_problem(folder, problem)}" for problem in problems)
 
 
 def _format_problem(folder: Path, problem: FolderProblem) -> str:
@@ -331,25 +310,21 @@ def _format_problem(folder: Path, problem: FolderProblem) -> str:
     return text if str(relative) in text else f"{relative}: {text}"
 
 
-def register_route(commands: Subparsers[Parser]) -> None:
-    """Register the `route` command."""
-    actions = add_group(commands, "route", "manage the order in which a block is walked", "command")
-    parser = add_command(
-        actions, "import", "import a planned route from a table", _run_route_import
-    )
-    parser.add_argument(
-        "file", type=Path, help="a table with the columns tree and tag, in walking order"
-    )
-    add_block(parser, "the block, which is created if it is new", required=True)
-    parser.add_argument(
-        "--replace-trees",
-        action="store_true",
-        help="remove trees that are not on the route even if they have a bloom count or girth",
-    )
+route_app = create_group("route", "Manage the order in which a block is walked.")
 
 
-def _run_route_import(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam route import`: store a table's tree and tag order as a block's route."""
+@route_app.command(name="import")
+def import_planned_route(
+    file: Path, /, *, block: Name, replace_trees: Switch = False, data: DataFolder = None
+) -> None:
+    """Import a planned route from a table.
+
+    Args:
+        file: A table with the columns tree and tag, in walking order.
+        block: The block, which is created if it is new.
+        replace_trees: Remove trees that are not on the route even if they have a bloom count or
+            girth.
+    """
     from fieldcam.journal.events import BlockCreated
     from fieldcam.session.blocks import check_season, import_route
     from fieldcam.session.errors import SetupConfirmationError
@@ -358,15 +333,15 @@ def _run_route_import(arguments: argparse.Namespace) -> None:
     from fieldcam.store.store import open_store
     from fieldcam.types import DataKind
 
-    route = read_route(arguments.file)
-    with open_store(resolve_data_path(arguments.data), DataKind.FIELD) as store:
-        check_season(store, arguments.block, [date.today()])
-        block = store.ensure_block(BlockCreated(arguments.block))
+    route = read_route(file)
+    with open_store(resolve_data_path(data), DataKind.FIELD) as store:
+        check_season(store, block, [date.today()])
+        block_id = store.ensure_block(BlockCreated(block))
         try:
-            summary = import_route(store, block, route, confirmed=arguments.replace_trees)
+            summary = import_route(store, block_id, route, confirmed=replace_trees)
         except SetupConfirmationError as pending:
             raise InputError(
                 f"Nothing was imported. {pending}",
                 "Use the block's tree names in the route, or add --replace-trees.",
             ) from None
-        emit(f"Block {arguments.block}: {summary}")
+        emit(f"Block {block}: {summary}")
