@@ -9,8 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "sync": "sync.register",
-    "office": "office.register",
     "backup": "maintenance.register_backup",
     "verify": "maintenance.register_verify",
     "recover": "maintenance.register_recover",

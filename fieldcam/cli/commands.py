@@ -14,7 +14,7 @@ COMMANDS = {
     "Everyone": {
         "growth": ("growth:growth", "Predict fruit set and recommend whether to thin again."),
         "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
-        "sync": ("bridge:sync", "Push captures to a remote, or pull from one."),
+        "sync": ("sync:sync", "Push captures to a remote, or pull from one."),
         "backup": (
             "bridge:backup",
             "Copy all photos and records to a folder, and verify every file.",
@@ -50,7 +50,7 @@ COMMANDS = {
             "imports:import_captures",
             "Store and analyze a video of a walk, or a folder of captures.",
         ),
-        "office": ("bridge:office", "Collect the data that several laptops sync."),
+        "office": ("office:app", "Collect the data that several laptops sync."),
     },
     "Setup": {
         "models": ("bridge:models", "List, verify or replace the networks."),

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import argparse
 import shlex
 from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import Json, create_group
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group, add_json, parse_name
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
+from fieldcam.cli.options import DataFolder, Name
 from fieldcam.cli.sync import format_open_matters, format_pull_result, retire_fingerprint
 from fieldcam.errors import MissingExtraError
 
@@ -20,52 +22,37 @@ if TYPE_CHECKING:
     from fieldcam.sync.office import DeviceStatus
 
 
-def _register_ingest(actions: Subparsers[Parser]) -> None:
-    """Register the `office ingest`, `name`, `retire`, `status` and `resolve` commands."""
-    parser = add_command(
-        actions, "ingest", "import the data that the laptops have synced", _run_ingest
-    )
-    parser.add_argument("inbox", metavar="INBOX", help="the folder that the laptops sync to")
-    parser = add_command(actions, "name", "name a device and accept its data", _run_name)
-    parser.add_argument(
-        "device", metavar="FINGERPRINT", help="as `fieldcam sync --status` shows it on the laptop"
-    )
-    parser.add_argument("name", type=parse_name, metavar="NAME", help="such as Crew 2")
-    parser = add_command(actions, "retire", "stop trusting a lost laptop or office", _run_retire)
-    parser.add_argument("device", metavar="FINGERPRINT", help="as `office status` shows it")
-    parser = add_command(
-        actions, "status", "show what arrived, what is missing and what conflicts", _run_status
-    )
-    add_json(parser)
-    parser = add_command(actions, "resolve", "keep one side of a conflict", _run_resolve)
-    parser.add_argument("record", metavar="ID", help="the ID that `office status` shows for it")
+app = create_group("office", "Collect the data that several laptops sync.")
 
 
-def resolve_office_database(arguments: argparse.Namespace) -> Path:
+def resolve_office_database(data: Path | None) -> Path:
     """Return the path of the data folder's database, which need not exist yet."""
     from fieldcam.store.folder import find_database, resolve_data_path
 
-    return find_database(resolve_data_path(arguments.data))
+    return find_database(resolve_data_path(data))
 
 
-def _run_ingest(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office ingest`: load the laptops' synced data into the database."""
+@app.command
+def ingest(inbox: str, /, *, data: DataFolder = None) -> None:
+    """Import the data that the laptops have synced.
+
+    Args:
+        inbox: The folder that the laptops sync to.
+    """
     from fieldcam.store.tables import update_tables
     from fieldcam.sync.office import ingest_inbox, is_other_office, open_office
     from fieldcam.sync.remotes import normalize_existing_address, open_inbox
 
-    database, inbox = (
-        resolve_office_database(arguments),
-        open_inbox(normalize_existing_address(arguments.inbox)),
-    )
-    with open_office(database, inbox) as store:
-        if is_other_office(store, inbox):
+    database = resolve_office_database(data)
+    remote = open_inbox(normalize_existing_address(inbox))
+    with open_office(database, remote) as store:
+        if is_other_office(store, remote):
             narrate(
                 f"This inbox has receipts from another office, so {database} will act as a second"
                 " office. If it replaces that one, run `fieldcam office retire` with the old"
                 " fingerprint."
             )
-        found = ingest_inbox(store, inbox)
+        found = ingest_inbox(store, remote)
         for line in (*format_pull_result(found), *format_open_matters(store)):
             narrate(line)
         update_tables(store)
@@ -77,28 +64,42 @@ def _run_ingest(arguments: argparse.Namespace) -> None:
     _print_status(database, as_json=False)
 
 
-def _run_name(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office name`: name a device so that its data is ingested."""
+@app.command(name="name")
+def admit(fingerprint: str, name: Name, /, *, data: DataFolder = None) -> None:
+    """Name a device and accept its data.
+
+    Args:
+        fingerprint: As `fieldcam sync --status` shows it on the laptop.
+        name: Such as "Crew 2".
+    """
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
     from fieldcam.sync.office import name_device
 
-    with open_store(resolve_office_database(arguments).parent) as store:
-        device = name_device(store, arguments.device, arguments.name)
+    with open_store(resolve_office_database(data).parent) as store:
+        device = name_device(store, fingerprint, name)
     emit(
-        f"{format_fingerprint(device)} is now {arguments.name}. The next `fieldcam office ingest`"
+        f"{format_fingerprint(device)} is now {name}. The next `fieldcam office ingest`"
         " will include its data.\nOn that laptop, run once:\n"
         f"  fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
     )
 
 
-def _run_retire(arguments: argparse.Namespace) -> None:
-    retire_fingerprint(resolve_office_database(arguments).parent, arguments.device)
+@app.command
+def retire(fingerprint: str, /, *, data: DataFolder = None) -> None:
+    """Stop trusting a lost laptop or office.
+
+    Args:
+        fingerprint: As `office status` shows it.
+    """
+    retire_fingerprint(resolve_office_database(data).parent, fingerprint)
     narrate("The laptops that trust this office learn it from the receipts of the next ingest.")
 
 
-def _run_status(arguments: argparse.Namespace) -> None:
-    _print_status(resolve_office_database(arguments), as_json=arguments.json)
+@app.command(name="status")
+def show_status(*, as_json: Json = False, data: DataFolder = None) -> None:
+    """Show what arrived, what is missing and what conflicts."""
+    _print_status(resolve_office_database(data), as_json=as_json)
 
 
 def _print_status(path: Path, *, as_json: bool) -> None:
@@ -141,13 +142,18 @@ def _iter_conflicts(store: StoreReader) -> Iterator[dict[str, Any]]:
             yield {"block": season.block.label, "subject": conflict.subject, "claims": claims}
 
 
-def _run_resolve(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office resolve`: state one side of a conflict again, so that it counts."""
+@app.command
+def resolve(record: Annotated[str, Parameter(name="ID")], /, *, data: DataFolder = None) -> None:
+    """Keep one side of a conflict.
+
+    Args:
+        record: The ID that `office status` shows for it.
+    """
     from fieldcam.dataset.teamwork import resolve_conflict
     from fieldcam.store.tables import open_with_tables
 
-    with open_with_tables(resolve_office_database(arguments).parent) as store:
-        for conflict in resolve_conflict(store, arguments.record):
+    with open_with_tables(resolve_office_database(data).parent) as store:
+        for conflict in resolve_conflict(store, record):
             emit(f"Resolved the conflict about {conflict.subject}.")
 
 
@@ -193,50 +199,29 @@ def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
     return document
 
 
-def _register_authorize(actions: Subparsers[Parser]) -> None:
-    """Register the `office authorize` command."""
-    parser = add_command(
-        actions,
-        "authorize",
-        "print the authorized_keys line that gives a laptop access",
-        _run_authorize,
-    )
-    parser.add_argument(
-        "key", type=Path, metavar="KEY", help="the laptop's public key, such as id_ed25519.pub"
-    )
-    parser.add_argument(
-        "--inbox",
-        type=Path,
-        required=True,
-        metavar="DIR",
-        help="the only folder that the laptop may access",
-    )
+@app.command
+def authorize(key: Path, /, *, inbox: Path) -> None:
+    """Print the authorized_keys line that gives a laptop access.
 
-
-def _run_authorize(arguments: argparse.Namespace) -> None:
-    """Print the SSH authorized_keys line that lets a laptop sync to the inbox folder."""
+    Args:
+        key: The laptop's public key, such as id_ed25519.pub.
+        inbox: The only folder that the laptop may access.
+    """
     from fieldcam.sync.office import NO_OVERWRITE, build_authorized_line
 
-    emit(line := build_authorized_line(arguments.key, arguments.inbox))
+    emit(line := build_authorized_line(key, inbox))
     if NO_OVERWRITE not in line:
         narrate("With rsync older than 3.3, the key can overwrite files. Ingest would detect that.")
     narrate("Append this line to ~/.ssh/authorized_keys in the account that the laptops use.")
 
 
-def _register_mirror(actions: Subparsers[Parser]) -> None:
-    """Register the `office mirror` and `office datasette` commands."""
-    parser = add_command(actions, "mirror", "copy the SQL tables to PostgreSQL", _run_mirror)
-    parser.add_argument(
-        "address", metavar="ADDRESS", help="such as postgresql://fieldcam@server/orchard"
-    )
-    add_json(parser)
-    parser = add_command(
-        actions, "datasette", "print Datasette metadata for the database", _run_datasette
-    )
+@app.command
+def mirror(address: str, /, *, as_json: Json = False, data: DataFolder = None) -> None:
+    """Copy the SQL tables to PostgreSQL.
 
-
-def _run_mirror(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam office mirror`: copy the tables of the changed blocks to PostgreSQL."""
+    Args:
+        address: Such as `postgresql://fieldcam@server/orchard`.
+    """
     from fieldcam.store.store import open_store
 
     try:
@@ -244,10 +229,10 @@ def _run_mirror(arguments: argparse.Namespace) -> None:
     except ImportError as error:
         raise MissingExtraError.for_package("Mirroring", "psycopg[binary]") from error
     # Check this first, so that no other error can print a password.
-    server = describe_server(arguments.address)
-    with open_store(resolve_office_database(arguments).parent) as store:
-        found = update_mirror(store, arguments.address)
-    if arguments.json:
+    server = describe_server(address)
+    with open_store(resolve_office_database(data).parent) as store:
+        found = update_mirror(store, address)
+    if as_json:
         emit_json(asdict(found))
     else:
         updated = format_count(found.blocks, "block")
@@ -255,21 +240,14 @@ def _run_mirror(arguments: argparse.Namespace) -> None:
         narrate(f"The tables are in the schema {SCHEMA}: SET search_path TO {SCHEMA};")
 
 
-def _run_datasette(arguments: argparse.Namespace) -> None:
-    """Print the Datasette metadata for browsing the office database."""
+@app.command
+def datasette(*, data: DataFolder = None) -> None:
+    """Print Datasette metadata for the database."""
     from fieldcam.store.datasette import build_metadata
 
-    path = resolve_office_database(arguments)
+    path = resolve_office_database(data)
     emit(build_metadata(path.stem))
     narrate(
         f"Save this to a file such as questions.json, and run: datasette {path} --metadata"
         " questions.json"
     )
-
-
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `office` commands."""
-    actions = add_group(commands, "office", "collect the data that several laptops sync")
-    _register_ingest(actions)
-    _register_authorize(actions)
-    _register_mirror(actions)

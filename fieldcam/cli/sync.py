@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import argparse
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict
 from functools import cache, partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import Json, Switch, parse_with
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.console import confirm, emit, emit_json, is_interactive, narrate, show_updates
+from fieldcam.cli.options import DataFolder
 from fieldcam.errors import FieldcamError, InputError, RemoteError, RemoteUnreachableError
 
 if TYPE_CHECKING:
@@ -22,80 +24,65 @@ if TYPE_CHECKING:
     from fieldcam.types import EntryId
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `sync` command."""
-    about = "push captures to a remote, or pull from one"
-    parser = add_command(commands, "sync", about, _run_sync)
-    add_json(parser)
-    parser.add_argument(
-        "target",
-        nargs="?",
-        metavar="TARGET",
-        help="a folder, HOST:DIR over SSH, or s3://BUCKET/DIR (default: all known remotes)",
-    )
-    parser.add_argument(
-        "--status", action="store_true", help="show the sync status without syncing"
-    )
-    parser.add_argument(
-        "--pull",
-        action="store_true",
-        help=("pull the data that other laptops and the office pushed to the remote"),
-    )
-    parser.add_argument(
-        "--forget", action="store_true", help="stop syncing to TARGET; its files are kept"
-    )
-    parser.add_argument(
-        "--trust-office",
-        metavar="FINGERPRINT",
-        help="accept this office's receipts from now on; `office status` shows its fingerprint",
-    )
-    parser.add_argument(
-        "--retire",
-        metavar="FINGERPRINT",
-        help="accept no more receipts or data from this lost office or laptop",
-    )
-    parser.add_argument(
-        "--trust",
-        action="append",
-        default=[],
-        metavar="FINGERPRINT",
-        help="with --pull, accept this device's data without asking; can be repeated",
-    )
+Fingerprint = Annotated[str, Parameter(metavar="FINGERPRINT")]
 
 
-def _run_sync(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam sync`: push to or pull from a remote, forget one, or print the status."""
+def sync(
+    target: str | None = None,
+    /,
+    *,
+    status: Switch = False,
+    pull: Switch = False,
+    forget: Switch = False,
+    trust_office: Fingerprint | None = None,
+    retire: Fingerprint | None = None,
+    trust: Annotated[Sequence[str], parse_with(str, "FINGERPRINT", repeated=True)] = (),
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Push captures to a remote, or pull from one.
+
+    Args:
+        target: A folder, `HOST:DIR` over SSH, or `s3://BUCKET/DIR` (default: all known remotes).
+        status: Show the sync status without syncing.
+        pull: Pull the data that other laptops and the office pushed to the remote.
+        forget: Stop syncing to TARGET; its files are kept.
+        trust_office: Accept this office's receipts from now on; `office status` shows its
+            fingerprint.
+        retire: Accept no more receipts or data from this lost office or laptop.
+        trust: With `--pull`, accept this device's data without asking. Can be repeated.
+    """
     from fieldcam.store.folder import open_existing_folder, read_data_kind, resolve_data_path
     from fieldcam.store.signing import parse_fingerprint
+    from fieldcam.sync import state
     from fieldcam.sync.remotes import normalize_address, normalize_existing_address
-    from fieldcam.sync.state import trust_office
 
-    data = resolve_data_path(arguments.data)
+    data = resolve_data_path(data)
     exchange: Callable[[Path, str], None] = _push
     named = normalize_address
-    if arguments.pull:
-        confirmed = frozenset(map(parse_fingerprint, arguments.trust))
+    if pull:
+        confirmed = frozenset(map(parse_fingerprint, trust))
         exchange = partial(_pull, confirmed=confirmed)
         named = normalize_existing_address
-    elif arguments.trust:
+    elif trust:
         raise InputError("--trust needs --pull.", "To trust an office, use --trust-office.")
-    if arguments.trust_office is not None:
-        trust_office(open_existing_folder(data).path, parse_fingerprint(arguments.trust_office))
-    if arguments.retire is not None:
-        retire_fingerprint(data, arguments.retire)
-    if arguments.forget:
-        _forget(data, arguments.target)
-    elif arguments.target is not None and not arguments.status:
-        exchange(data, named(arguments.target))
-    elif not arguments.status:
+    if trust_office is not None:
+        state.trust_office(open_existing_folder(data).path, parse_fingerprint(trust_office))
+    if retire is not None:
+        retire_fingerprint(data, retire)
+    if forget:
+        _forget(data, target)
+    elif target is not None and not status:
+        exchange(data, named(target))
+    elif not status:
         _sync_all(exchange, data)
-    if arguments.target is None and not arguments.status and read_data_kind(data) is None:
+    if target is None and not status and read_data_kind(data) is None:
         return  # A timer may run before the first walk.
-    status = _load_status(data)
-    if arguments.json:
-        emit_json(_status_to_dict(status))
+    found = _load_status(data)
+    if as_json:
+        emit_json(_status_to_dict(found))
     else:
-        emit("\n".join(format_status(status)))
+        emit("\n".join(format_status(found)))
 
 
 def retire_fingerprint(data: Path, fingerprint: str) -> None:
