@@ -9,10 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "backup": "maintenance.register_backup",
-    "verify": "maintenance.register_verify",
-    "recover": "maintenance.register_recover",
-    "reprocess": "reprocess.register",
     "calibrate": "calibrate.register",
     "check-accuracy": "check_accuracy.register",
     "camera": "camera.commands.register",

@@ -16,7 +16,7 @@ COMMANDS = {
         "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
         "sync": ("sync:sync", "Push captures to a remote, or pull from one."),
         "backup": (
-            "bridge:backup",
+            "maintenance:backup",
             "Copy all photos and records to a folder, and verify every file.",
         ),
         "export": ("export:app", "Export stored data for other programs."),
@@ -40,7 +40,7 @@ COMMANDS = {
         "size": ("size:size", "Measure the fruitlets in one stereo pair."),
         "evaluate": ("bridge:evaluate", "Compare the camera's sizes with calipers."),
         "reprocess": (
-            "bridge:reprocess",
+            "reprocess:reprocess",
             "Reanalyze stored photos with other networks or settings.",
         ),
     },
@@ -59,11 +59,11 @@ COMMANDS = {
     },
     "Diagnostics": {
         "verify": (
-            "bridge:verify",
+            "maintenance:verify",
             "Check all stored files, records and results without changing them.",
         ),
         "recover": (
-            "bridge:recover",
+            "maintenance:recover",
             "Repair the data folder: its database, its log and corrupted results.",
         ),
         "tags": ("size:list_tags", "Detect the AprilTags in an image."),

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from fieldcam._util.command_line import Json, Switch
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.console import (
     confirm,
     emit,
@@ -19,6 +18,7 @@ from fieldcam.cli.console import (
     show_progress,
     show_updates,
 )
+from fieldcam.cli.options import DataFolder
 from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputError, StorageError
 from fieldcam.store.folder import check_not_remote, is_remote
 
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from fieldcam.dataset.backlog import BacklogOutcome
     from fieldcam.store.recovery import VerifyReport
 
-VERIFY_SUMMARY = "check all stored files, records and results without changing them"
 REPAIR_HINT = (
     "Run `fieldcam recover` to repair the log and the database. Restore other files from a copy"
     " of this data folder."
@@ -34,31 +33,23 @@ REPAIR_HINT = (
 BACKUP_HINT = "Run `fieldcam backup` to this folder again, on the machine that has the data."
 MAX_SHOWN = 10
 """The number of problem lines shown before asking for confirmation."""
-BACKUP_SUMMARY = "copy all photos and records to a folder, and verify every file"
 
 
-def register_verify(commands: Subparsers[Parser]) -> None:
-    """Register the `verify` command."""
-    parser = add_command(commands, "verify", VERIFY_SUMMARY, _run_verify)
-    parser.add_argument(
-        "folder",
-        type=Path,
-        nargs="?",
-        metavar="FOLDER",
-        help="a data folder or a backup (default: the data folder)",
-    )
-    add_json(parser)
+def verify(
+    folder: Path | None = None, /, *, as_json: Json = False, data: DataFolder = None
+) -> None:
+    """Check all stored files, records and results without changing them.
 
-
-def _run_verify(arguments: argparse.Namespace) -> None:
-    """Verify the data folder, exiting with an error status if it is damaged."""
+    Args:
+        folder: A data folder or a backup (default: the data folder).
+    """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.sync.pull import record_suspects
 
-    path = resolve_data_path(arguments.folder or arguments.data)
+    path = resolve_data_path(folder or data)
     found = _verify_with_progress(path)
     record_suspects(path, found.problems)
-    emit_either(arguments.json, _verification_to_dict(found), _format_verification(found))
+    emit_either(as_json, _verification_to_dict(found), _format_verification(found))
     if not found.is_ok:
         hint = BACKUP_HINT if is_remote(path) else REPAIR_HINT
         raise CorruptDatabaseError(f"Verification of {path} failed.", hint)
@@ -77,8 +68,8 @@ def _verify_with_progress(path: Path) -> VerifyReport:
     from fieldcam.store.recovery import verify_folder
     from fieldcam.sync.backup import verify_backup
 
-    verify = verify_backup if is_remote(path) else verify_folder
-    return verify(path, lambda files: show_progress(files, len(files), "file"))
+    check = verify_backup if is_remote(path) else verify_folder
+    return check(path, lambda files: show_progress(files, len(files), "file"))
 
 
 def _format_verification(found: VerifyReport) -> Iterator[str]:
@@ -107,31 +98,25 @@ def _verification_to_dict(found: VerifyReport) -> dict[str, object]:
     }
 
 
-def register_recover(commands: Subparsers[Parser]) -> None:
-    """Register the `recover` command."""
-    summary = "repair the data folder: its database, its log and corrupted results"
-    parser = add_command(commands, "recover", summary, _run_recover)
-    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    add_json(parser)
+def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = None) -> None:
+    """Repair the data folder: its database, its log and corrupted results.
 
-
-def _run_recover(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam recover`: repair the data folder and analyze unanalyzed captures.
-
-    Without `--yes`, it asks for confirmation first.
+    Args:
+        yes: Do not ask for confirmation.
     """
+    from fieldcam.store import recovery
     from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.recovery import recover
 
-    path = resolve_data_path(arguments.data)
+    path = resolve_data_path(data)
     check_not_remote(path)
-    if not arguments.yes and not _confirm_recovery(path):
+    if not yes and not _confirm_recovery(path):
         return
     narrate(f"Checking all files and records in {path}.")
-    messages, outcomes = recover(path), _analyze_pending(path)
+    messages = recovery.recover(path)
+    outcomes = _analyze_pending(path)
     failed = sum(bool(each.problem) for each in outcomes)
     document = {"messages": messages, "read": len(outcomes) - failed, "unread": failed}
-    emit_either(arguments.json, document, [*messages, *_format_analyzed(outcomes)])
+    emit_either(as_json, document, [*messages, *_format_analyzed(outcomes)])
 
 
 def _confirm_recovery(path: Path) -> bool:
@@ -180,14 +165,12 @@ def _format_analyzed(outcomes: Sequence[BacklogOutcome]) -> Iterator[str]:
         yield f"Not analyzed: {format_count(which, 'photo')}. {problem}"
 
 
-def register_backup(commands: Subparsers[Parser]) -> None:
-    """Register the `backup` command."""
-    parser = add_command(commands, "backup", BACKUP_SUMMARY, _run_backup)
-    parser.add_argument("folder", metavar="FOLDER", help="a folder on another disk or a USB drive")
+def backup(folder: str, /, *, data: DataFolder = None) -> None:
+    """Copy all photos and records to a folder, and verify every file.
 
-
-def _run_backup(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam backup`: copy the data folder's records and images to a folder."""
+    Args:
+        folder: A folder on another disk or a USB drive.
+    """
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.store.store import open_store
@@ -195,7 +178,8 @@ def _run_backup(arguments: argparse.Namespace) -> None:
     from fieldcam.sync.remotes import is_on_same_disk, normalize_address, open_remote
     from fieldcam.sync.transport import FolderTransport
 
-    data, target = resolve_data_path(arguments.data), normalize_address(arguments.folder)
+    data = resolve_data_path(data)
+    target = normalize_address(folder)
     if not isinstance(open_remote(target), FolderTransport):
         raise InputError(
             f"{target} is not a folder.", f"Use `fieldcam sync {target}` for this kind of remote."

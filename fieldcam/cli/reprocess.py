@@ -2,30 +2,18 @@
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager
 from dataclasses import dataclass
-from pathlib import Path
 from statistics import mean
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 from fieldcam._util import system
+from fieldcam._util.command_line import Json, PositiveCount, Switch, make_exclusive
 from fieldcam._util.text import format_count, format_optional, format_table
-from fieldcam.cli.arguments import (
-    Parser,
-    Subparsers,
-    add_command,
-    add_json,
-    add_method,
-    add_networks,
-    add_stereo,
-    parse_name,
-    parse_positive_count,
-)
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_json, narrate, show_analysis_progress
-from fieldcam.types import Settings, Status
+from fieldcam.cli.options import DataFolder, ModelFolder, Name, SizingMethod, Stereo
+from fieldcam.types import Matcher, Method, Settings, Status
 
 if TYPE_CHECKING:
     from fieldcam.dataset.reprocess import (
@@ -37,7 +25,6 @@ if TYPE_CHECKING:
     )
     from fieldcam.store.store import Store
     from fieldcam.types.state import WorkerConfig
-    from fieldcam.worker.batch import Pool
 
 OPERATOR = "reprocess"
 INACTIVE_MESSAGE = (
@@ -54,42 +41,8 @@ REVERTED_MESSAGE = "The original results from walks and imports are active again
 ALREADY_ORIGINAL_MESSAGE = "The original results from walks and imports are already active."
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `reprocess` command."""
-    parser = add_command(
-        commands,
-        "reprocess",
-        "reanalyze stored photos with other networks or settings",
-        _run_reprocess,
-    )
-    parser.add_argument(
-        "--block", type=parse_name, metavar="NAME", help="a stored block (default: all)"
-    )
-    add_networks(parser)
-    add_method(parser)
-    add_stereo(parser)
-    which = parser.add_mutually_exclusive_group()
-    which.add_argument(
-        "--use",
-        action="store_true",
-        help="activate the new results for growth and all screens; otherwise they are only stored",
-    )
-    which.add_argument(
-        "--back",
-        action="store_true",
-        help="reactivate the original results without analyzing anything",
-    )
-    where = parser.add_mutually_exclusive_group()
-    where.add_argument(
-        "--workers",
-        type=parse_positive_count,
-        metavar="N",
-        help="the number of local processes (default: one per core)",
-    )
-    where.add_argument(
-        "--scheduler", metavar="ADDRESS", help="a Dask scheduler, such as tcp://office:8786"
-    )
-    add_json(parser)
+_WHICH_RESULTS = make_exclusive()
+_WHERE = make_exclusive()
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,17 +62,49 @@ class _RunSummary:
     """None if the new results were not activated."""
 
 
-def _run_reprocess(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam reprocess`: reanalyze stored photos, or undo that with `--back`."""
+def reprocess(
+    *,
+    block: Name | None = None,
+    models: ModelFolder = None,
+    method: SizingMethod = Method.DEFAULT,
+    stereo: Stereo = Matcher.RAFT,
+    use: Annotated[Switch, _WHICH_RESULTS] = False,
+    back: Annotated[Switch, _WHICH_RESULTS] = False,
+    workers: Annotated[PositiveCount | None, _WHERE] = None,
+    scheduler: Annotated[str | None, _WHERE] = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Reanalyze stored photos with other networks or settings.
+
+    Args:
+        block: A stored block (default: all).
+        use: Activate the new results for growth and all screens; otherwise they are only stored.
+        back: Reactivate the original results without analyzing anything.
+        workers: The number of local processes (default: one per core).
+        scheduler: The address of a Dask scheduler, such as `tcp://office:8786`.
+    """
+    from fieldcam.dataset.reprocess import AnalysisConfig
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.tables import open_with_tables
+    from fieldcam.types.state import WorkerConfig
 
-    with open_with_tables(resolve_data_path(arguments.data)) as store:
+    with open_with_tables(resolve_data_path(data)) as store:
         store.operator = OPERATOR
-        if arguments.back:
-            _revert(arguments, store)
+        if back:
+            _revert(store, block, as_json)
+            return
+        networks = load_verified_models(data, models)
+        config = AnalysisConfig(networks.hashes, Settings(method, stereo))
+        setup = WorkerConfig(None, config.settings, store.folder.path, models)
+        pending = [each for each in _list_candidates(store, block, config) if each.made is None]
+        outcomes = _analyze(store, pending, setup, workers, scheduler)
+        done = _finish_run(store, _list_candidates(store, block, config), outcomes, use)
+        if as_json:
+            narrate(networks.notice)
+            emit_json(_summary_to_dict(done))
         else:
-            _reanalyze(arguments, store)
+            emit("\n".join([*_format_summary(done), "", networks.notice]))
 
 
 def _list_candidates(
@@ -130,12 +115,12 @@ def _list_candidates(
     return list_candidates([store.choose_season(block)] if block else store.iter_seasons(), config)
 
 
-def _revert(arguments: argparse.Namespace, store: Store) -> None:
+def _revert(store: Store, block: str | None, as_json: bool) -> None:
     """Make each capture's original analysis result active again and print what changed."""
     from fieldcam.dataset.reprocess import activate_results
 
-    activation = activate_results(store, _list_candidates(store, arguments.block, None))
-    if arguments.json:
+    activation = activate_results(store, _list_candidates(store, block, None))
+    if as_json:
         emit_json(_activation_to_dict(activation))
     else:
         changed = f"Photos whose active result changed: {activation.captures}."
@@ -148,30 +133,12 @@ def _revert(arguments: argparse.Namespace, store: Store) -> None:
         )
 
 
-def _reanalyze(arguments: argparse.Namespace, store: Store) -> None:
-    """Reanalyze stored captures with the chosen networks and settings; print a summary."""
-    from fieldcam.dataset.reprocess import AnalysisConfig
-
-    models = load_verified_models(arguments.data, arguments.models)
-    config = AnalysisConfig(models.hashes, Settings(arguments.method, arguments.stereo))
-    done = _process(arguments, store, config)
-    if arguments.json:
-        narrate(models.notice)
-        emit_json(_summary_to_dict(done))
-    else:
-        emit("\n".join([*_format_summary(done), "", models.notice]))
-
-
-def _process(arguments: argparse.Namespace, store: Store, config: AnalysisConfig) -> _RunSummary:
-    """Analyze the captures that have no result for `config` yet and summarize the run.
-
-    The new results are also made the active ones if the arguments ask for it.
-    """
+def _finish_run(
+    store: Store, captures: list[Candidate], outcomes: Sequence[ReprocessOutcome], use: bool
+) -> _RunSummary:
+    """Summarize a run, and make its results the active ones if `use` is true."""
     from fieldcam.dataset.reprocess import activate_results, compute_totals
 
-    pending = [e for e in _list_candidates(store, arguments.block, config) if e.made is None]
-    outcomes = tuple(_iter_outcomes(arguments, store, config.settings, pending)) if pending else ()
-    captures = _list_candidates(store, arguments.block, config)
     both = [(e.season, e.capture.result, e.made) for e in captures if e.capture.result and e.made]
     problems = tuple(each for each in outcomes if each.problem)
     return _RunSummary(
@@ -181,36 +148,30 @@ def _process(arguments: argparse.Namespace, store: Store, config: AnalysisConfig
         differing=sum(each.made not in (None, each.capture.result) for each in captures),
         before=compute_totals((season, before) for season, before, _ in both),
         after=compute_totals((season, after) for season, _, after in both),
-        activation=activate_results(store, captures) if arguments.use else None,
+        activation=activate_results(store, captures) if use else None,
     )
 
 
-def _iter_outcomes(
-    arguments: argparse.Namespace,
+def _analyze(
     store: Store,
-    settings: Settings,
     pending: Sequence[Candidate],
-) -> Iterator[ReprocessOutcome]:
-    """Reanalyze the `pending` captures in a worker pool, yielding each outcome."""
+    setup: WorkerConfig,
+    workers: int | None,
+    scheduler: str | None,
+) -> list[ReprocessOutcome]:
+    """Reanalyze captures on the Dask `scheduler` if there is one, or else in local processes."""
     from fieldcam.dataset.reprocess import reprocess_captures
-    from fieldcam.types.state import WorkerConfig
+    from fieldcam.worker.batch import dask_pool, local_pool
 
-    setup = WorkerConfig(None, settings, store.folder.path, arguments.models)
-    with _open_pool(arguments, setup, store.folder.path / "logs" / "reprocess.log") as pool:
-        yield from show_analysis_progress(reprocess_captures(store, pool, pending), len(pending))
-
-
-def _open_pool(
-    arguments: argparse.Namespace, setup: WorkerConfig, log: Path
-) -> AbstractContextManager[Pool]:
-    """Open a Dask worker pool if `--scheduler` is given, or else a local process pool."""
-    if arguments.scheduler is not None:
-        from fieldcam.worker.batch import dask_pool
-
-        return dask_pool(setup, arguments.scheduler)
-    from fieldcam.worker.batch import local_pool
-
-    return local_pool(setup, arguments.workers or system.count_cores(), log)
+    if not pending:
+        return []
+    if scheduler is None:
+        log = store.folder.path / "logs" / "reprocess.log"
+        opened = local_pool(setup, workers or system.count_cores(), log)
+    else:
+        opened = dask_pool(setup, scheduler)
+    with opened as pool:
+        return list(show_analysis_progress(reprocess_captures(store, pool, pending), len(pending)))
 
 
 def _format_summary(done: _RunSummary) -> Iterator[str]:
