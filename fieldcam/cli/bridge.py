@@ -9,8 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "calibrate": "calibrate.register",
-    "check-accuracy": "check_accuracy.register",
     "camera": "camera.commands.register",
     "doctor": "doctor.register",
     "models": "models.register",

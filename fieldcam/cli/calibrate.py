@@ -2,25 +2,19 @@
 
 from __future__ import annotations
 
-import argparse
 import json
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated, Literal
 
+from cyclopts import Parameter
+
+from fieldcam._util.command_line import Json, PositiveCount, Switch, parse_with
 from fieldcam._util.text import format_table
-from fieldcam.cli.arguments import (
-    Parser,
-    Subparsers,
-    add_command,
-    add_json,
-    add_paper,
-    make_plausible_parser,
-    parse_positive_count,
-)
 from fieldcam.cli.console import emit_either, narrate, show_progress
+from fieldcam.cli.options import DataFolder, PaperSize, parse_plausible
 from fieldcam.cli.print_tags import PRINT_HINT
 from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputError
 from fieldcam.types.plausibility import BOARD_SQUARE_MM
@@ -32,7 +26,6 @@ if TYPE_CHECKING:
     from fieldcam.io.capture_folders import PairFolder
 
 CAPTURE_TIMEOUT_S = 5.0
-BOARDS = ("checkerboard", "charuco")
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
 MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
 COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
@@ -122,101 +115,84 @@ def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
         write_durably(folder / f"{pair.name}_{side}.png", encode_png(image))
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `calibrate` command."""
-    parser = add_command(
-        commands, "calibrate", "calibrate the camera from images of a board", _run_calibrate
-    )
-    parser.add_argument(
-        "folder",
-        type=Path,
-        nargs="?",
-        metavar="PATH",
-        help=(
-            "a folder of <n>_left.png and <n>_right.png pairs, or one with left and right"
-            " subfolders; or a calibration file or folder to install, such as a ZED's SN*.conf"
-        ),
-    )
-    parser.add_argument(
-        "--side-by-side", action="store_true", help="each image in the folder holds both sides"
-    )
-    parser.add_argument(
-        "--board",
-        choices=BOARDS,
-        default=BOARDS[0],
-        help="the board's pattern (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--squares",
-        type=parse_squares,
-        default=(9, 6),
-        metavar="CxR",
-        help="columns and rows of squares, not corners (default: 9x6)",
-    )
-    parser.add_argument(
-        "--square-mm",
-        type=make_plausible_parser(BOARD_SQUARE_MM),
-        default=20.0,
-        metavar="MM",
-        help="the measured side of a printed square (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--out",
-        type=Path,
-        metavar="DIR",
-        help="a new folder for the result (default: the data folder, where the app uses it)",
-    )
-    parser.add_argument(
-        "--camera",
-        action="store_true",
-        help=("capture the pairs into PATH with the camera before calibrating"),
-    )
-    parser.add_argument(
-        "--views",
-        type=parse_positive_count,
-        default=20,
-        metavar="N",
-        help="the number of pairs to capture (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--print-board",
-        type=Path,
-        metavar="OUT.pdf",
-        help="write the board as a PDF for printing, without calibrating",
-    )
-    add_paper(parser)
-    add_json(parser)
-
-
 def parse_squares(text: str) -> tuple[int, int]:
     """Parse the numbers of columns and rows, such as 9x6."""
     match = SQUARES.fullmatch(text)
     if match is None:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number of squares such as 9x6")
+        raise ValueError(f"{text!r} is not a number of squares such as 9x6")
     return int(match[1]), int(match[2])
 
 
-def _run_calibrate(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam calibrate`: write a printable board or calibrate from a folder."""
-    from fieldcam.calibration.boards import Board, BoardKind
+def calibrate_camera(
+    path: Path | None = None,
+    /,
+    *,
+    side_by_side: Switch = False,
+    board: Literal["checkerboard", "charuco"] = "checkerboard",
+    squares: Annotated[
+        tuple[int, int], parse_with(parse_squares, "CxR"), Parameter(show_default="9x6")
+    ] = (9, 6),
+    square_mm: Annotated[float, parse_plausible(BOARD_SQUARE_MM, "MM")] = 20.0,
+    out: Path | None = None,
+    camera: Switch = False,
+    views: PositiveCount = 20,
+    print_board: Path | None = None,
+    paper: PaperSize = "a4",
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Calibrate the camera from images of a board.
 
-    columns, rows = arguments.squares
-    board = Board(BoardKind(arguments.board), columns, rows, arguments.square_mm)
-    if arguments.print_board is not None:
-        _print_board(arguments, board)
-    elif arguments.folder is None:
+    Args:
+        path: A folder of `N_left.png` and `N_right.png` pairs, or one with left and right
+            subfolders; or a calibration file or folder to install, such as a ZED's `SN*.conf`.
+        side_by_side: Each image in the folder holds both sides.
+        board: The board's pattern.
+        squares: The columns and rows of squares, not corners.
+        square_mm: The measured side of a printed square.
+        out: A new folder for the result (default: the data folder, where the app uses it).
+        camera: Capture the pairs into PATH with the camera before calibrating.
+        views: The number of pairs to capture.
+        print_board: Write the board to this PDF file for printing, without calibrating.
+    """
+    from fieldcam.calibration.boards import Board, BoardKind
+    from fieldcam.calibration.procedure import calibrate, detect_boards
+    from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
+    from fieldcam.store.folder import resolve_data_path
+
+    columns, rows = squares
+    pattern = Board(BoardKind(board), columns, rows, square_mm)
+    if print_board is not None:
+        _print_board(pattern, print_board, paper, as_json)
+        return
+    if path is None:
         raise InputError(
             "No folder of image pairs was specified.", "See `fieldcam calibrate --help`."
         )
-    elif not (arguments.folder.exists() or arguments.camera):
+    if not (path.exists() or camera):
         raise InputError(
-            f"{arguments.folder} does not exist.",
-            "Specify a folder of image pairs or a calibration file.",
+            f"{path} does not exist.", "Specify a folder of image pairs or a calibration file."
         )
-    elif not arguments.camera and _is_calibration(arguments.folder):
-        _install_file(arguments)
-    else:
-        _calibrate_folder(arguments, board)
+    if out is not None:
+        _check_new(out)
+    if camera:
+        capture_board_pairs(path, pattern, views, resolve_data_path(data))
+    elif _is_calibration(path):
+        _install_file(path, out, data, as_json)
+        return
+    # Captured pairs are saved as two files, even if the camera sends them side by side.
+    found = read_pair_folder(path, side_by_side=side_by_side and not camera)
+    serials = read_rig_serials(path)
+    for problem in found.problems:
+        narrate(problem.text)
+    target = out or _get_default_output(data)
+    pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
+    is_one_device = side_by_side or (serials is not None and serials[0] == serials[1])
+    result = calibrate(pattern, detect_boards(pattern, pairs), any_order=is_one_device)
+    _write_calibration(target, result, serials)
+    if out is None:
+        narrate("The app will use this calibration from now on.")
+    _print_result(result, target, as_json)
 
 
 def _is_calibration(path: Path) -> bool:
@@ -231,22 +207,22 @@ def _is_calibration(path: Path) -> bool:
     return has_files and all(each.name == COVERAGE_NAME for each in images)
 
 
-def _print_board(arguments: argparse.Namespace, board: Board) -> None:
+def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> None:
     """Write the calibration board as a PDF to the `--print-board` path."""
     from fieldcam._util.atomic import check_new_target, write_target
     from fieldcam.report.documents.calibration import board_report
     from fieldcam.report.printables import Paper, encode_pdf, make_board_sheet
 
-    check_new_target(arguments.print_board, ".pdf", "the board is written as PDF")
-    paper = Paper[arguments.paper.upper()]
-    write_target(arguments.print_board, encode_pdf([make_board_sheet(board, paper)], paper))
-    file = {"file": str(arguments.print_board), "paper": arguments.paper}
+    check_new_target(out, ".pdf", "the board is written as PDF")
+    paper = Paper[paper_name.upper()]
+    write_target(out, encode_pdf([make_board_sheet(board, paper)], paper))
+    file = {"file": str(out), "paper": paper_name}
     size = f"{board.columns}x{board.rows} squares of {board.square_mm:g} mm"
-    lines = (f"{arguments.print_board}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
-    emit_either(arguments.json, {**file, "board": board_report(board)}, lines)
+    lines = (f"{out}: {board.kind}, {size}.", PRINT_HINT, MEASURE_HINT)
+    emit_either(as_json, {**file, "board": board_report(board)}, lines)
 
 
-def _install_file(arguments: argparse.Namespace) -> None:
+def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool) -> None:
     """Convert an existing calibration for the attached camera's resolution, and install it."""
     from fieldcam._util.atomic import write_folder_durably
     from fieldcam.calibration.formats.document import CALIBRATION_NAMES
@@ -257,61 +233,27 @@ def _install_file(arguments: argparse.Namespace) -> None:
     from fieldcam.camera.discovery import find_full_resolution
     from fieldcam.store.folder import find_data_path
 
-    if arguments.out is not None:
-        _check_new(arguments.out)
-    attached = None if arguments.out else find_full_resolution(find_data_path(arguments.data))
-    found, warnings = load_raw_camera(arguments.folder, attached)
+    attached = None if out else find_full_resolution(find_data_path(data))
+    found, warnings = load_raw_camera(path, attached)
     if isinstance(found, StereoRig):
         camera = found.rectified
-        files = format_calibration_files(found, read_serials(arguments.folder))
+        files = format_calibration_files(found, read_serials(path))
     else:
         camera, files = found, {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
-    out = arguments.out or _get_default_output(arguments)
-    write_folder_durably(out, files)
-    if arguments.out is None:
+    target = out or _get_default_output(data)
+    write_folder_durably(target, files)
+    if out is None:
         narrate("The app will use this calibration from now on.")
     lines = (
         f"Baseline {camera.baseline_mm:.2f} mm, focal length {camera.focal_px:.1f} px, images of"
         f" {camera.width_px} x {camera.height_px} px.",
         f"Working range: {camera.working_range.label}.",
         *(f"Warning: {warning}" for warning in warnings),
-        f"Wrote {out}. Test it with `fieldcam check-accuracy`.",
+        f"Wrote {target}. Test it with `fieldcam check-accuracy`.",
     )
-    document = {"out": str(out), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
+    document = {"out": str(target), "size_px": camera.size_px, "baseline_mm": camera.baseline_mm}
     details = {"rectified": {"focal_px": camera.focal_px}, "warnings": warnings}
-    emit_either(arguments.json, document | details, lines)
-
-
-def _calibrate_folder(arguments: argparse.Namespace, board: Board) -> None:
-    """Calibrate the camera from a folder of board images and write the result.
-
-    With `--camera`, the images are first captured into that folder.
-    """
-    from fieldcam.calibration.procedure import calibrate, detect_boards
-    from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
-
-    if arguments.out is not None:
-        _check_new(arguments.out)
-    if arguments.camera:
-        from fieldcam.store.folder import resolve_data_path
-
-        capture_board_pairs(
-            arguments.folder, board, arguments.views, resolve_data_path(arguments.data)
-        )
-    found = read_pair_folder(
-        arguments.folder, side_by_side=arguments.side_by_side and not arguments.camera
-    )
-    serials = read_rig_serials(arguments.folder)
-    for problem in found.problems:
-        narrate(problem.text)
-    out = arguments.out or _get_default_output(arguments)
-    pairs = show_progress(_read_pairs(found), len(found.pairs), "pair")
-    is_one_device = arguments.side_by_side or (serials is not None and serials[0] == serials[1])
-    result = calibrate(board, detect_boards(board, pairs), any_order=is_one_device)
-    _write_calibration(out, result, serials)
-    if arguments.out is None:
-        narrate("The app will use this calibration from now on.")
-    _print_result(arguments, result, out)
+    emit_either(as_json, document | details, lines)
 
 
 def _check_new(out: Path) -> None:
@@ -323,14 +265,14 @@ def _check_new(out: Path) -> None:
         )
 
 
-def _get_default_output(arguments: argparse.Namespace) -> Path:
+def _get_default_output(data: Path | None) -> Path:
     """Return the folder for a new calibration that the app will use."""
     from fieldcam.calibration.history import get_next_calibration_path
     from fieldcam.store.folder import open_data_folder, resolve_data_path
     from fieldcam.types import DataKind
 
-    data = open_data_folder(resolve_data_path(arguments.data), DataKind.FIELD)
-    return get_next_calibration_path(data.path, datetime.now(UTC).astimezone().date())
+    folder = open_data_folder(resolve_data_path(data), DataKind.FIELD)
+    return get_next_calibration_path(folder.path, datetime.now(UTC).astimezone().date())
 
 
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
@@ -361,7 +303,7 @@ def _write_calibration(
     write_folder_durably(out, files)
 
 
-def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out: Path) -> None:
+def _print_result(result: CalibrationResult, out: Path, as_json: bool) -> None:
     """Print the calibration's per-image errors and summary, as text or JSON.
 
     `out` is the folder to which the calibration was written.
@@ -375,7 +317,7 @@ def _print_result(arguments: argparse.Namespace, result: CalibrationResult, out:
         *_format_summary(result),
         f"Wrote {out}.",
     )
-    emit_either(arguments.json, document, lines)
+    emit_either(as_json, document, lines)
 
 
 def _format_views(result: CalibrationResult) -> list[list[str]]:

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import argparse
 import sys
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
+from fieldcam._util.command_line import Json, Switch
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json, make_plausible_parser
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit_either, narrate
+from fieldcam.cli.options import DataFolder, parse_plausible
 from fieldcam.errors import CalibrationError, CheckFailedError, ImageReadError, IncompleteFrameError
 from fieldcam.store.folder import find_data_path, resolve_data_path
 from fieldcam.types import DataKind, StereoPair
@@ -31,70 +31,61 @@ INSTRUCTIONS = (
 PROMPT = "Press Enter to take a photo, or type q and Enter to finish."
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `check-accuracy` command."""
-    summary = "test the camera on balls of known diameter"
-    parser = add_command(commands, "check-accuracy", summary, _run_check)
-    parser.add_argument(
-        "folder",
-        type=Path,
-        nargs="?",
-        metavar="FOLDER",
-        help="a folder of *_left and *_right images (default: take photos with the camera)",
-    )
-    parser.add_argument(
-        "--diameter-mm",
-        type=make_plausible_parser(BALL_DIAMETER_MM),
-        required=True,
-        metavar="D",
-        help="the balls' diameter, measured with calipers",
-    )
-    parser.add_argument(
-        "--calibration",
-        type=Path,
-        metavar="FILE",
-        help="the camera's calibration, as for `size` (default: the one that the app uses)",
-    )
-    parser.add_argument("--rectify", action="store_true", help="rectify the images first")
-    parser.add_argument(
-        "--side-by-side", action="store_true", help="each image in the folder holds both sides"
-    )
-    parser.add_argument("--plot", type=Path, metavar="PNG", help="where to write the plot")
-    add_json(parser)
+def check_accuracy(
+    folder: Path | None = None,
+    /,
+    *,
+    diameter_mm: Annotated[float, parse_plausible(BALL_DIAMETER_MM, "MM")],
+    calibration: Path | None = None,
+    rectify: Switch = False,
+    side_by_side: Switch = False,
+    plot: Path | None = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Test the camera on balls of known diameter.
 
-
-def _run_check(arguments: argparse.Namespace) -> None:
-    """Measure the balls, and print, plot and store the result."""
+    Args:
+        folder: A folder of `*_left` and `*_right` images (default: take photos with the camera).
+        diameter_mm: The balls' diameter, measured with calipers.
+        calibration: The camera's calibration, as for `size` (default: the one that the app uses).
+        rectify: Rectify the images first.
+        side_by_side: Each image in the folder holds both sides.
+        plot: The PNG file for the plot.
+    """
     from fieldcam.calibration.history import find_current_calibration
     from fieldcam.io.capture_folders import read_pair_folder
     from fieldcam.io.images import check_png_target, write_png
     from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
     from fieldcam.vision.accuracy import compute_accuracy
 
-    if arguments.plot is not None:
-        check_png_target(arguments.plot)
-    data, name = find_data_path(arguments.data), f"{datetime.now():%Y-%m-%d-%H%M%S}"
-    current = None if data is None else find_current_calibration(data)
-    if (calibration := arguments.calibration or current) is None:
+    if plot is not None:
+        check_png_target(plot)
+    # As in `size`, only two files with a named calibration are taken to be rectified already.
+    may_be_raw = side_by_side or None in (folder, calibration)
+    is_raw = rectify or (None if may_be_raw else False)
+    data_path = find_data_path(data)
+    name = f"{datetime.now():%Y-%m-%d-%H%M%S}"
+    current = None if data_path is None else find_current_calibration(data_path)
+    calibration = calibration or current
+    if calibration is None:
         raise CalibrationError(
             "The camera is not calibrated yet.", "Run `fieldcam calibrate`, or give --calibration."
         )
-    if arguments.folder is None:
-        photos = _take_photos(resolve_data_path(arguments.data), name)
+    if folder is None:
+        photos = _take_photos(resolve_data_path(data), name)
     else:
-        found = read_pair_folder(arguments.folder, side_by_side=arguments.side_by_side)
+        found = read_pair_folder(folder, side_by_side=side_by_side)
         for problem in found.problems:
             narrate(problem.text)
         photos = iter(found.pairs)
-    result = compute_accuracy(
-        _measure_photos(photos, calibration, arguments), arguments.diameter_mm
-    )
-    plot = arguments.plot if result.balls else None
-    if data is not None and current is not None and _is_same_file(calibration, current):
+    result = compute_accuracy(_measure_photos(photos, calibration, is_raw, data), diameter_mm)
+    plot = plot if result.balls else None
+    if data_path is not None and current is not None and _is_same_file(calibration, current):
         if result.balls:
-            _store_result(data, current, result)
-            (data / FOLDER_NAME).mkdir(exist_ok=True)
-            plot = plot or data / FOLDER_NAME / f"{name}.png"
+            _store_result(data_path, current, result)
+            (data_path / FOLDER_NAME).mkdir(exist_ok=True)
+            plot = plot or data_path / FOLDER_NAME / f"{name}.png"
     else:
         narrate("The result is not stored, because the app does not use this calibration.")
     if plot is not None:
@@ -103,7 +94,7 @@ def _run_check(arguments: argparse.Namespace) -> None:
     elif result.balls:
         narrate("Add --plot FILE.png for a plot of the errors.")
     document = {**accuracy_document(result), "plot": plot and str(plot)}
-    emit_either(arguments.json, document, format_accuracy(result))
+    emit_either(as_json, document, format_accuracy(result))
     if result.outcome is AccuracyOutcome.FAIL:
         raise CheckFailedError("The accuracy check failed.")
 
@@ -132,7 +123,7 @@ def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
 
 
 def _measure_photos(
-    photos: Iterator[PairPaths], calibration: Path, arguments: argparse.Namespace
+    photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
     from fieldcam.calibration.rectification import load_calibrated_camera
@@ -140,10 +131,7 @@ def _measure_photos(
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.pipeline import Pipeline
 
-    # As in `size`, only two files with a named calibration are taken to be rectified already.
-    may_be_raw = arguments.side_by_side or None in (arguments.folder, arguments.calibration)
-    is_raw = arguments.rectify or (None if may_be_raw else False)
-    pipeline, camera = Pipeline.from_models(load_verified_models(arguments.data)), None
+    pipeline, camera = Pipeline.from_models(load_verified_models(data)), None
     sizes: list[BallSize] = []
     for photo in photos:
         try:

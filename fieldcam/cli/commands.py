@@ -24,7 +24,7 @@ COMMANDS = {
     },
     "With a camera": {
         "camera": ("bridge:camera", "Inspect and test cameras."),
-        "calibrate": ("bridge:calibrate", "Calibrate the camera from images of a board."),
+        "calibrate": ("calibrate:calibrate_camera", "Calibrate the camera from images of a board."),
         "tags-print": ("print_tags:print_tags", "Write a PDF of numbered tags at true size."),
         "route": ("imports:route_app", "Manage the order in which a block is walked."),
     },
@@ -32,7 +32,7 @@ COMMANDS = {
         "monitor": ("bridge:monitor", "Show a running walk in this terminal."),
         "serve": ("bridge:serve", "Show a running walk in a phone's browser."),
         "check-accuracy": (
-            "bridge:check-accuracy",
+            "check_accuracy:check_accuracy",
             "Test the camera on balls of known diameter.",
         ),
     },
