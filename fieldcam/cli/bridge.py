@@ -9,7 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "camera": "camera.commands.register",
     "doctor": "doctor.register",
     "models": "models.register",
     "systemd": "systemd.register",

@@ -23,7 +23,7 @@ COMMANDS = {
         "doctor": ("bridge:doctor", "Check that this machine is ready for a walk."),
     },
     "With a camera": {
-        "camera": ("bridge:camera", "Inspect and test cameras."),
+        "camera": ("camera.commands:app", "Inspect and test cameras."),
         "calibrate": ("calibrate:calibrate_camera", "Calibrate the camera from images of a board."),
         "tags-print": ("print_tags:print_tags", "Write a PDF of numbered tags at true size."),
         "route": ("imports:route_app", "Manage the order in which a block is walked."),

@@ -149,7 +149,7 @@ def test_non_finite_value_is_omitted(
     [
         ((), ExitCode.BAD_INPUT, f"{LEFT_SERIAL}, {RIGHT_SERIAL}"),
         (("--serial", "X-9"), ExitCode.DEVICE, "Camera X-9 is not attached"),
-        (("--serial", LEFT_SERIAL, "--xml", "a.xml"), ExitCode.BAD_INPUT, "not allowed with"),
+        (("--serial", LEFT_SERIAL, "--xml", "a.xml"), ExitCode.BAD_INPUT, "Mutually exclusive"),
     ],
 )
 def test_camera_must_be_specified_unambiguously(

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Iterator
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Annotated, Any
+
+from cyclopts import Parameter
 
 from fieldcam._util.text import sanitize
 from fieldcam.errors import CameraUnpluggedError, InputError, UnsupportedCameraError
@@ -27,9 +28,7 @@ SPEED_LABELS = (
 SLOW_LINK_HINT = "a pair takes about 0.1 s to arrive; use a USB 3 port and cable"
 
 
-def add_serial(options: argparse._ActionsContainer) -> None:
-    """Add `--serial`."""
-    options.add_argument("--serial", metavar="S", help="the camera's serial number or GUID")
+Serial = Annotated[str | None, Parameter(help="The camera's serial number or GUID.")]
 
 
 def choose_cameras(serial: str | None) -> tuple[AttachedCamera, ...]:

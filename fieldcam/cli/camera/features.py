@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import argparse
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from textwrap import wrap
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
 
+from fieldcam._util.command_line import Json, make_exclusive
 from fieldcam._util.text import format_table, sanitize
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
-from fieldcam.cli.camera.devices import add_serial, choose_camera
+from fieldcam.cli.camera.devices import Serial, choose_camera
 from fieldcam.cli.console import emit, emit_json, get_screen_width, narrate
 from fieldcam.errors import FeatureFileError, UnsupportedCameraError
 
@@ -28,27 +27,25 @@ MAX_SINGLE = 3.4e38
 """A range this wide is just that of the type."""
 
 
-def register(actions: Subparsers[Parser]) -> None:
-    """Register the `camera features` command."""
-    features = add_command(actions, "features", "list a camera's features", _run_features)
-    source = features.add_mutually_exclusive_group()
-    source.add_argument(
-        "--xml",
-        type=Path,
-        metavar="FILE",
-        help="read a plain or zipped GenICam XML file instead of a camera",
-    )
-    add_serial(source)
-    add_json(features)
+_SOURCE = make_exclusive()
 
 
-def _run_features(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam camera features`: list the features of a camera or an `--xml` file."""
-    if arguments.xml is None:
-        document, entries = _read_from_camera(arguments.serial)
+def list_features(
+    *,
+    xml: Annotated[Path | None, _SOURCE] = None,
+    serial: Annotated[Serial, _SOURCE] = None,
+    as_json: Json = False,
+) -> None:
+    """List a camera's features.
+
+    Args:
+        xml: Read a plain or zipped GenICam XML file instead of a camera.
+    """
+    if xml is None:
+        document, entries = _read_from_camera(serial)
     else:
-        document, entries = _read_from_file(arguments.xml)
-    if arguments.json:
+        document, entries = _read_from_file(xml)
+    if as_json:
         emit_json(
             {
                 "vendor": document.vendor,
@@ -58,14 +55,14 @@ def _run_features(arguments: argparse.Namespace) -> None:
             }
         )
         return
-    for line in format_features(entries, NEEDS_CAMERA if arguments.xml else "", get_screen_width()):
+    for line in format_features(entries, NEEDS_CAMERA if xml else "", get_screen_width()):
         emit(line)
     narrate(
         f"{sanitize(f'{document.vendor} {document.model}')}, GenApi"
         f" {document.schema_version}: {len(entries)} features in the category tree,"
         f" {len(document.nodes)} nodes in total."
     )
-    if arguments.xml is not None:
+    if xml is not None:
         narrate("A ? after the access mode means that it depends on the camera's current settings.")
 
 

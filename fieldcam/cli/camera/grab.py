@@ -2,23 +2,16 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from fieldcam._util.command_line import Json, PositiveCount
 from fieldcam._util.text import format_table
-from fieldcam.cli.arguments import (
-    Parser,
-    Subparsers,
-    add_command,
-    add_json,
-    parse_positive_count,
-    parse_tag_id,
-)
 from fieldcam.cli.camera.devices import CHECK_CABLE
 from fieldcam.cli.console import emit, emit_json, narrate, show_progress
+from fieldcam.cli.options import DataFolder, TagId
 from fieldcam.errors import CameraUnpluggedError, DeviceError, InputError, StorageError
 from fieldcam.types import ReasonCode
 
@@ -38,50 +31,40 @@ STEREO_WARNINGS = {
 """The warnings about the order of the left and right images."""
 
 
-def register(actions: Subparsers[Parser]) -> None:
-    """Register the `camera grab` command."""
-    parser = add_command(actions, "grab", "capture stereo pairs into a folder", _run_grab)
-    parser.add_argument(
-        "out", type=Path, metavar="OUT_DIR", help="the folder, created if necessary"
-    )
-    parser.add_argument(
-        "--count",
-        type=parse_positive_count,
-        default=1,
-        metavar="N",
-        help="the number of pairs (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--tag",
-        type=parse_tag_id,
-        default=0,
-        metavar="ID",
-        help="the tag number to use in file names (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--serial", metavar="S", help="the serial number of the left or right camera"
-    )
-    add_json(parser)
+def grab(
+    out: Path,
+    /,
+    *,
+    count: PositiveCount = 1,
+    tag: TagId = 0,
+    serial: str | None = None,
+    as_json: Json = False,
+    data: DataFolder = None,
+) -> None:
+    """Capture stereo pairs into a folder.
 
-
-def _run_grab(arguments: argparse.Namespace) -> None:
-    """Capture pairs, and report those that succeeded even if an error follows."""
-    _check_folder(arguments.out)
+    Args:
+        out: The folder, created if necessary.
+        count: The number of pairs.
+        tag: The tag number to use in file names.
+        serial: The serial number of the left or right camera.
+    """
+    _check_folder(out)
     taken: list[GrabbedPair] = []
     failure: DeviceError | StorageError | None = None
     try:
-        for grabbed in show_progress(_capture_pairs(arguments), arguments.count, "pair"):
+        for grabbed in show_progress(_capture_pairs(out, tag, count, serial, data), count, "pair"):
             taken.append(grabbed)
     except (DeviceError, StorageError) as error:
         if not taken:
             raise
-        failure = error
-    if arguments.json:
+        failure = error  # The pairs that succeeded are reported first.
+    if as_json:
         emit_json(_build_document(taken, failure))
     else:
         for line in _format_pairs(taken):
             emit(line)
-        narrate(f"To use `fieldcam import` on {arguments.out}, add a calibration.yml to it.")
+        narrate(f"To use `fieldcam import` on {out}, add a calibration.yml to it.")
     for sides in dict.fromkeys(
         grabbed.pairing_problem for grabbed in taken if grabbed.pairing_problem is not None
     ):
@@ -101,7 +84,9 @@ def _check_folder(folder: Path) -> None:
         raise InputError(f"Cannot write to {existing}: {reason}.", "Choose a writable folder.")
 
 
-def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
+def _capture_pairs(
+    out: Path, tag: int, count: int, serial: str | None, data: Path | None
+) -> Iterator[GrabbedPair]:
     """Open the camera, then capture, save and yield the requested stereo pairs.
 
     A warning is printed first if the system date looks wrong.
@@ -114,11 +99,11 @@ def _capture_pairs(arguments: argparse.Namespace) -> Iterator[GrabbedPair]:
 
     if (warning := format_clock_warning(to_visit_date(now()), ())) is not None:
         narrate(f"{warning} This date is used in the name of the output folder.")
-    with open_camera(find_data_path(arguments.data)) as camera:
-        _check_serial(camera, arguments.serial)
+    with open_camera(find_data_path(data)) as camera:
+        _check_serial(camera, serial)
         for note in camera.notes:
             narrate(note)
-        yield from grab_pairs(camera, arguments.out, arguments.tag, arguments.count)
+        yield from grab_pairs(camera, out, tag, count)
 
 
 def _check_serial(camera: StereoCamera, serial: str | None) -> None:
