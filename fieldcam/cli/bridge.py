@@ -9,11 +9,6 @@ from fieldcam.cli.arguments import Parser
 from fieldcam.cli.options import DataFolder
 
 REGISTRARS = {
-    "doctor": "doctor.register",
-    "models": "models.register",
-    "systemd": "systemd.register",
-    "monitor": "monitor.register",
-    "serve": "monitor.register",
     "evaluate": "evaluate.register",
 }
 

@@ -20,7 +20,7 @@ COMMANDS = {
             "Copy all photos and records to a folder, and verify every file.",
         ),
         "export": ("export:app", "Export stored data for other programs."),
-        "doctor": ("bridge:doctor", "Check that this machine is ready for a walk."),
+        "doctor": ("doctor:doctor", "Check that this machine is ready for a walk."),
     },
     "With a camera": {
         "camera": ("camera.commands:app", "Inspect and test cameras."),
@@ -29,8 +29,8 @@ COMMANDS = {
         "route": ("imports:route_app", "Manage the order in which a block is walked."),
     },
     "Field": {
-        "monitor": ("bridge:monitor", "Show a running walk in this terminal."),
-        "serve": ("bridge:serve", "Show a running walk in a phone's browser."),
+        "monitor": ("monitor:monitor", "Show a running walk in this terminal."),
+        "serve": ("monitor:serve", "Show a running walk in a phone's browser."),
         "check-accuracy": (
             "check_accuracy:check_accuracy",
             "Test the camera on balls of known diameter.",
@@ -53,8 +53,8 @@ COMMANDS = {
         "office": ("office:app", "Collect the data that several laptops sync."),
     },
     "Setup": {
-        "models": ("bridge:models", "List, verify or replace the networks."),
-        "systemd": ("bridge:systemd", "Run fieldcam automatically on this laptop."),
+        "models": ("models:app", "List, verify or replace the networks."),
+        "systemd": ("systemd:app", "Run fieldcam automatically on this laptop."),
         "completion": ("commands:print_completion", "Print a shell completion script."),
     },
     "Diagnostics": {

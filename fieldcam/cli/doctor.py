@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import platform
 import shutil
@@ -17,11 +16,12 @@ from uuid import uuid4
 
 from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.command_line import Json
 from fieldcam._util.text import format_table, sanitize
 from fieldcam._version import __version__
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_json
 from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
 from fieldcam.cli.console import emit_either
+from fieldcam.cli.options import DataFolder
 from fieldcam.errors import FieldcamError, UsbLibraryError
 from fieldcam.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration
@@ -57,20 +57,13 @@ class Check:
     text: str
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `doctor` command."""
-    add_json(
-        add_command(commands, "doctor", "check that this machine is ready for a walk", _run_doctor)
-    )
-
-
-def _run_doctor(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam doctor`: print the result of every readiness check as text or JSON."""
-    checks = list(run_checks(resolve_data_path(arguments.data)))
+def doctor(*, as_json: Json = False, data: DataFolder = None) -> None:
+    """Check that this machine is ready for a walk."""
+    checks = list(run_checks(resolve_data_path(data)))
     healthy = all(check.health is not Health.BAD for check in checks)
     document = {"ok": healthy, "checks": [asdict(check) for check in checks]}
     lines = format_table([(c.health, c.name, c.text) for c in checks], "<<<")
-    emit_either(arguments.json, document, lines)
+    emit_either(as_json, document, lines)
 
 
 def run_checks(data: Path) -> Iterator[Check]:

@@ -2,37 +2,34 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 from pathlib import Path
+from typing import Annotated
 
+from fieldcam._util.command_line import parse_count, parse_with
 from fieldcam._util.subprocesses import PYTHON
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, parse_port
 from fieldcam.cli.console import is_terminal, narrate
+from fieldcam.cli.options import DataFolder
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.store.folder import resolve_data_path
 
 LOOPBACK = "127.0.0.1"
 PORT = 8000
+HIGHEST_PORT = 65_535
 DRIVER_VARIABLE = "TEXTUAL_DRIVER"
 """Textual's variable that indicates output to a server instead of a terminal."""
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `monitor` and `serve` commands."""
-    add_command(commands, "monitor", "show a running walk in this terminal", _run_monitor)
-    serve = add_command(commands, "serve", "show a running walk in a phone's browser", _run_serve)
-    serve.add_argument(
-        "--host",
-        default=LOOPBACK,
-        metavar="ADDRESS",
-        help="the address to listen on, or 0.0.0.0 for all (browsers then need an access code)",
-    )
-    serve.add_argument("--port", type=parse_port, default=PORT, metavar="N", help="8000")
+def _parse_port(text: str) -> int:
+    """Parse a TCP port, where 0 means any free port."""
+    found = parse_count(text)
+    if found > HIGHEST_PORT:
+        raise ValueError(f"{text!r} is not a port: the highest is {HIGHEST_PORT}")
+    return found
 
 
-def _run_monitor(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam monitor`: show the running walk, or raise InputError if no terminal."""
+def monitor(*, data: DataFolder = None) -> None:
+    """Show a running walk in this terminal."""
     if not (is_terminal() or DRIVER_VARIABLE in os.environ):
         raise InputError(
             "`fieldcam monitor` needs an interactive terminal.",
@@ -40,16 +37,26 @@ def _run_monitor(arguments: argparse.Namespace) -> None:
         )
     from fieldcam.tui.monitor_app import run_monitor
 
-    run_monitor(resolve_data_path(arguments.data))
+    run_monitor(resolve_data_path(data))
 
 
-def _run_serve(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam serve`: serve a read-only web page of the walk until stopped."""
+def serve(
+    *,
+    host: str = LOOPBACK,
+    port: Annotated[int, parse_with(_parse_port, "N")] = PORT,
+    data: DataFolder = None,
+) -> None:
+    """Show a running walk in a phone's browser.
+
+    Args:
+        host: The address to listen on, or 0.0.0.0 for all (browsers then need an access code).
+        port: The TCP port, or 0 for any free one.
+    """
     from fieldcam.web.access import Gate, get_page_url, is_loopback, listen
     from fieldcam.web.server import PhoneServer, redirect_logs, run_server
 
-    data = resolve_data_path(arguments.data)
-    with listen(arguments.host, arguments.port) as listener:
+    data = resolve_data_path(data)
+    with listen(host, port) as listener:
         narrate(f"Serving the walk at {get_page_url(listener)} (Ctrl+C stops).")
         _warn_if_unreadable(data)
         redirect_logs(data)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import shlex
 import shutil
@@ -10,8 +9,12 @@ import subprocess
 from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
+from typing import Annotated
+
+from cyclopts import Parameter
 
 from fieldcam._util import system
+from fieldcam._util.command_line import create_group
 from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.systemd import (
     RULES,
@@ -25,7 +28,6 @@ from fieldcam._util.systemd import (
     uninstall_units,
     unlink_program,
 )
-from fieldcam.cli.arguments import Parser, Subparsers, add_command, add_group
 from fieldcam.cli.console import emit, narrate
 from fieldcam.errors import StorageError
 
@@ -47,31 +49,19 @@ REINSTALL_HINT = (
 DATA_KEPT_NOTICE = "The user fieldcam and all photos in /var/lib/fieldcam were kept."
 
 
-def register(commands: Subparsers[Parser]) -> None:
-    """Register the `systemd` commands."""
-    actions = add_group(commands, "systemd", "run fieldcam automatically on this laptop")
-    install = add_command(actions, "install", "install the units and udev rules", _run_install)
-    remove = add_command(actions, "remove", "remove the installed files", _run_remove)
-    root_help = "the root folder of an offline system"
-    for command in (install, remove):
-        command.add_argument("--root", type=Path, default=SYSTEM, metavar="DIR", help=root_help)
-    add_command(actions, "print", "print the files that would be installed", _run_print)
-    notify = add_command(
-        actions, "notify", "report a systemd unit's result to the app", _run_notify
-    )
-    notify.add_argument(
-        "unit", help="the unit's name (the result is read from systemd's MONITOR_ variables)"
-    )
+app = create_group("systemd", "Run fieldcam automatically on this laptop.")
 
 
-def _run_install(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam systemd install`: write the units, udev rules and program link.
+@app.command
+def install(*, root: Annotated[Path, Parameter(show_default="/")] = SYSTEM) -> None:
+    """Install the units and udev rules.
 
-    On the real system root, also create the service's users and folders and reload systemd and
-    udev.
+    Args:
+        root: The root folder of an offline system.
     """
     system.require_linux("systemd")
-    root, program = arguments.root.absolute(), _get_program()
+    root = root.absolute()
+    program = _get_program()
     _check_permissions(root, "install", program)
     _report([*install_units(root, program), link_program(root, program)])
     if root == SYSTEM:
@@ -86,10 +76,16 @@ def _run_install(arguments: argparse.Namespace) -> None:
             return
 
 
-def _run_remove(arguments: argparse.Namespace) -> None:
-    """Run `fieldcam systemd remove`: disable and stop the units, and delete their files."""
+@app.command
+def remove(*, root: Annotated[Path, Parameter(show_default="/")] = SYSTEM) -> None:
+    """Remove the installed files.
+
+    Args:
+        root: The root folder of an offline system.
+    """
     system.require_linux("systemd")
-    root, program = arguments.root.absolute(), _get_program()
+    root = root.absolute()
+    program = _get_program()
     _check_permissions(root, "remove", program)
     enabled = [file.path.name for file in load_unit_files() if "\n[Install]\n" in file.text]
     _run_tool("systemctl", "--quiet", f"--root={root}", "disable", *enabled)
@@ -101,8 +97,9 @@ def _run_remove(arguments: argparse.Namespace) -> None:
         narrate(DATA_KEPT_NOTICE)
 
 
-def _run_print(arguments: argparse.Namespace) -> None:
-    """Print the systemd units and other files that `install` would write."""
+@app.command(name="print")
+def print_files() -> None:
+    """Print the files that would be installed."""
     emit(
         "\n".join(
             f"# /{file.path}\n{file.text}" for file in load_unit_files(_get_program())
@@ -110,10 +107,15 @@ def _run_print(arguments: argparse.Namespace) -> None:
     )
 
 
-def _run_notify(arguments: argparse.Namespace) -> None:
-    """Save and print a timestamped message about the outcome of a systemd unit."""
-    message = format_unit_message(arguments.unit, os.environ, datetime.now())
-    save_unit_message(arguments.unit, message)
+@app.command
+def notify(unit: str, /) -> None:
+    """Report a systemd unit's result to the app.
+
+    Args:
+        unit: The unit's name. The result is read from systemd's `MONITOR_` variables.
+    """
+    message = format_unit_message(unit, os.environ, datetime.now())
+    save_unit_message(unit, message)
     emit(message)
 
 
