@@ -38,7 +38,7 @@ COMMANDS = {
     },
     "Analysis": {
         "size": ("size:size", "Measure the fruitlets in one stereo pair."),
-        "evaluate": ("bridge:evaluate", "Compare the camera's sizes with calipers."),
+        "evaluate": ("evaluate:evaluate", "Compare the camera's sizes with calipers."),
         "reprocess": (
             "reprocess:reprocess",
             "Reanalyze stored photos with other networks or settings.",
