@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-import io
-import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,7 +11,6 @@ import numpy as np
 from export.data.rendered import Json, read_truth
 from export.evaluate.boxes import box_iou
 from export.simulator.scoring import WELL_VISIBLE
-from fieldcam.cli.main import main as fieldcam
 
 SAME_BOX_IOU = 0.3
 
@@ -87,11 +83,6 @@ class Outcome:
         return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
 
 
-def measure(folders: Iterable[Path], extra: Sequence[str]) -> list[Outcome]:
-    """Run `fieldcam size` on each capture folder."""
-    return [_evaluate_pair(folder, extra) for folder in folders]
-
-
 def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
     """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
     errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
@@ -126,18 +117,6 @@ def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
             sum(o.report["verdict"]["status"] == "retake" for o in outcomes) / len(outcomes), 4
         ),
     )
-
-
-def _evaluate_pair(folder: Path, extra: Sequence[str]) -> Outcome:
-    truth = read_truth(folder)
-    argv = ["size", str(folder / "left.png"), str(folder / "right.png"), "--json"]
-    argv += ["--calibration", str(folder / "calibration.yml"), "--tag", str(truth["tag"]), *extra]
-    printed = io.StringIO()
-    with contextlib.redirect_stdout(printed), contextlib.redirect_stderr(io.StringIO()):
-        status = fieldcam(argv)
-    if status != 0:
-        raise SystemExit(f"fieldcam size failed with exit status {status} on {folder}")
-    return Outcome.from_report(folder, json.loads(printed.getvalue()))
 
 
 def _match_fruitlets(report: Json, truth: Json) -> tuple[int | None, ...]:
