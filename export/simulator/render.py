@@ -11,8 +11,6 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 import numpy.typing as npt
-from embreex.mesh_construction import TriangleMesh
-from embreex.rtcore_scene import EmbreeScene
 
 from export.simulator.materials import add_hair, compute_reflectance, paint_card
 from export.simulator.meshes import (
@@ -74,6 +72,10 @@ class RayCaster:
     """A ray caster for one scene."""
 
     def __init__(self, soup: TriangleSoup) -> None:
+        # Imported here, so that the commands can print their help without the render extra.
+        from embreex.mesh_construction import TriangleMesh
+        from embreex.rtcore_scene import EmbreeScene
+
         self.soup = soup
         self._scene = EmbreeScene()
         TriangleMesh(self._scene, soup.vertices_mm, soup.triangles)
