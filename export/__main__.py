@@ -6,6 +6,16 @@ import sys
 from importlib import import_module
 from unittest.mock import MagicMock
 
+from export.common import run_command
+from fieldcam._util.command_line import create_app, parse_command
+
+TYPED = {
+    "render-orchard": "data.render_orchard:render_orchard",
+    "render-windows": "data.render_windows:render_windows",
+    "record-walk": "data.record_walk:record_walk",
+    "download-frames": "data.frames:rebuild_frames",
+}
+"""The commands that are already typed functions."""
 COMMANDS = {
     "render-orchard": (
         "data.render_orchard",
@@ -71,6 +81,10 @@ def main() -> int:
     name = parser.parse_args(sys.argv[1:2]).command
     # Spinning threads make training six times slower if anything else needs a core.
     os.environ.setdefault("OMP_WAIT_POLICY", "PASSIVE")
+    if name in TYPED:
+        app = create_app(parser.prog, __doc__)
+        app.command(f"export.{TYPED[name]}", name)
+        return run_command(lambda: parse_command(app, sys.argv[1:])())
     wants_help, module = not {"-h", "--help"}.isdisjoint(sys.argv), None
     while module is None:
         try:

@@ -1,11 +1,7 @@
-"""Download the published frames of the paper's camera, which are our only real fruitlets.
-
-They are the halves of four figures by Freeman and Kantor (arXiv 2503.03200), under Apache-2.0 and
-CC BY-SA 4.0. The lines that were drawn on the figures are inpainted. The labels are ours.
-"""
+"""Download the published frames of the paper's camera, which are our only real fruitlets."""
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from hashlib import sha256
 from http.client import HTTPException
 from pathlib import Path
@@ -16,8 +12,6 @@ import cv2
 import msgspec
 import numpy as np
 
-from export.common import run_command
-from fieldcam.cli.arguments import Parser
 from fieldcam.errors import RemoteError
 from fieldcam.io.images import write_png
 from fieldcam.types import Calibration
@@ -104,17 +98,15 @@ def download_frames(folder: Path, source: str = SOURCE) -> None:
             write_png(folder / name, np.asarray(frame, np.uint8))
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    """Download the frames and return the exit status."""
-    parser = Parser(prog="python -m export download-frames", description=__doc__)
-    parser.add_argument(
-        "--out", type=Path, default=FRAMES, help="the folder (default: %(default)s)"
-    )
-    parser.add_argument("--source", default=SOURCE, metavar="URL", help="a mirror of the figures")
+def rebuild_frames(*, out: Path = FRAMES, source: str = SOURCE) -> None:
+    """Download and rebuild the eight real frames of fruitlets.
 
-    def run() -> None:
-        options = parser.parse_args(argv)
-        download_frames(options.out, options.source)
-        sys.stdout.write(f"Wrote {len(read_frames())} frames to {options.out}.\n")
+    They are the halves of four figures by Freeman and Kantor (arXiv 2503.03200), under Apache-2.0
+    and CC BY-SA 4.0. The lines that were drawn on the figures are inpainted. The labels are ours.
 
-    return run_command(run)
+    Args:
+        out: The folder for the frames.
+        source: The URL of the figures, or of a mirror.
+    """
+    download_frames(out, source)
+    sys.stdout.write(f"Wrote {len(read_frames())} frames to {out}.\n")

@@ -1,30 +1,25 @@
-"""Render a walk as side-by-side videos, with the true sizes beside them.
+"""Render a walk as side-by-side videos, with the true sizes beside them."""
 
-`python -m export record-walk FOLDER --seed N --clusters 0,1,2` writes `camera.yml` and, for each
-day, `DATE.mp4` and its ground truth `DATE.json`. `samples.csv` is a caliper table of the block's
-other clusters. Encoding needs ffmpeg. Rendered frames are cached, so an interrupted run resumes.
-"""
-
-import argparse
 import shutil
 import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
+from typing import Annotated
 
 import msgspec
 import numpy as np
+from cyclopts import Parameter
 
-from export.common import run_command
 from export.simulator import BlockPlan, Variety, get_calibration
 from export.simulator.cameras import CameraPreset
 from export.simulator.capture import FIRST_DAY
 from export.simulator.passes import PASS_S, SimulatedPass
 from export.simulator.plan import FIRST_TAG_ID
 from fieldcam._util.atomic import make_temp_path, write_durably
+from fieldcam._util.command_line import Count, parse_count, parse_with
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.cli.arguments import parse_count
 from fieldcam.demo.truth import TrueFruitlet, TruePass, TrueWalk
 from fieldcam.errors import InputError
 from fieldcam.io.images import encode_png
@@ -100,52 +95,65 @@ def format_samples(block: BlockPlan, filmed: int, days: Sequence[int]) -> str:
     return "".join(f"{','.join(row)}\n" for row in rows)
 
 
-def record_walk(arguments: argparse.Namespace) -> None:
-    """Write the files that the command line describes."""
-    if shutil.which("ffmpeg") is None:
-        raise InputError("Encoding a video needs ffmpeg.", "Install it, and run this again.")
-    if max(arguments.clusters) >= BLOCK_CLUSTERS:
-        raise InputError(f"The block's clusters are numbered from 0 to {BLOCK_CLUSTERS - 1}.")
-    folder, count = arguments.folder, len(set(arguments.clusters))
-    block = plan_walk(arguments.seed, arguments.clusters, arguments.camera)
-    exposure_ms = 0 if block.camera is CameraPreset.FLASH_RIG else arguments.exposure_ms
-    write_durably(folder / "camera.yml", format_rectified_calibration(get_calibration(block)))
-    write_durably(folder / "samples.csv", format_samples(block, count, arguments.days).encode())
-    for day in arguments.days:
-        frames, passes = list[Path](), list[TruePass]()
-        for index, cluster in enumerate(block.clusters[:count]):
-            filmed = SimulatedPass.plan(block, index, day)
-            name = f"{block.camera}-{exposure_ms}ms-{cluster.seed}-tag{cluster.tag_id}-day{day}"
-            passes.append(describe_pass(filmed, len(frames)))
-            frames += render_pass(filmed, exposure_ms / 1000, arguments.cache / name)
-            print(f"Rendered tag {cluster.tag_id} on day {day}.", flush=True)
-        video = folder / f"{FIRST_DAY.date() + timedelta(day)}.mp4"
-        truth = TrueWalk(FRAMES_PER_S, tuple(passes))
-        write_durably(video.with_suffix(".json"), msgspec.json.encode(truth))
-        encode_video(frames, video, day, arguments.crf)
-
-
 def parse_counts(text: str) -> tuple[int, ...]:
     """Parse a comma-separated list of integers that are not negative."""
     return tuple(map(parse_count, text.split(",")))
 
 
-def main() -> int:
-    """Record the walk that the command line describes."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("folder", type=Path)
-    parser.add_argument("--seed", type=parse_count, required=True)
-    parser.add_argument(
-        "--clusters", type=parse_counts, default=(0, 1, 2), help="the clusters to film, in order"
-    )
-    parser.add_argument("--days", type=parse_counts, default=(0, 4), help="the days of the visits")
-    parser.add_argument(
-        "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.FLASH_RIG
-    )
-    parser.add_argument(
-        "--exposure-ms", type=parse_count, default=8, help="without a flash (default: %(default)s)"
-    )
-    parser.add_argument("--crf", type=parse_count, default=23, help="lower is better and larger")
-    parser.add_argument("--cache", type=Path, default=CACHE, help="the folder for rendered frames")
-    arguments = parser.parse_args()
-    return run_command(lambda: record_walk(arguments))
+Counts = Annotated[
+    tuple[int, ...],
+    parse_with(parse_counts, "N,N,..."),
+    Parameter(show_default=lambda counts: ",".join(map(str, counts))),
+]
+
+
+def record_walk(
+    folder: Path,
+    /,
+    *,
+    seed: Count,
+    clusters: Counts = (0, 1, 2),
+    days: Counts = (0, 4),
+    camera: CameraPreset = CameraPreset.FLASH_RIG,
+    exposure_ms: Count = 8,
+    crf: Count = 23,
+    cache: Path = CACHE,
+) -> None:
+    """Render a walk as side-by-side videos, with the truth.
+
+    `python -m export record-walk FOLDER --seed N --clusters 0,1,2` writes `camera.yml` and, for
+    each day, `DATE.mp4` and its ground truth `DATE.json`. `samples.csv` is a caliper table of the
+    block's other clusters. Encoding needs ffmpeg. Rendered frames are cached, so an interrupted run
+    resumes.
+
+    Args:
+        folder: The folder for the videos.
+        seed: The seed of the block.
+        clusters: The clusters to film, in order.
+        days: The days of the visits.
+        camera: The simulated camera.
+        exposure_ms: The exposure time of a camera without a flash.
+        crf: The compression; lower is better and larger.
+        cache: The folder for rendered frames.
+    """
+    if shutil.which("ffmpeg") is None:
+        raise InputError("Encoding a video needs ffmpeg.", "Install it, and run this again.")
+    if max(clusters) >= BLOCK_CLUSTERS:
+        raise InputError(f"The block's clusters are numbered from 0 to {BLOCK_CLUSTERS - 1}.")
+    count = len(set(clusters))
+    block = plan_walk(seed, clusters, camera)
+    exposure_ms = 0 if block.camera is CameraPreset.FLASH_RIG else exposure_ms
+    write_durably(folder / "camera.yml", format_rectified_calibration(get_calibration(block)))
+    write_durably(folder / "samples.csv", format_samples(block, count, days).encode())
+    for day in days:
+        frames, passes = list[Path](), list[TruePass]()
+        for index, cluster in enumerate(block.clusters[:count]):
+            filmed = SimulatedPass.plan(block, index, day)
+            name = f"{block.camera}-{exposure_ms}ms-{cluster.seed}-tag{cluster.tag_id}-day{day}"
+            passes.append(describe_pass(filmed, len(frames)))
+            frames += render_pass(filmed, exposure_ms / 1000, cache / name)
+            print(f"Rendered tag {cluster.tag_id} on day {day}.", flush=True)
+        video = folder / f"{FIRST_DAY.date() + timedelta(day)}.mp4"
+        truth = TrueWalk(FRAMES_PER_S, tuple(passes))
+        write_durably(video.with_suffix(".json"), msgspec.json.encode(truth))
+        encode_video(frames, video, day, crf)

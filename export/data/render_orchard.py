@@ -1,14 +1,5 @@
-"""Render full stereo pairs of the simulated orchard with their ground truth.
+"""Render full stereo pairs of the simulated orchard with their ground truth."""
 
-`python -m export render-orchard --out DIR --seed 7000001 --blocks 7 --clusters 10` writes one
-folder per capture with left.png, right.png, calibration.yml (in the format of the authors' camera)
-and truth.json. Existing captures are kept.
-
-Seeds from 7,000,000 up are reserved for published results. Seeds from 6,000,000 up are for tuning
-thresholds and corrections.
-"""
-
-import argparse
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -33,6 +24,7 @@ from export.simulator.capture import (
 )
 from export.simulator.render import Renderer
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.command_line import Count, Switch
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.types import ImageU8
 
@@ -148,23 +140,25 @@ def _write_image(path: Path, image: ImageU8) -> None:
         raise OSError(f"cannot write {path}")
 
 
-def main() -> None:
-    """Render the requested blocks."""
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--out", type=Path, required=True)
-    parser.add_argument("--seed", type=int, required=True)
-    parser.add_argument("--blocks", type=int, default=7)
-    parser.add_argument("--clusters", type=int, default=10)
-    parser.add_argument(
-        "--daylight", action="store_true", help="use no flash, and the sensor of a cheap USB camera"
-    )
-    arguments = parser.parse_args()
+def render_orchard(
+    *, out: Path, seed: Count, blocks: Count = 7, clusters: Count = 10, daylight: Switch = False
+) -> None:
+    """Render stereo pairs of the simulated orchard with ground truth.
+
+    `python -m export render-orchard --out DIR --seed 7000001 --blocks 7 --clusters 10` writes one
+    folder per capture with left.png, right.png, calibration.yml (in the format of the authors'
+    camera) and truth.json. Existing captures are kept.
+
+    Seeds from 7,000,000 up are reserved for published results. Seeds from 6,000,000 up are for
+    tuning thresholds and corrections.
+
+    Args:
+        out: The folder for the captures.
+        seed: The seed of the first block.
+        blocks: The number of blocks.
+        clusters: The number of clusters per block.
+        daylight: Use no flash, and the sensor of a cheap USB camera.
+    """
     cv2.setNumThreads(1)
-    for job in generate_season_jobs(
-        arguments.seed, arguments.blocks, arguments.clusters, arguments.daylight
-    ):
-        write_capture(job, arguments.out / job.name)
-
-
-if __name__ == "__main__":
-    main()
+    for job in generate_season_jobs(seed, blocks, clusters, daylight):
+        write_capture(job, out / job.name)

@@ -1,14 +1,5 @@
-"""Render the windows of the simulated orchard on which both networks are trained.
+"""Render the windows of the simulated orchard on which both networks are trained."""
 
-`python -m export render-windows --out DIR --first 0 --count 1000` writes one file per window, named
-by its seed, and skips existing files. With `--close`, windows show only the left image,
-which is all that segmentation needs.
-
-Seeds below 1,000,000 are for training, and seeds from 9,000,000 up are for validation during
-training. Published results use separate blocks.
-"""
-
-import argparse
 import os
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -18,11 +9,7 @@ from typing import Any
 import cv2
 import numpy as np
 
-from export.data.randomization import (
-    build_randomized_scene,
-    randomize_light,
-    sample_cluster_plan,
-)
+from export.data.randomization import build_randomized_scene, randomize_light, sample_cluster_plan
 from export.simulator.cameras import PASS_YAWS_DEG
 from export.simulator.capture import (
     RandomExposure,
@@ -38,6 +25,7 @@ from export.simulator.plan import BlockPlan, Faults
 from export.simulator.render import CameraView, Renderer
 from export.simulator.scene import SceneFruitlet, build_scene
 from export.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
+from fieldcam._util.command_line import Count, Switch
 from fieldcam.types import Calibration, Floats, Region
 
 SIDE_PX, CLOSE_SIDE_PX = 448, 352
@@ -156,57 +144,55 @@ def _is_visible(fruitlet: SceneFruitlet, renderer: Renderer) -> bool:
     return bool(inside and renderer.is_visible_from(before_mm[None], 0.0)[0])
 
 
-def main() -> None:
-    """Render the requested scenes."""
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--out", type=Path, required=True)
-    parser.add_argument("--first", type=int, default=0)
-    parser.add_argument(
-        "--count", type=int, default=1000, help="number of scenes, three windows each"
-    )
-    parser.add_argument(
-        "--randomize",
-        action="store_true",
-        help="randomize the appearance beyond that of the simulated orchard",
-    )
-    parser.add_argument(
-        "--close", action="store_true", help="render single clusters, for segmentation"
-    )
-    parser.add_argument(
-        "--daylight", action="store_true", help="use no flash, and the sensor of a cheap USB camera"
-    )
-    parser.add_argument(
-        "--young", action="store_true", help="with --randomize, render only small fruitlets"
-    )
-    parser.add_argument(
-        "--untidy",
-        action="store_true",
-        help="look from all angles of a pass, also steeply or rolled",
-    )
-    arguments = parser.parse_args()
-    framing = render_close_up if arguments.close else render_stereo_window
+def render_windows(
+    *,
+    out: Path,
+    first: Count = 0,
+    count: Count = 1000,
+    randomize: Switch = False,
+    close: Switch = False,
+    daylight: Switch = False,
+    young: Switch = False,
+    untidy: Switch = False,
+) -> None:
+    """Render training windows of the simulated orchard.
+
+    `python -m export render-windows --out DIR --first 0 --count 1000` writes one file per window,
+    named by its seed, and skips existing files. With `--close`, windows show only the left image,
+    which is all that segmentation needs.
+
+    Seeds below 1,000,000 are for training, and seeds from 9,000,000 up are for validation during
+    training. Published results use separate blocks.
+
+    Args:
+        out: The folder for the windows.
+        first: The seed of the first scene.
+        count: The number of scenes, with three windows each.
+        randomize: Randomize the appearance beyond that of the simulated orchard.
+        close: Render single clusters, for segmentation.
+        daylight: Use no flash, and the sensor of a cheap USB camera.
+        young: With `--randomize`, render only small fruitlets.
+        untidy: Look from all angles of a pass, also steeply or rolled.
+    """
+    framing = render_close_up if close else render_stereo_window
     cv2.setNumThreads(1)
     os.environ.setdefault("OMP_NUM_THREADS", "1")
-    arguments.out.mkdir(parents=True, exist_ok=True)
-    for seed in range(arguments.first, arguments.first + arguments.count):
-        last = arguments.out / f"{seed}_{POSES_PER_SCENE - 1}.npz"
+    out.mkdir(parents=True, exist_ok=True)
+    for seed in range(first, first + count):
+        last = out / f"{seed}_{POSES_PER_SCENE - 1}.npz"
         if last.exists():
             continue
         windows = render_scene_windows(
             seed,
-            arguments.randomize,
+            randomize,
             framing,
-            arguments.daylight,
-            arguments.young,
-            arguments.untidy,
+            daylight,
+            young,
+            untidy,
         )
         for index, window in enumerate(windows):
-            path = arguments.out / f"{seed}_{index}.npz"
+            path = out / f"{seed}_{index}.npz"
             temp_path = path.with_suffix(".part")  # readers must never see a partial file
             with temp_path.open("wb") as file:
                 np.savez(file, **window)
             temp_path.rename(path)
-
-
-if __name__ == "__main__":
-    main()
