@@ -14,6 +14,18 @@ TYPED = {
     "render-windows": "data.render_windows:render_windows",
     "record-walk": "data.record_walk:record_walk",
     "download-frames": "data.frames:rebuild_frames",
+    "evaluate-accuracy": "evaluate.accuracy:evaluate_accuracy",
+    "evaluate-frames": "evaluate.frames:evaluate_frames",
+    "evaluate-cameras": "evaluate.cameras:evaluate_cameras",
+    "evaluate-verdict": "evaluate.verdict:evaluate_verdict",
+    "evaluate-passes": "evaluate.passes:evaluate_passes",
+    "evaluate-ablation": "evaluate.ablation:evaluate_ablation",
+    "evaluate-motion": "evaluate.motion:evaluate_motion",
+    "evaluate-speed": "evaluate.speed:evaluate_speed",
+    "capture-study": "evaluate.study_captures:capture_study",
+    "evaluate-study": "evaluate.study:evaluate_study",
+    "evaluate-block": "evaluate.block:evaluate",
+    "tune-uncertainty": "evaluate.tune_uncertainty:tune_uncertainty",
 }
 """The commands that are already typed functions."""
 COMMANDS = {

@@ -1,12 +1,5 @@
-"""Ablation study of the sizing corrections, from the paper's method to the default.
+"""Ablation study of the sizing corrections, from the paper's method to the default."""
 
-`python -m export evaluate-ablation [--folder DIR] [--pairs N] [--networks-once]` runs the bundled
-networks on rendered pairs, sizes the same masks and disparities with every variant, and prints a
-Markdown table. The last rows use other pipeline settings and run the networks again;
-`--networks-once` omits them.
-"""
-
-import argparse
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -18,6 +11,7 @@ import numpy as np
 from export.data.render_orchard import VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair, read_truth
 from export.evaluate.sizes import Outcome, compute_metrics
+from fieldcam._util.command_line import Count, Switch
 from fieldcam.report.documents.result import result_document
 from fieldcam.types import Expectation, Matcher, Method, Settings
 from fieldcam.vision.model_registry import find_models
@@ -149,20 +143,22 @@ def _collect_errors(outcomes: Sequence[Outcome]) -> dict[tuple[str, int], float]
     return {(o.name, k): error for o in outcomes for k, error in o.errors_mm.items()}
 
 
-def main() -> None:
-    """Run the ablation study and print its table."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--folder", type=Path, default=VALIDATION)
-    parser.add_argument("--pairs", type=int, help="use only the first N pairs")
-    parser.add_argument(
-        "--networks-once", action="store_true", help="omit the rows that run the networks again"
-    )
-    options = parser.parse_args()
-    folders = list(islice(iter_pair_folders(options.folder), options.pairs))
-    rows = measure(folders, {} if options.networks_once else PIPELINE_VARIANTS)
-    sys.stdout.write(f"{len(folders)} rendered pairs in {options.folder}; errors in mm.\n\n")
+def evaluate_ablation(
+    *, folder: Path = VALIDATION, pairs: Count | None = None, networks_once: Switch = False
+) -> None:
+    """Measure the effect of each sizing correction.
+
+    `python -m export evaluate-ablation [--folder DIR] [--pairs N] [--networks-once]` runs the
+    bundled networks on rendered pairs, sizes the same masks and disparities with every variant, and
+    prints a Markdown table. The last rows use other pipeline settings and run the networks again;
+    `--networks-once` omits them.
+
+    Args:
+        folder: The folder of rendered pairs.
+        pairs: Use only the first N pairs.
+        networks_once: Omit the rows that run the networks again.
+    """
+    folders = list(islice(iter_pair_folders(folder), pairs))
+    rows = measure(folders, {} if networks_once else PIPELINE_VARIANTS)
+    sys.stdout.write(f"{len(folders)} rendered pairs in {folder}; errors in mm.\n\n")
     sys.stdout.write("\n".join(format_table(rows)) + "\n")
-
-
-if __name__ == "__main__":
-    main()

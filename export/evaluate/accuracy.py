@@ -1,13 +1,5 @@
-"""Write the accuracy page: results on real photos first, then on rendered pairs.
+"""Write the accuracy page: results on real photos first, then on rendered pairs."""
 
-`python -m export evaluate-accuracy REAL --out PAGE.md` measures the networks that `fieldcam size`
-would use, end to end. REAL holds the folders `fruitlets`, `tomato_green` and `apples_green`, which
-docs/reference/data-sets.md describes. The held-out detectors come from `make train-held-out`.
-
-Missing rendered pairs are rendered first and cached, which takes about 20 minutes.
-"""
-
-import argparse
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -15,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair, read_truth
 from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
@@ -23,7 +15,7 @@ from export.evaluate.ablation import analyze_pair
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
-from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam._util.command_line import PositiveCount
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image
 from fieldcam.types import Settings
@@ -248,33 +240,35 @@ def iter_sections(models: Models, real: Path, runs: Path, clusters: int) -> Iter
     yield "\n".join(out_of_distribution.format_table(outcomes)) + "\n"
 
 
-def main(argv: list[str] | None = None) -> int:
-    """Print the page as it is measured, and write it to `--out` once it is complete."""
-    parser = Parser(
-        prog="python -m export evaluate-accuracy",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("real", type=Path, help="folder with the real photos")
-    parser.add_argument(
-        "--runs", type=Path, default=Path("export/.cache/runs"), help="folder of held-out runs"
-    )
-    parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
-    parser.add_argument(
-        "--clusters",
-        type=parse_positive_count,
-        default=OUT_OF_DISTRIBUTION_CLUSTERS,
-        help="pairs of each unfamiliar variant (default: %(default)s)",
-    )
-    parser.add_argument("--out", type=Path, help="Markdown file to write")
+def evaluate_accuracy(
+    real: Path,
+    /,
+    *,
+    runs: Path = Path("export/.cache/runs"),
+    models: Path | None = None,
+    clusters: PositiveCount = OUT_OF_DISTRIBUTION_CLUSTERS,
+    out: Path | None = None,
+) -> None:
+    """Write the accuracy page, with real photos first.
 
-    def run() -> None:
-        options, sections = parser.parse_args(argv), []
-        models = find_models(named=options.models)
-        for section in iter_sections(models, options.real, options.runs, options.clusters):
-            print(section, file=sys.stderr if options.out else sys.stdout, flush=True)
-            sections.append(section)
-        if options.out:
-            write_durably(options.out, "\n".join(sections).encode())
+    `python -m export evaluate-accuracy REAL --out PAGE.md` measures the networks that `fieldcam
+    size` would use, end to end. REAL holds the folders `fruitlets`, `tomato_green` and
+    `apples_green`, which docs/reference/data-sets.md describes. The held-out detectors come from
+    `make train-held-out`.
 
-    return run_command(run)
+    Missing rendered pairs are rendered first and cached, which takes about 20 minutes.
+
+    Args:
+        real: The folder with the real photos.
+        runs: The folder of held-out runs.
+        models: A folder with other networks and their manifest.
+        clusters: The number of pairs of each unfamiliar variant.
+        out: The Markdown file to write once the page is complete.
+    """
+    sections = []
+    networks = find_models(named=models)
+    for section in iter_sections(networks, real, runs, clusters):
+        print(section, file=sys.stderr if out else sys.stdout, flush=True)
+        sections.append(section)
+    if out:
+        write_durably(out, "\n".join(sections).encode())

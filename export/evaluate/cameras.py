@@ -1,16 +1,12 @@
-"""Measure the sizing error of each supported camera geometry on the same rendered clusters.
+"""Measure the sizing error of each supported camera geometry on the same rendered clusters."""
 
-This prints the table of docs/how-to/choose-a-camera.md. It takes about five minutes.
-"""
-
-import argparse
 from dataclasses import replace
 
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.simulator import BlockPlan, get_calibration, render_capture
 from export.simulator.cameras import CameraPreset
 from export.simulator.scoring import score_capture, summarize_scores
-from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam._util.command_line import PositiveCount
 from fieldcam.types import Expectation, ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
@@ -42,20 +38,14 @@ def evaluate_camera(pipeline: Pipeline, preset: CameraPreset, clusters: int) -> 
     ]
 
 
-def main(argv: list[str] | None = None) -> int:
-    """Print the table."""
-    parser = Parser(
-        prog="python -m export evaluate-cameras",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument(
-        "--clusters", type=parse_positive_count, default=12, help="default: %(default)s"
-    )
+def evaluate_cameras(*, clusters: PositiveCount = 12) -> None:
+    """Compare the supported cameras on rendered pairs.
 
-    def run() -> None:
-        clusters, pipeline = parser.parse_args(argv).clusters, Pipeline.from_models(find_models())
-        rows = [evaluate_camera(pipeline, preset, clusters) for preset in CameraPreset]
-        print(format_markdown_table(HEADER, *rows), end="")
+    This prints the table of docs/how-to/choose-a-camera.md. It takes about five minutes.
 
-    return run_command(run)
+    Args:
+        clusters: The number of clusters per camera.
+    """
+    pipeline = Pipeline.from_models(find_models())
+    rows = [evaluate_camera(pipeline, preset, clusters) for preset in CameraPreset]
+    print(format_markdown_table(HEADER, *rows), end="")

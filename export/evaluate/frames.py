@@ -1,11 +1,5 @@
-"""Count the real fruitlets that fieldcam measures in the published frames of the paper's camera.
+"""Count the real fruitlets that fieldcam measures in the published frames of the paper's camera."""
 
-The frames have no right images, so each is laid on a plane at its tag's range. This tests the
-search region, detection, outlines and the verdict, but not depth. A result is called held out only
-if the network's own record shows that it was not trained on the frames.
-"""
-
-import argparse
 import math
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -16,10 +10,10 @@ import cv2
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.data.frames import FRAME_CAMERA, FRAMES, Frame, FrameFruitlet, is_held_out, read_frames
 from export.evaluate.photos import add_noise
-from fieldcam.cli.arguments import Parser, parse_count
+from fieldcam._util.command_line import Count
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image, write_png
 from fieldcam.report.overlay import draw_overlay
@@ -197,31 +191,34 @@ def measure_held_out(runs: Path, folder: Path) -> dict[str, list[FrameOutcome]]:
     return columns
 
 
-def main(argv: list[str] | None = None) -> int:
-    """Print the figures and return the exit status."""
-    parser = Parser(
-        prog="python -m export evaluate-frames",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument(
-        "folder", type=Path, nargs="?", default=FRAMES, help="output of download-frames"
-    )
-    parser.add_argument("--runs", type=Path, metavar="DIR", help="also test these held-out runs")
-    parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
-    parser.add_argument("--tag", type=parse_count, metavar="ID", help="use only this tag's frames")
-    parser.add_argument("--overlays", type=Path, metavar="DIR", help="folder for annotated images")
+def evaluate_frames(
+    folder: Path = FRAMES,
+    /,
+    *,
+    runs: Path | None = None,
+    models: Path | None = None,
+    tag: Count | None = None,
+    overlays: Path | None = None,
+) -> None:
+    """Count the fruitlets measured in real frames.
 
-    def run() -> None:
-        options = parser.parse_args(argv)
-        models, tag = find_models(named=options.models), options.tag
-        if not options.folder.is_dir():
-            raise InputError(f"{options.folder} does not exist.", "Run `make download-frames`.")
-        outcomes = list(measure_frames(models, options.folder, tag, options.overlays))
-        if not outcomes:
-            raise InputError(f"No frame has the tag {tag}.")
-        label = "held out" if is_held_out(models.segmentation.metadata, tag) else "not held out"
-        columns = measure_held_out(options.runs, options.folder) if options.runs else {}
-        sys.stdout.write(format_frame_table(columns | {label: outcomes}))
+    The frames have no right images, so each is laid on a plane at its tag's range. This tests the
+    search region, detection, outlines and the verdict, but not depth. A result is called held out
+    only if the network's own record shows that it was not trained on the frames.
 
-    return run_command(run)
+    Args:
+        folder: The output of `download-frames`.
+        runs: Also test the held-out runs in this folder.
+        models: A folder with other networks and their manifest.
+        tag: Use only this tag's frames.
+        overlays: A folder for annotated images.
+    """
+    networks = find_models(named=models)
+    if not folder.is_dir():
+        raise InputError(f"{folder} does not exist.", "Run `make download-frames`.")
+    outcomes = list(measure_frames(networks, folder, tag, overlays))
+    if not outcomes:
+        raise InputError(f"No frame has the tag {tag}.")
+    label = "held out" if is_held_out(networks.segmentation.metadata, tag) else "not held out"
+    columns = measure_held_out(runs, folder) if runs else {}
+    sys.stdout.write(format_frame_table(columns | {label: outcomes}))

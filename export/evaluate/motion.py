@@ -1,11 +1,5 @@
-"""Compare the sizes from a moving camera in daylight with those from still views.
+"""Compare the sizes from a moving camera in daylight with those from still views."""
 
-`python -m export evaluate-motion [--clusters N] [--camera NAME]` renders the five views of a pass
-once, and develops them as still photos and with the blur of each exposure time. The swing is 80° in
-four seconds, with an unsteady aim. A rolling shutter is not modeled.
-"""
-
-import argparse
 import math
 from collections import Counter
 from collections.abc import Sequence
@@ -16,13 +10,13 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 import fieldcam
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.data.record_walk import VARIETY
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset
 from export.simulator.passes import SimulatedPass
+from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.cli.arguments import parse_count, parse_positive_count
 from fieldcam.demo.truth import SAME_FRUITLET_PX
 
 EXPOSURES_MS = (0, 8, 30)
@@ -76,22 +70,22 @@ def compare_exposures(block: BlockPlan, calibration: Path) -> str:
     return format_markdown_table(header, *rows)
 
 
-def main() -> int:
-    """Print the comparison that the command line describes."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--seed", type=parse_count, default=5)
-    parser.add_argument("--clusters", type=parse_positive_count, default=20)
-    parser.add_argument(
-        "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.ZED_MINI
-    )
-    arguments = parser.parse_args()
-    block = BlockPlan.plan(arguments.seed, arguments.clusters, VARIETY)
-    block = replace(block, camera=arguments.camera)
+def evaluate_motion(
+    *, seed: Count = 5, clusters: PositiveCount = 20, camera: CameraPreset = CameraPreset.ZED_MINI
+) -> None:
+    """Compare sizes from a moving camera with still ones.
 
-    def run() -> None:
-        with TemporaryDirectory() as folder:
-            calibration = Path(folder, "camera.yml")
-            calibration.write_bytes(format_rectified_calibration(get_calibration(block)))
-            print(compare_exposures(block, calibration))
+    `python -m export evaluate-motion [--clusters N] [--camera NAME]` renders the five views of a
+    pass once, and develops them as still photos and with the blur of each exposure time. The swing
+    is 80° in four seconds, with an unsteady aim. A rolling shutter is not modeled.
 
-    return run_command(run)
+    Args:
+        seed: The seed of the block.
+        clusters: The number of clusters.
+        camera: The simulated camera.
+    """
+    block = replace(BlockPlan.plan(seed, clusters, VARIETY), camera=camera)
+    with TemporaryDirectory() as folder:
+        calibration = Path(folder, "camera.yml")
+        calibration.write_bytes(format_rectified_calibration(get_calibration(block)))
+        print(compare_exposures(block, calibration))

@@ -1,15 +1,7 @@
-"""Count the right and wrong growth rates of rendered passes in an untidy orchard.
+"""Count the right and wrong growth rates of rendered passes in an untidy orchard."""
 
-`python -m export evaluate-passes --seed N` renders one pass of five views around each cluster on
-two days, analyzes each view, and scores the tracker. Images and results are cached, so that a
-change to the tracker is judged in seconds. An interrupted run resumes where it stopped.
-
-Each cached view was searched in full. A walk searches most views only around the cluster, so
-confirm a figure with `--uncached`, which analyzes the views as a walk does.
-"""
-
-import argparse
 import gzip
+import sys
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
@@ -32,8 +24,7 @@ from export.evaluate.study_captures import expect_view, get_cache_name, load_pip
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
 from fieldcam._util.atomic import write_durably
-from fieldcam.cli.arguments import parse_count, parse_positive_count
-from fieldcam.cli.console import show_progress
+from fieldcam._util.command_line import Count, PositiveCount, Switch
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.io.images import read_pair
@@ -159,43 +150,43 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     yield f"\n{compare_forecasts(clusters)}"
 
 
-def main() -> None:
-    """Print the figures of the passes that the command line describes."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument(
-        "--seed", type=parse_count, required=True, help="the tracker was tuned on 101"
-    )
-    parser.add_argument(
-        "--clusters",
-        type=parse_positive_count,
-        default=40,
-        help=f"default: 40; at most {MAX_CLUSTERS}",
-    )
-    parser.add_argument(
-        "--camera", type=CameraPreset, choices=list(CameraPreset), default=CameraPreset.FLASH_RIG
-    )
-    parser.add_argument("--uncached", action="store_true", help="analyze the views as a walk does")
-    parser.add_argument("--processes", type=parse_positive_count, default=2)
-    arguments = parser.parse_args()
-    if arguments.clusters > MAX_CLUSTERS:
-        parser.error(f"--clusters can be at most {MAX_CLUSTERS}")
-    block = plan_block(arguments.seed, arguments.camera)
-    folder = FOLDER / f"{arguments.camera}-{arguments.seed}"
-    with ProcessPoolExecutor(arguments.processes) as pool:
-        paths = pool.map(
-            partial(analyze_cluster, folder, block, arguments.uncached), range(arguments.clusters)
-        )
-        clusters = [
-            load_cluster(each, block)
-            for each in show_progress(paths, arguments.clusters, "cluster")
-        ]
-    analysis = "uncached" if arguments.uncached else "cached"
+def evaluate_passes(
+    *,
+    seed: Count,
+    clusters: PositiveCount = 40,
+    camera: CameraPreset = CameraPreset.FLASH_RIG,
+    uncached: Switch = False,
+    processes: PositiveCount = 2,
+) -> None:
+    """Count the right and wrong growth rates of rendered passes.
+
+    `python -m export evaluate-passes --seed N` renders one pass of five views around each cluster
+    on two days, analyzes each view, and scores the tracker. Images and results are cached, so that
+    a change to the tracker is judged in seconds. An interrupted run resumes where it stopped.
+
+    Each cached view was searched in full. A walk searches most views only around the cluster, so
+    confirm a figure with `--uncached`, which analyzes the views as a walk does.
+
+    Args:
+        seed: The seed of the block. The tracker was tuned on 101.
+        clusters: The number of clusters.
+        camera: The simulated camera.
+        uncached: Analyze the views as a walk does.
+        processes: The number of processes.
+    """
+    if clusters > MAX_CLUSTERS:
+        raise InputError(f"--clusters can be at most {MAX_CLUSTERS}.")
+    block = plan_block(seed, camera)
+    folder = FOLDER / f"{camera}-{seed}"
+    with ProcessPoolExecutor(processes) as pool:
+        paths = pool.map(partial(analyze_cluster, folder, block, uncached), range(clusters))
+        loaded = []
+        for done, path in enumerate(paths, start=1):
+            loaded.append(load_cluster(path, block))
+            print(f"Analyzed cluster {done} of {clusters}.", file=sys.stderr)
+    analysis = "uncached" if uncached else "cached"
     print(
-        f"Seed {arguments.seed}, {arguments.camera}, {analysis}:",
-        *format_report(clusters),
+        f"Seed {seed}, {camera}, {analysis}:",
+        *format_report(loaded),
         sep="\n",
     )
-
-
-if __name__ == "__main__":
-    main()

@@ -1,20 +1,16 @@
-"""Time the analysis of a rendered pair, against block matching of the whole pair as a yardstick.
-
-The yardstick is OpenCV's SGBM in its fast mode, on as many threads as the networks get. It only
-computes depth, but its time shows how fast this machine is.
-"""
+"""Time the analysis of a rendered pair, against block matching of the whole pair as a yardstick."""
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from statistics import median
 from time import perf_counter
 
 import cv2
 
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.data.render_orchard import VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair
-from fieldcam.cli.arguments import Parser, parse_positive_count
+from fieldcam._util.command_line import PositiveCount
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.onnx_session import THREADS
 from fieldcam.vision.pipeline import Pipeline
@@ -33,24 +29,22 @@ def measure_median_s(work: Callable[[], object], repeats: int) -> float:
     return median(times_s)
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    """Print both times and their ratio, and return the exit status."""
-    parser = Parser(prog="python -m export evaluate-speed", description=__doc__)
-    parser.add_argument("--repeats", type=parse_positive_count, default=7)
+def evaluate_speed(*, repeats: PositiveCount = 7) -> None:
+    """Time the analysis of one pair.
 
-    def run() -> None:
-        repeats = parser.parse_args(argv).repeats
-        pair = RenderedPair.load(next(iter(iter_pair_folders(VALIDATION))))
-        pipeline, images = Pipeline.from_models(find_models()), pair.images
-        own_s = measure_median_s(lambda: pipeline.analyze(images, pair.calibration), repeats)
-        cv2.setNumThreads(THREADS)
-        matcher = cv2.StereoSGBM.create(0, DISPARITIES, 5, mode=cv2.STEREO_SGBM_MODE_SGBM_3WAY)
-        left, right = (
-            cv2.cvtColor(each, cv2.COLOR_RGB2GRAY) for each in (images.left, images.right)
-        )
-        sgbm_s = measure_median_s(lambda: matcher.compute(left, right), repeats)
-        header = ["pair", "fieldcam size", f"SGBM, {DISPARITIES} disparities", "ratio"]
-        cells = f"{own_s:.2f} s", f"{sgbm_s:.2f} s", f"{own_s / sgbm_s:.2f}"
-        sys.stdout.write(format_markdown_table(header, ["{}x{}".format(*images.size_px), *cells]))
+    The yardstick is OpenCV's SGBM in its fast mode, on as many threads as the networks get. It only
+    computes depth, but its time shows how fast this machine is.
 
-    return run_command(run)
+    Args:
+        repeats: The number of runs, of which the median counts.
+    """
+    pair = RenderedPair.load(next(iter(iter_pair_folders(VALIDATION))))
+    pipeline, images = Pipeline.from_models(find_models()), pair.images
+    own_s = measure_median_s(lambda: pipeline.analyze(images, pair.calibration), repeats)
+    cv2.setNumThreads(THREADS)
+    matcher = cv2.StereoSGBM.create(0, DISPARITIES, 5, mode=cv2.STEREO_SGBM_MODE_SGBM_3WAY)
+    left, right = (cv2.cvtColor(each, cv2.COLOR_RGB2GRAY) for each in (images.left, images.right))
+    sgbm_s = measure_median_s(lambda: matcher.compute(left, right), repeats)
+    header = ["pair", "fieldcam size", f"SGBM, {DISPARITIES} disparities", "ratio"]
+    cells = f"{own_s:.2f} s", f"{sgbm_s:.2f} s", f"{own_s / sgbm_s:.2f}"
+    sys.stdout.write(format_markdown_table(header, ["{}x{}".format(*images.size_px), *cells]))

@@ -1,9 +1,4 @@
-"""Reproduce the paper's tables on the simulated sets from `capture-study`.
-
-`python -m export evaluate-study [--clusters N] [--report HTML]` evaluates the available
-captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper measurements are
-simulated by adding the paper's errors to the true sizes.
-"""
+"""Reproduce the paper's tables on the simulated sets from `capture-study`."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -15,20 +10,15 @@ from statistics import mean
 
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
-from export.evaluate.study_captures import DAYS, STUDY, Job, StudySet, make_parser, to_study_date
+from export.evaluate.study_captures import CLUSTERS, DAYS, SETS, STUDY, Job, StudySet, to_study_date
 from export.evaluate.study_data import build_study_truth, load_study_clusters
+from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
-from fieldcam.evaluation.clusters import (
-    NamedCluster,
-)
+from fieldcam.evaluation.clusters import NamedCluster
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import (
-    Association,
-    Track,
-    build_block_record,
-)
+from fieldcam.tracking.tracks import Association, Track, build_block_record
 from fieldcam.types import BlockRecord, DetectionRef, Matcher
 
 
@@ -225,18 +215,28 @@ def _format_number(value: float | None, spec: str) -> str:
     return "-" if value is None else f"{value:{spec}}"
 
 
-def main() -> None:
-    """Evaluate all study sets and print the tables."""
-    parser = make_parser(__doc__)
-    parser.add_argument("--report", type=Path)
-    arguments = parser.parse_args()
-    with ProcessPoolExecutor(arguments.processes) as pool:
-        found = pool.map(evaluate, STUDY[: arguments.sets], repeat(arguments.clusters))
+def evaluate_study(
+    *,
+    sets: Count = SETS,
+    clusters: Count = CLUSTERS,
+    processes: PositiveCount = 2,
+    report: Path | None = None,
+) -> None:
+    """Reproduce the paper's tables on the simulated growth study.
+
+    `python -m export evaluate-study [--clusters N] [--report HTML]` evaluates the available
+    captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper measurements
+    are simulated by adding the paper's errors to the true sizes.
+
+    Args:
+        sets: Use the first N sets.
+        clusters: The number of clusters per set.
+        processes: The number of processes.
+        report: Write an HTML report.
+    """
+    with ProcessPoolExecutor(processes) as pool:
+        found = pool.map(evaluate, STUDY[:sets], repeat(clusters))
         results = list(found)
     print("\n".join([*format_forecast_table(results), "", *format_sizing_table(results)]))
-    if arguments.report is not None:
-        arguments.report.write_text(render_evaluation_page([r.evaluation for r in results]))
-
-
-if __name__ == "__main__":
-    main()
+    if report is not None:
+        report.write_text(render_evaluation_page([r.evaluation for r in results]))

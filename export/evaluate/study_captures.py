@@ -1,12 +1,5 @@
-"""Scan the clusters of the simulated growth study, with one pass around each.
+"""Scan the clusters of the simulated growth study, with one pass around each."""
 
-`nice make run-study`, or `python -m export capture-study [--clusters N]`, saves each
-cluster's results and ground truth as one file under export/.cache/study. Images are not saved,
-because the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are
-interleaved across the sets, so a partial run holds the first clusters of every set.
-"""
-
-import argparse
 import gzip
 import json
 from collections.abc import Iterator, Sequence
@@ -24,6 +17,7 @@ from export.simulator.capture import SHARP_MM, Stance
 from export.simulator.scoring import match_to_truth
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
@@ -59,6 +53,7 @@ STUDY = (
     StudySet("2022 Honeycrisp", 8_200_006, Variety(7.0, 0.42, 1.06)),
 )
 """Sets with the initial sizes and fruit set of the paper's six (its Tables 2 and 4)."""
+SETS = len(STUDY)
 
 
 def to_study_date(day: int) -> date:
@@ -138,32 +133,27 @@ def load_pipeline() -> Pipeline:
     return Pipeline.from_models(find_models())
 
 
-def make_parser(description: str | None) -> argparse.ArgumentParser:
-    """Build a parser of the options that select the part of the study to run."""
-    parser = argparse.ArgumentParser(description=(description or "").splitlines()[0])
-    parser.add_argument("--sets", type=int, default=len(STUDY), help="use the first N sets")
-    parser.add_argument("--clusters", type=int, default=CLUSTERS, help="clusters per set")
-    parser.add_argument("--processes", type=int, default=2)
-    return parser
+def capture_study(
+    *, sets: Count = SETS, clusters: Count = CLUSTERS, processes: PositiveCount = 2
+) -> None:
+    """Scan the clusters of the simulated growth study.
 
+    `nice make run-study`, or `python -m export capture-study [--clusters N]`, saves each cluster's
+    results and ground truth as one file under export/.cache/study. Images are not saved, because
+    the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are interleaved
+    across the sets, so a partial run holds the first clusters of every set.
 
-def main() -> None:
-    """Scan all clusters that are not cached yet."""
-    arguments = make_parser(__doc__).parse_args()
-    wanted = (
-        Job(study_set, cluster)
-        for cluster in range(arguments.clusters)
-        for study_set in STUDY[: arguments.sets]
-    )
+    Args:
+        sets: Use the first N sets.
+        clusters: The number of clusters per set.
+        processes: The number of processes.
+    """
+    wanted = (Job(study_set, cluster) for cluster in range(clusters) for study_set in STUDY[:sets])
     missing = [job for job in wanted if not job.path.exists()]
-    with ProcessPoolExecutor(arguments.processes) as pool:
+    with ProcessPoolExecutor(processes) as pool:
         for done, _ in enumerate(pool.map(run_job, missing), start=1):
             print(f"\r{done} of {len(missing)}", end="", flush=True)
     print()
-
-
-if __name__ == "__main__":
-    main()
 
 
 def get_cache_name() -> str:

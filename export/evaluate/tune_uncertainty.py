@@ -1,22 +1,17 @@
-"""Fit the size uncertainty model to the true errors on rendered pairs.
+"""Fit the size uncertainty model to the true errors on rendered pairs."""
 
-`python -m export tune-uncertainty` sizes the fruitlets of the flash and daylight tuning pairs with
-the quality limits disabled. It fits `Uncertainty` by maximum likelihood, and prints its parameters
-and the coverage of the intervals for each source.
-"""
-
-import argparse
 import json
 import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import Annotated
 
 import numpy as np
 import numpy.typing as npt
+from cyclopts import Parameter
 from scipy.optimize import minimize
 
-from export.common import run_command
 from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
 from export.evaluate.ablation import analyze_pair, observe
 from fieldcam.types import Settings
@@ -130,19 +125,28 @@ def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
             )
 
 
-def _tune(options: argparse.Namespace) -> None:
-    pipeline = Pipeline.from_models(find_models(named=options.models))
-    sources = {f: collect_errors(pipeline, list(iter_pair_folders(f))) for f in options.folder}
+def tune_uncertainty(
+    *,
+    folder: Annotated[Sequence[Path], Parameter(consume_multiple=1, show_default=False)] = (
+        TUNING,
+        DAYLIGHT_TUNING,
+    ),
+    models: Path | None = None,
+) -> None:
+    """Fit the size uncertainty model.
+
+    `python -m export tune-uncertainty` sizes the fruitlets of the flash and daylight tuning pairs
+    with the quality limits disabled. It fits `Uncertainty` by maximum likelihood, and prints its
+    parameters and the coverage of the intervals for each source.
+
+    Args:
+        folder: Folders of rendered pairs (default: the flash and daylight tuning pairs).
+        models: A folder with other networks and their manifest.
+    """
+    pipeline = Pipeline.from_models(find_models(named=models))
+    sources = {f: collect_errors(pipeline, list(iter_pair_folders(f))) for f in folder}
     fit = fit_uncertainty(list(sources.values()))
     lines = [json.dumps(asdict(fit))]
-    for folder, errors in sources.items():
-        lines += ["", str(folder), *format_report(errors, fit)]
+    for source, errors in sources.items():
+        lines += ["", str(source), *format_report(errors, fit)]
     sys.stdout.write("\n".join(lines) + "\n")
-
-
-def main() -> int:
-    """Fit the model, print the report and return the exit status."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--folder", type=Path, nargs="+", default=[TUNING, DAYLIGHT_TUNING])
-    parser.add_argument("--models", type=Path, help="folder with other networks and their manifest")
-    return run_command(lambda: _tune(parser.parse_args()))

@@ -1,12 +1,5 @@
-"""Measure how often the verdict is correct on good pairs and on simulated faults.
+"""Measure how often the verdict is correct on good pairs and on simulated faults."""
 
-`python -m export evaluate-verdict [--clusters N] [--workers N] [--minutes M]` renders each cluster
-once without a fault and once for each fault and severity, caches the pairs, analyzes them with the
-expected tag and prints a Markdown table. Seeds from 8,000,000 up are reserved for evaluation; no
-threshold was tuned on them.
-"""
-
-import argparse
 import json
 import time
 from collections import defaultdict
@@ -32,6 +25,7 @@ from export.simulator.capture import (
 )
 from export.simulator.meshes import CARD_MM
 from export.simulator.scene import build_scene
+from fieldcam._util.command_line import Count, PositiveCount, Switch
 from fieldcam.types import AnalysisResult, Expectation, ReasonCode, Status
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
@@ -240,31 +234,36 @@ def run(jobs: Sequence[RenderJob], workers: int, minutes: float) -> list[Outcome
     return done
 
 
-def main() -> None:
-    """Run the evaluation, save report.json and print the table."""
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument(
-        "--clusters", type=int, default=4, help="number of clusters to render with faults"
-    )
-    parser.add_argument(
-        "--good", type=int, default=20, help="number of clusters to render without faults"
-    )
-    parser.add_argument("--workers", type=int, default=2)
-    parser.add_argument("--minutes", type=float, default=60.0)
-    parser.add_argument("--each", action="store_true", help="also print a line for each pair")
-    arguments = parser.parse_args()
-    jobs = list(generate_jobs(arguments.clusters, arguments.good))
-    outcomes = run(jobs, arguments.workers, arguments.minutes)
+def evaluate_verdict(
+    *,
+    clusters: Count = 4,
+    good: Count = 20,
+    workers: PositiveCount = 2,
+    minutes: float = 60.0,
+    each: Switch = False,
+) -> None:
+    """Measure how often the verdict is correct on simulated faults.
+
+    `python -m export evaluate-verdict [--clusters N] [--workers N] [--minutes M]` renders each
+    cluster once without a fault and once for each fault and severity, caches the pairs, analyzes
+    them with the expected tag and prints a Markdown table. Seeds from 8,000,000 up are reserved for
+    evaluation; no threshold was tuned on them.
+
+    Args:
+        clusters: The number of clusters to render with faults.
+        good: The number of clusters to render without faults.
+        workers: The number of processes.
+        minutes: The time limit.
+        each: Also print a line for each pair.
+    """
+    jobs = list(generate_jobs(clusters, good))
+    outcomes = run(jobs, workers, minutes)
     rows = summarize(outcomes)
     document = {"rows": rows, "pairs": [asdict(o) for o in outcomes]}
     (CACHE / "report.json").write_text(json.dumps(document, indent=1))
-    if arguments.each:
+    if each:
         for o in outcomes:
             print(
                 o.name, o.status, *o.reasons, "" if o.is_correct or not o.right_reasons else "WRONG"
             )
     print(format_table(rows))
-
-
-if __name__ == "__main__":
-    main()
