@@ -4,7 +4,6 @@ They cover error reporting, output files and the held-out split on which a fine-
 measured.
 """
 
-import argparse
 import signal
 import sys
 import zlib
@@ -17,7 +16,6 @@ from warnings import catch_warnings, simplefilter
 from export.convert.manifest import encode_json
 from fieldcam._util.atomic import to_storage_error, write_durably
 from fieldcam._util.text import format_optional, format_table
-from fieldcam.cli.arguments import parse_positive_count
 from fieldcam.errors import ExitCode, FieldcamError, InputError
 from fieldcam.vision.model_registry import get_sidecar_path
 
@@ -25,6 +23,8 @@ WEIGHTS = Path(__file__).parent / "weights"
 """The weights of the bundled networks, which are the default starting point."""
 FRESH = "fresh"
 """The value of `--start` that means training from scratch."""
+TEACHER = "facebook/sam2.1-hiera-tiny"
+"""The default model that turns boxes into masks."""
 Item = TypeVar("Item")
 
 
@@ -58,24 +58,6 @@ def install_network(built: Path, out: Path, metadata: Mapping[str, Any]) -> Path
     write_durably(target, built.read_bytes())
     write_durably(get_sidecar_path(target), encode_json(metadata))
     return target
-
-
-def add_fold_arguments(group: argparse._ArgumentGroup, noun: str) -> None:
-    """Add the arguments that select the validation fold."""
-    group.add_argument(
-        "--folds",
-        type=parse_positive_count,
-        default=5,
-        metavar="N",
-        help=f"hold out one {noun} in N for validation (default: %(default)s)",
-    )
-    group.add_argument(
-        "--fold",
-        type=parse_positive_count,
-        default=1,
-        metavar="K",
-        help="which fold to hold out (default: %(default)s)",
-    )
 
 
 def split_fold(

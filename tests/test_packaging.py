@@ -79,18 +79,24 @@ def test_wheel_includes_networks_and_type_marker(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_training_options_are_listed_without_pytorch() -> None:
+def test_export_commands_print_their_help_without_the_extras() -> None:
     script = """
 import sys
-from export.__main__ import main
 
 class Missing:
     def find_spec(self, name, *_):
-        if name in ("torch", "torchvision", "onnx", "safetensors"):
+        if name in "torch torchvision onnx safetensors transformers pycocotools embreex".split():
             raise ModuleNotFoundError(name=name)
 
 sys.meta_path.insert(0, Missing())
-main()
+from export.__main__ import COMMANDS, main
+
+assert main(["--help"]) == 0
+for name in COMMANDS:
+    assert main([name, "--help"]) == 0, name
+assert main(["adapt"]) == 2
 """
-    command = [sys.executable, "-c", script, "adapt", "--help"]
-    assert "--steps" in subprocess.check_output(command, cwd=ROOT, text=True)
+    done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    assert "--detector-steps" in done.stdout
+    assert done.stderr == "This command needs torch. Run `pip install -e '.[export]'`.\n"

@@ -1,13 +1,7 @@
-"""Download DINOv2-small and convert its first blocks to the 8-bit backbone file.
-
-Run `python -m export convert-backbone --out models_onnx`. The bundled file was made this way, and
-all training uses that file. Only a change of the backbone itself needs this command, and the
-detector must then be trained again.
-"""
+"""Download DINOv2-small and convert its first blocks to the 8-bit backbone file."""
 
 from __future__ import annotations
 
-import argparse
 import math
 import sys
 from pathlib import Path
@@ -21,18 +15,14 @@ from torch import Tensor, Value, nn
 from torch.nn import functional as F
 from torch.onnx.utils import register_custom_op_symbolic
 
-from export.common import run_command
 from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
 from fieldcam._util.atomic import write_durably
-from fieldcam.cli.arguments import Parser
 from fieldcam.vision.backbone import PATCH_PX
-from fieldcam.vision.model_registry import BACKBONE_PATH
 
 if TYPE_CHECKING:
     from torch.onnx._internal.torchscript_exporter.jit_utils import GraphContext
     from transformers import Dinov2Model
 
-REPOSITORY = "facebook/dinov2-small"
 OUTPUT_BLOCKS = (4, 7)
 """The blocks whose outputs are the features. Later blocks cost time and add little."""
 HEADS = 6
@@ -112,22 +102,3 @@ def convert_backbone(name: str, path: Path) -> None:
         )  # fmt: skip
         write_durably(path, quantized.read_bytes())
     sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
-
-
-def main(argv: list[str] | None = None) -> int:
-    """Convert the backbone and return the exit status."""
-    parser = Parser(
-        prog="python -m export convert-backbone",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("--out", type=Path, required=True, help="folder for the file")
-    parser.add_argument(
-        "--model", default=REPOSITORY, help="a DINOv2 model name or folder (default: %(default)s)"
-    )
-
-    def run() -> None:
-        options = parser.parse_args(argv)
-        convert_backbone(options.model, options.out / BACKBONE_PATH.name)
-
-    return run_command(run)

@@ -1,14 +1,5 @@
-"""Convert a torchvision or Detectron2 Mask R-CNN to an ONNX file for fieldcam.
+"""Convert a torchvision or Detectron2 Mask R-CNN to an ONNX file for fieldcam."""
 
-Run `python -m export import-mask-rcnn CHECKPOINT OUT [--config CONFIG.yaml]`, then `fieldcam models
-add segmentation OUT/segmentation.onnx`.
-
-Detectron2 stores the color normalization, anchors and thresholds in the config.yaml next to its
-weights. For torchvision, the defaults are used unless `--config` overrides them. The graph accepts
-images of any size and is compared with PyTorch before anything is written.
-"""
-
-import argparse
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -19,13 +10,12 @@ from torch import Tensor
 from torchvision.models.detection import MaskRCNN
 from torchvision.models.detection.generalized_rcnn import GeneralizedRCNN
 
-from export.common import install_network, run_command
+from export.common import install_network
 from export.convert.mask_rcnn_graph import Agreement, StockGraph, measure_agreement
 from export.convert.segmentation import build_manifest_entry, draw_parity_images, write_onnx
 from export.models.checkpoints import WeightsError, read_weights
 from export.models.detectron2 import build_detectron2, read_config
 from export.models.torchvision_rcnn import Arguments, build_torchvision, read_arguments
-from fieldcam.cli.arguments import Parser, parse_positive_number
 from fieldcam.errors import InputError
 
 CAMERA_PX = (1080, 1440)
@@ -136,95 +126,34 @@ def _compare_without_threshold(
     return comparison
 
 
-def main(argv: list[str] | None = None) -> int:
+def import_checkpoint(
+    checkpoint: Path,
+    out: Path,
+    *,
+    config: Path | None,
+    classes: tuple[str, ...],
+    fruitlet: tuple[str, ...],
+    score_threshold: float | None,
+    scale: float | None,
+    from_coco: bool,
+) -> None:
     """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
-    return run_command(lambda: _export(_build_parser().parse_args(argv)))
-
-
-def _export(options: argparse.Namespace) -> None:
-    if (options.score_threshold or 0) >= 1:
+    if (score_threshold or 0) >= 1:
         raise InputError("--score-threshold must be less than 1.")
-    network = load_network(options.checkpoint, options.config, options.from_coco)
+    network = load_network(checkpoint, config, from_coco)
     heads = network.roi_heads
     class_count = len(heads.box_predictor.cls_score.bias) - 1
-    graph = StockGraph(
-        network, find_fruitlet_classes(class_count, options.classes, options.fruitlet)
-    )
+    graph = StockGraph(network, find_fruitlet_classes(class_count, classes, fruitlet))
     threshold = heads.score_thresh if heads.score_thresh > EVALUATION_THRESHOLD else SCORE_THRESHOLD
     metadata = {
-        "score_threshold": options.score_threshold or threshold,
-        "scale": options.scale or compute_input_scale(network),
-        "made_from": options.checkpoint.name,
+        "score_threshold": score_threshold or threshold,
+        "scale": scale or compute_input_scale(network),
+        "made_from": checkpoint.name,
     }
     with TemporaryDirectory() as folder:
         built = Path(folder) / "segmentation.onnx"
         comparison = export_verified(graph, built)
-        target = install_network(built, options.out, build_manifest_entry(graph, metadata))
+        target = install_network(built, out, build_manifest_entry(graph, metadata))
     sys.stdout.write(f"{target}: matches PyTorch, {comparison}\n")
-    if isinstance(network, MaskRCNN) and options.config is None:
+    if isinstance(network, MaskRCNN) and config is None:
         sys.stderr.write(f"{DEFAULTS_NOTICE}\n")
-
-
-def _build_parser() -> Parser:
-    parser = Parser(
-        prog="python -m export import-mask-rcnn",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("checkpoint", type=Path, help="a .pth file with the network's weights")
-    parser.add_argument("out", type=Path, help="an .onnx file, or the folder for segmentation.onnx")
-    parser.add_argument(
-        "--config",
-        type=Path,
-        metavar="YAML",
-        help="Detectron2 configuration (default: config.yaml next to the"
-        " checkpoint), or the constructor"
-        " arguments of a torchvision"
-        " network",
-    )
-    parser.add_argument(
-        "--classes",
-        type=_parse_names,
-        default=(),
-        metavar="A,B,...",
-        help="the network's class names, in class ID order",
-    )
-    parser.add_argument(
-        "--fruitlet",
-        type=_parse_names,
-        default=(),
-        metavar="A",
-        help="the classes that are fruitlets",
-    )
-    parser.add_argument(
-        "--score-threshold",
-        type=parse_positive_number,
-        metavar="S",
-        help="minimum score for fieldcam to accept a detection (default: from"
-        " the configuration, or"
-        f" {SCORE_THRESHOLD} if that value is meant"
-        " for evaluation)",
-    )
-    parser.add_argument(
-        "--scale",
-        type=parse_positive_number,
-        metavar="S",
-        help="factor by which camera images are resized for the network"
-        " (default: the network's own resizing)",
-    )
-    parser.add_argument(
-        "--from-coco",
-        action="store_true",
-        help="the network was fine-tuned from torchvision's COCO"
-        " weights, whose"
-        " batch normalization uses no epsilon",
-    )
-    return parser
-
-
-def _parse_names(text: str) -> tuple[str, ...]:
-    return tuple(name.strip() for name in text.split(","))
-
-
-if __name__ == "__main__":
-    raise SystemExit(main())

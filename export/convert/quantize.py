@@ -1,12 +1,5 @@
-"""Quantize the networks to int8, for CPUs with fast 8-bit arithmetic.
+"""Quantize the networks to int8, for CPUs with fast 8-bit arithmetic."""
 
-`python -m export quantize models_onnx --out models_onnx/int8` calibrates the networks in a folder
-on the rendered tuning pairs and writes them with a separate manifest. fieldcam's own Mask R-CNN is
-skipped, because its backbone already has eight bits. In an imported one, the mask head stays in
-float32 because sizes depend on it. Weights use 7 bits, so that CPUs without VNNI agree.
-"""
-
-import argparse
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -15,7 +8,6 @@ from typing import Any
 
 import numpy.typing as npt
 
-from export.common import run_command
 from export.convert.manifest import update_manifest
 from export.convert.quantization import quantize
 from export.data.render_orchard import TUNING, iter_pair_folders
@@ -61,31 +53,18 @@ def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, 
     }
 
 
-def main(argv: list[str] | None = None) -> int:
-    """Quantize the networks and write the output folder."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("models", type=Path, help="folder of float32 networks")
-    parser.add_argument("--out", type=Path, required=True)
-    return run_command(lambda: _quantize_folder(parser.parse_args(argv)))
-
-
-def _quantize_folder(options: argparse.Namespace) -> None:
-    models = find_models(shipped=Precision.FLOAT32.folder, named=options.models)
+def quantize_folder(source: Path, out: Path) -> None:
+    """Quantize the networks in the folder `source`, and write them with a manifest to `out`."""
+    models = find_models(shipped=Precision.FLOAT32.folder, named=source)
     sys.stderr.write(
         f"Calibrating on {TUNING}. Rendering any missing pairs takes several minutes.\n"
     )
     folders = list(iter_pair_folders(TUNING))
     inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
-    options.out.mkdir(parents=True, exist_ok=True)
+    out.mkdir(parents=True, exist_ok=True)
     for model in (models.stereo,) if models.segmentation.backbone_sha256 else models.files:
-        path = options.out / model.path.name
+        path = out / model.path.name
         quantize(model.path, inputs[model.role], path)
         metadata = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}
         update_manifest(path, model.role, metadata)
         sys.stderr.write(f"{path}: {path.stat().st_size / 1e6:.1f} MB\n")
-
-
-if __name__ == "__main__":
-    raise SystemExit(main())

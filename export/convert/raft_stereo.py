@@ -1,13 +1,5 @@
-"""Convert a checkpoint from the RAFT-Stereo authors to an ONNX file for fieldcam.
+"""Convert a checkpoint from the RAFT-Stereo authors to an ONNX file for fieldcam."""
 
-Run `python -m export import-raft-stereo CHECKPOINT OUT`, then `fieldcam models add stereo
-OUT/stereo.onnx`.
-
-The architecture is inferred from the names and shapes of the parameters. The graph accepts pairs of
-any size and is compared with PyTorch before anything is written.
-"""
-
-import argparse
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -15,13 +7,12 @@ from tempfile import TemporaryDirectory
 
 from torch import Tensor
 
-from export.common import install_network, run_command
+from export.common import install_network
 from export.convert.stereo import build_manifest_entry, export_onnx
 from export.data.stereo.dataset import SEARCH_PX
 from export.models.checkpoints import WeightsError, read_weights
 from export.models.raft import RaftConfig, RaftStereo, infer_config
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, parse_count, parse_positive_count
 
 LIMIT_PX = 0.05
 """The parity limit, which allows for rounding error that grows with each iteration."""
@@ -63,63 +54,26 @@ def describe_config(config: RaftConfig) -> str:
     )
 
 
-def main(argv: list[str] | None = None) -> int:
+def import_checkpoint(
+    checkpoint: Path,
+    out: Path,
+    iterations: int | None,
+    offset_px: int | None,
+    slow_fast_gru: bool | None,
+) -> None:
     """Convert the checkpoint, check parity, and write the ONNX file and its sidecar."""
-    return run_command(lambda: _export(_build_parser().parse_args(argv)))
-
-
-def _export(options: argparse.Namespace) -> None:
-    network = load_published(options.checkpoint, options.slow_fast_gru)
+    if offset_px is None:
+        offset_px = round(SEARCH_PX)
+    network = load_published(checkpoint, slow_fast_gru)
     config = network.config
-    iterations = options.iterations or (FAST_ITERATIONS if config.slow_fast_gru else ITERATIONS)
+    iterations = iterations or (FAST_ITERATIONS if config.slow_fast_gru else ITERATIONS)
     sys.stderr.write(f"{describe_config(config)}; {format_count(iterations, 'iteration')}.\n")
     with TemporaryDirectory() as folder:
         built = Path(folder) / "stereo.onnx"
         parity = export_onnx(network, iterations, built, limit_px=LIMIT_PX, sizes=SIZES)
-        metadata = {"offset_px": options.disparity_offset, "made_from": options.checkpoint.name}
+        metadata = {"offset_px": offset_px, "made_from": checkpoint.name}
         entry = build_manifest_entry(config, iterations, parity, metadata)
-        target = install_network(built, options.out, entry)
+        target = install_network(built, out, entry)
     sys.stdout.write(
         f"{target}: differs from PyTorch by at most {parity:.1g} px (limit {LIMIT_PX} px)\n"
     )
-
-
-def _build_parser() -> Parser:
-    parser = Parser(
-        prog="python -m export import-raft-stereo",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("checkpoint", type=Path, help="a .pth file in the authors' format")
-    parser.add_argument("out", type=Path, help="an .onnx file, or the folder for stereo.onnx")
-    parser.add_argument(
-        "--iterations",
-        type=parse_positive_count,
-        metavar="N",
-        help=f"number of disparity updates (default: {ITERATIONS}, or"
-        f" {FAST_ITERATIONS} for real-time"
-        " networks, as the authors use)",
-    )
-    parser.add_argument(
-        "--disparity-offset",
-        type=parse_count,
-        default=round(SEARCH_PX),
-        metavar="PX",
-        help="offset that fieldcam adds to all disparities for this network,"
-        " because the published weights"
-        " were not trained on negative ones"
-        " (default: %(default)s)",
-    )
-    parser.add_argument(
-        "--slow-fast-gru",
-        action=argparse.BooleanOptionalAction,
-        help="whether the network was trained with slow-fast GRUs, which the"
-        " weights do not show (default: yes"
-        " for the real-time"
-        " configuration)",
-    )
-    return parser
-
-
-if __name__ == "__main__":
-    raise SystemExit(main())

@@ -1,16 +1,11 @@
 """Convert a Mask R-CNN checkpoint to the ONNX file that fieldcam loads.
 
-Run `python -m export convert-segmentation CHECKPOINT --out models_onnx`.
-
 The graph takes `image` (3, H, W), RGB 0..255, of any size and returns `boxes` (N, 4), `scores`
 (N,), `mask_boxes` (N, 4) and `mask_logits` (N, C, M, M). Boxes use pixel-edge coordinates: pixel i
 spans i to i + 1. fieldcam's own graph also takes the backbone's `features` (C, h, w). Its optional
 input `extra_boxes` (K, 4) adds K rows to the end of each output.
-
-For torchvision and Detectron2 networks, use `python -m export import-mask-rcnn`.
 """
 
-import argparse
 import json
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -27,7 +22,7 @@ import torch
 from onnx.numpy_helper import from_array
 from torch import Tensor, nn
 
-from export.common import WEIGHTS, install_network, run_command
+from export.common import WEIGHTS, install_network
 from export.convert.manifest import update_manifest
 from export.convert.quantization import store_as_float16
 from export.data.render_windows import render_close_up, render_scene_windows
@@ -198,30 +193,12 @@ def export_network(model: FruitletMaskRCNN, metadata: Mapping[str, Any], out: Pa
     return path
 
 
-def main(argv: list[str] | None = None) -> int:
+def convert_checkpoint(checkpoint: Path, out: Path, about: Path | None) -> None:
     """Export the checkpoint, check parity, and write the file and its manifest entry."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("checkpoint", type=Path)
-    parser.add_argument("--out", type=Path, required=True, help="folder that holds the manifest")
-    parser.add_argument(
-        "--about",
-        type=Path,
-        help="JSON file to merge into the metadata of the weights and the manifest",
-    )
-    return run_command(lambda: _export(parser.parse_args(argv)))
-
-
-def _export(options: argparse.Namespace) -> None:
-    model, metadata = load_weights(options.checkpoint)
-    if options.about:
-        metadata |= json.loads(options.about.read_text("utf-8"))
-        save_weights(model, metadata, options.checkpoint)
-    path = export_network(model, metadata, options.out)
+    model, metadata = load_weights(checkpoint)
+    if about:
+        metadata |= json.loads(about.read_text("utf-8"))
+        save_weights(model, metadata, checkpoint)
+    path = export_network(model, metadata, out)
     get_sidecar_path(path).unlink()
     sys.stderr.write(f"{path}: matches PyTorch\n")
-
-
-if __name__ == "__main__":
-    raise SystemExit(main())

@@ -1,11 +1,5 @@
-"""Convert a stereo checkpoint to the ONNX file that fieldcam loads, and check parity.
+"""Convert a stereo checkpoint to the ONNX file that fieldcam loads, and check parity."""
 
-`python -m export convert-stereo CHECKPOINT --out models_onnx` takes a checkpoint written by
-`train-stereo`. For checkpoints from the RAFT-Stereo authors, use `python -m export
-import-raft-stereo`.
-"""
-
-import argparse
 import json
 import sys
 from collections.abc import Mapping, Sequence
@@ -16,7 +10,6 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from export.common import run_command
 from export.convert.manifest import update_manifest
 from export.data.stereo.dataset import SEARCH_PX, SHRINK
 from export.models.raft import RaftConfig, RaftStereo
@@ -127,35 +120,16 @@ def build_manifest_entry(
     }
 
 
-def main(arguments: list[str] | None = None) -> int:
-    """Write the ONNX file and its manifest entry, and print the entry."""
-    return run_command(lambda: _export(_build_parser().parse_args(arguments)))
-
-
-def _export(options: argparse.Namespace) -> None:
-    network, metadata = load_network(options.checkpoint)
-    options.out.mkdir(parents=True, exist_ok=True)
-    path, min_confidence = options.out / options.name, options.least_confidence
-    parity = export_onnx(network, options.iterations, path, min_confidence)
+def convert_checkpoint(
+    checkpoint: Path, path: Path, iterations: int, min_confidence: float, about: Path | None
+) -> None:
+    """Write the ONNX file `path` and its manifest entry, and print the entry."""
+    network, metadata = load_network(checkpoint)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    parity = export_onnx(network, iterations, path, min_confidence)
     metadata |= {"least_confidence": min_confidence}
-    if options.about:
-        metadata |= json.loads(options.about.read_text("utf-8"))
-    entry = build_manifest_entry(network.config, options.iterations, parity, metadata)
+    if about:
+        metadata |= json.loads(about.read_text("utf-8"))
+    entry = build_manifest_entry(network.config, iterations, parity, metadata)
     update_manifest(path, "stereo", entry)
     sys.stdout.write(json.dumps(entry, indent=2) + "\n")
-
-
-def _build_parser() -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("checkpoint", type=Path)
-    parser.add_argument("--out", type=Path, default=Path("models_onnx"))
-    parser.add_argument("--name", default="stereo.onnx")
-    parser.add_argument("--iterations", type=int, default=6)
-    parser.add_argument("--least-confidence", type=float, default=0.0,
-                        help="minimum confidence logit for a disparity to be used")  # fmt: skip
-    parser.add_argument("--about", type=Path, help="JSON file to merge into the manifest entry")
-    return parser
-
-
-if __name__ == "__main__":
-    raise SystemExit(main())

@@ -1,17 +1,12 @@
-"""Measure what `adapt` gains on fruit that the bundled detector misses.
-
-Striped and infrared clusters are rendered and labeled exactly, as a careful operator would. The
-detector is adapted to some, and then tested on others.
-"""
+"""Measure what `adapt` gains on fruit that the bundled detector misses."""
 
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
 import torch
 
-from export.common import format_markdown_table, run_command
+from export.common import format_markdown_table
 from export.convert.segmentation import BUNDLED_WEIGHTS
 from export.data.render_orchard import write_capture
 from export.data.rendered import RenderedPair, read_truth
@@ -22,7 +17,6 @@ from export.simulator.scoring import WELL_VISIBLE
 from export.train.adapt import RATE, fit_detector
 from export.train.segmentation_metrics import score_windows
 from export.train.segmentation_trainer import Schedule
-from fieldcam.cli.arguments import Parser, parse_positive_count
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import BACKBONE_PATH
 
@@ -45,25 +39,17 @@ def render_cluster(number: int) -> ClusterPhoto | None:
     return cut_cluster(pair.images.left, boxes_px, np.zeros((0, 2)), px_per_mm, unknown_px=others)
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    """Print the counts before and after adapting, and return the exit status."""
-    parser = Parser(prog="python -m export evaluate-adapt", description=__doc__)
-    for name, default in (("--clusters", 12), ("--steps", 300), ("--threads", 2)):
-        parser.add_argument(name, type=parse_positive_count, default=default)
-
-    def run() -> None:
-        options = parser.parse_args(argv)
-        torch.set_num_threads(options.threads)
-        photos = list(filter(None, map(render_cluster, range(2 * options.clusters))))
-        train, test = photos[: options.clusters], photos[options.clusters :]
-        backbone = Backbone.from_file(BACKBONE_PATH, options.threads)
-        work = Path("export/.cache/adapt") / f"{options.clusters}-{options.steps}"
-        schedule = Schedule(options.steps, RATE)
-        adapted, _ = fit_detector(BUNDLED_WEIGHTS, train, schedule, backbone, work)
-        rows = []
-        for label, model in (("bundled", load_weights(BUNDLED_WEIGHTS)[0]), ("adapted", adapted)):
-            boxes = score_windows(model, backbone, (each.window for each in test)).boxes
-            rows.append([label, boxes.true, boxes.matched, boxes.found - boxes.matched])
-        sys.stdout.write(format_markdown_table(["detector", "fruitlets", "found", "false"], *rows))
-
-    return run_command(run)
+def compare_detectors(clusters: int, steps: int, threads: int) -> None:
+    """Print the counts of the bundled detector, and of one that is adapted to `clusters`."""
+    torch.set_num_threads(threads)
+    photos = list(filter(None, map(render_cluster, range(2 * clusters))))
+    train, test = photos[:clusters], photos[clusters:]
+    backbone = Backbone.from_file(BACKBONE_PATH, threads)
+    work = Path("export/.cache/adapt") / f"{clusters}-{steps}"
+    schedule = Schedule(steps, RATE)
+    adapted, _ = fit_detector(BUNDLED_WEIGHTS, train, schedule, backbone, work)
+    rows = []
+    for label, model in (("bundled", load_weights(BUNDLED_WEIGHTS)[0]), ("adapted", adapted)):
+        boxes = score_windows(model, backbone, (each.window for each in test)).boxes
+        rows.append([label, boxes.true, boxes.matched, boxes.found - boxes.matched])
+    sys.stdout.write(format_markdown_table(["detector", "fruitlets", "found", "false"], *rows))

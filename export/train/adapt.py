@@ -1,17 +1,8 @@
-"""Adapt the detector to an orchard, from the clusters that the operator confirmed or corrected.
+"""Adapt the detector to an orchard, from the clusters that the operator confirmed or corrected."""
 
-`python -m export adapt --data DIR` trains the detector on the accepted photos of most clusters and
-tests it on the others. If it makes fewer errors than the network in use, it is installed in the
-data folder, and all stored photos are analyzed again, so that the change cannot look like growth.
-The mask branch, which decides the sizes, is not trained. With a network of your own, give its
-weights with `--start`.
-
-An interrupted run continues when it is started again. `--undo` returns to the previous network.
-"""
-
-import argparse
 import json
 import shutil
+import subprocess
 import sys
 from collections import defaultdict
 from collections.abc import Sequence
@@ -22,23 +13,20 @@ import numpy as np
 import torch
 from platformdirs import user_cache_path
 
-from export.common import format_comparison, run_command, split_fold
+from export.common import format_comparison, split_fold
 from export.convert.segmentation import BUNDLED_WEIGHTS, export_network
 from export.data.segmentation.clusters import ClusterPhoto, cut_cluster, make_cluster_source
 from export.data.segmentation.dataset import compute_fingerprint, record_seen
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights
-from export.train.resume import add_device_argument
 from export.train.segmentation_metrics import score_segmenter, score_windows
 from export.train.segmentation_trainer import Schedule, cache_crops, train_detector
 from fieldcam._util.atomic import write_durably
+from fieldcam._util.subprocesses import PYTHON
 from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, parse_positive_count
-from fieldcam.cli.main import main as run_fieldcam
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError, StorageError
 from fieldcam.journal.season import Capture
-from fieldcam.store.folder import resolve_data_path
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.vision.backbone import Backbone
@@ -197,18 +185,19 @@ def undo(data: Path) -> None:
     sys.stdout.write("The previous network is in use again.\n")
 
 
-def _run(options: argparse.Namespace) -> None:
-    data = resolve_data_path(options.data)
+def update_network(
+    data: Path, start: Path | None, schedule: Schedule, threads: int, *, is_undo: bool
+) -> None:
+    """Adapt the network or undo that, and analyze the stored photos again if it changed.
+
+    Raises:
+        StorageError: If the analysis did not finish. The next call continues it.
+    """
     pending = models_folder(data) / PENDING_NAME
-    if options.undo and (not pending.exists() or (pending.parent / PREVIOUS_NAME).exists()):
+    if is_undo and (not pending.exists() or (pending.parent / PREVIOUS_NAME).exists()):
         undo(data)
     elif not pending.exists():
-        adapt(
-            data,
-            options.start,
-            Schedule(options.steps, RATE, device=options.device),
-            options.threads,
-        )
+        adapt(data, start, schedule, threads)
     if pending.exists():
         if run_fieldcam(["--data", str(data), "reprocess", "--use"]):
             raise StorageError(
@@ -218,21 +207,7 @@ def _run(options: argparse.Namespace) -> None:
         pending.unlink()
 
 
-def main(argv: Sequence[str] | None = None) -> int:
-    """Adapt the network or undo that, and return the exit status."""
-    parser = Parser(
-        prog="python -m export adapt",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("--data", type=Path, metavar="DIR", help="the data folder")
-    parser.add_argument(
-        "--start", type=Path, metavar="WEIGHTS", help="initial weights (default: the bundled ones)"
-    )
-    add_device_argument(parser)
-    parser.add_argument("--undo", action="store_true", help="return to the previous network")
-    parser.add_argument(
-        "--steps", type=parse_positive_count, default=300, help="training steps (default: 300)"
-    )
-    parser.add_argument("--threads", type=parse_positive_count, default=2, help="CPU threads")
-    return run_command(lambda: _run(parser.parse_args(argv)))
+def run_fieldcam(arguments: Sequence[str]) -> int:
+    """Run a `fieldcam` command in its own process, and return its exit status."""
+    sys.stdout.flush()
+    return subprocess.run([*PYTHON, "-m", "fieldcam", *arguments], check=False).returncode

@@ -1,6 +1,5 @@
 """Support for long training runs: clean shutdown, checkpoints and resuming."""
 
-import argparse
 import json
 import signal
 import sys
@@ -69,17 +68,3 @@ def append_line(path: Path, values: Mapping[str, Any]) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a", encoding="utf-8") as stream:
             stream.write(json.dumps(values) + "\n")
-
-
-def add_device_argument(parser: argparse.ArgumentParser) -> None:
-    """Add `--device`, which rejects a device that this machine lacks."""
-
-    def parse(name: str) -> str:
-        try:
-            torch.ones(1, device=name).cpu()
-        except (RuntimeError, AssertionError, ImportError) as error:  # It depends on the backend.
-            raise argparse.ArgumentTypeError(f"PyTorch has no device {name!r} here") from error
-        return name
-
-    meaning = "a PyTorch device such as cuda; only the default, cpu, has been tested"
-    parser.add_argument("--device", type=parse, default="cpu", help=meaning)

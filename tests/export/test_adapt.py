@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 import torch
 
+from export.__main__ import main
 from export.convert.segmentation import BUNDLED_WEIGHTS
 from export.models.mask_rcnn import load_weights, save_weights
 from export.simulator import BlockPlan, render_capture
@@ -58,7 +59,7 @@ def data(walked: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def run(data: Path, *options: str) -> int:
-    return adapt.main(["--data", str(data), "--steps", "2", *options])
+    return main(["adapt", "--data", str(data), "--steps", "2", *options])
 
 
 def get_networks_in_results(data: Path) -> set[str]:

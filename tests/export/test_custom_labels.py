@@ -9,12 +9,11 @@ import numpy as np
 import pytest
 from pycocotools import mask as coco_mask
 
+from export.__main__ import main
 from export.data.segmentation import crops as windows
 from export.data.segmentation.coco import CocoSample
 from export.data.segmentation.labels import has_masks, load_labeled_images, split_images
 from export.evaluate.boxes import BoxScore
-from export.train import stereo
-from export.train.segmentation import main
 from export.train.segmentation_metrics import Scores, score_segmenter
 from fieldcam.errors import InputError
 from fieldcam.vision.model_registry import NetworkRole, describe_model, find_models
@@ -209,18 +208,24 @@ def test_fine_tuning_produces_an_installable_network_with_the_same_calibration(
         labels = coco(tmp_path / "labels", label(), label(image_id=2))
     small = ["--folds", "2", "--crops", "4", "--detector-steps", "2", "--mask-steps", "2"]
     command = [str(labels), "--out", str(out), *small]
-    assert main(command) == 0 and "fieldcam models add segmentation" in capsys.readouterr().out
+    assert (
+        main(["train-segmentation", *command]) == 0
+        and "fieldcam models add segmentation" in capsys.readouterr().out
+    )
     assert (out / "masks.pt").exists() == masked
     model = describe_model(NetworkRole.SEGMENTATION, out / "segmentation.onnx", tmp_path)
     assert model.metadata["uncertainty"] == find_models().segmentation.metadata["uncertainty"]
-    assert main([*command, "--fold", "2"]) == 2
+    assert main(["train-segmentation", *command, "--fold", "2"]) == 2
     assert "different run" in capsys.readouterr().err
     trained = (out / "model.safetensors").read_bytes()
-    assert main(command) == 0 and (out / "model.safetensors").read_bytes() == trained
+    assert (
+        main(["train-segmentation", *command]) == 0
+        and (out / "model.safetensors").read_bytes() == trained
+    )
 
 
 def test_run_without_images_is_rejected(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
-    assert main(["--out", str(tmp_path / "out")]) == 2
+    assert main(["train-segmentation", "--out", str(tmp_path / "out")]) == 2
     assert "No training data" in capsys.readouterr().err and not (tmp_path / "out").exists()
 
 
@@ -228,7 +233,12 @@ def test_fresh_network_cannot_train_on_boxes_alone(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     labels = yolo(tmp_path)
-    assert main([str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]) == 2
+    assert (
+        main(
+            ["train-segmentation", str(labels), "--out", str(tmp_path / "out"), "--start", "fresh"]
+        )
+        == 2
+    )
     assert "needs masks" in capsys.readouterr().err
     assert not (tmp_path / "out").exists() and has_masks(load_labeled_images(labels)[0]) is False
 
@@ -288,8 +298,8 @@ def test_labels_together_with_their_correction_are_rejected(tmp_path: Path) -> N
 def test_invalid_numbers_are_rejected(
     capsys: pytest.CaptureFixture[str], tmp_path: Path, expected: str
 ) -> None:
-    for command in (main, stereo.main):
-        assert command(["--out", str(tmp_path), "--rate", "5e-4", expected]) == 2
+    for command in (["train-segmentation"], ["train-stereo", "--data", str(tmp_path)]):
+        assert main([*command, "--out", str(tmp_path), "--rate", "5e-4", expected]) == 2
         assert expected.partition("=")[0] in capsys.readouterr().err
 
 

@@ -11,6 +11,7 @@ import pytest
 import torch
 from synthetic_weights import made_weights, make_test_image
 
+from export.__main__ import main
 from export.convert import raft_stereo as conversion
 from export.models import checkpoints as errors
 from export.models import checkpoints as foreign
@@ -70,7 +71,7 @@ def test_converted_network_loads_in_the_app(
 ) -> None:
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
     command = [str(path), str(tmp_path / "out"), "--iterations", "2"]
-    assert conversion.main(command) == ExitCode.OK
+    assert main(["import-raft-stereo", *command]) == ExitCode.OK
     assert re.search(r"from PyTorch by at most \S+ px \(limit 0\.05 px\)", capsys.readouterr().out)
     data = tmp_path / "data"
     added = add_model(NetworkRole.STEREO, tmp_path / "out" / "stereo.onnx", data)
@@ -84,7 +85,7 @@ def test_mismatched_graph_is_not_written(
     path = save(raft.RaftStereo(replace(raft.REALTIME, **NARROW)), tmp_path / "public.pth")
     monkeypatch.setattr("export.convert.stereo.measure_parity_px", lambda *_: 0.06)
     command = [str(path), str(tmp_path / "out"), "--iterations", "1"]
-    assert conversion.main(command) == ExitCode.BAD_INPUT
+    assert main(["import-raft-stereo", *command]) == ExitCode.BAD_INPUT
     assert "differs from the PyTorch network by 0.06 px" in capsys.readouterr().err
     assert not (tmp_path / "out").exists()
 

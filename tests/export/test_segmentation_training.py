@@ -11,13 +11,12 @@ import torch
 from shards import write_shard
 from tiny_segmentation import SHAPE
 
+from export.__main__ import main
 from export.convert import segmentation as conversion
-from export.convert.backbone import main as convert_backbone
 from export.data.segmentation.dataset import Source, make_rendered_source
 from export.models.checkpoints import WeightsError
 from export.models.detector import overlaps_ignored
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
-from export.train import segmentation
 from export.train.segmentation_trainer import (
     WARMUP_STEPS,
     Schedule,
@@ -54,7 +53,7 @@ def is_same(one: torch.nn.Module, other: torch.nn.Module) -> bool:
 def test_mistyped_folder_is_reported(
     tmp_path: Path, option: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert segmentation.main([*option, "nowhere", "--out", str(tmp_path)]) == 2
+    assert main(["train-segmentation", *option, "nowhere", "--out", str(tmp_path)]) == 2
     assert "nowhere" in capsys.readouterr().err
 
 
@@ -214,7 +213,7 @@ def test_manifest_keeps_the_other_role_and_the_calibration(tmp_path: Path) -> No
     )
     save_weights(model, metadata, weights)
     about = ["--about", str(tmp_path / "about.json")]
-    assert conversion.main([str(weights), "--out", str(tmp_path), *about]) == 0
+    assert main(["convert-segmentation", str(weights), "--out", str(tmp_path), *about]) == 0
     manifest = json.loads((tmp_path / "manifest.json").read_text())
     assert manifest["stereo"] == {"file": "x.onnx"}
     assert (
@@ -230,5 +229,5 @@ def test_backbone_that_cannot_be_downloaded_is_reported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
-    assert convert_backbone(["--out", str(tmp_path), "--model", "nobody/nothing"]) == 2
+    assert main(["convert-backbone", "--out", str(tmp_path), "--model", "nobody/nothing"]) == 2
     assert "network" in capsys.readouterr().err and not list(tmp_path.iterdir())

@@ -15,6 +15,7 @@ import pytest
 import torch
 from tiny_stereo import TINY
 
+from export.__main__ import main
 from export.convert import stereo as conversion
 from export.convert.manifest import update_manifest
 from export.data.stereo import dataset as data
@@ -145,9 +146,9 @@ def common(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
 def test_failed_weight_write_is_retried(tmp_path: Path, common: list[str]) -> None:
     blocked = tmp_path / "stereo.safetensors"
     blocked.mkdir()
-    assert command.main([*common, "--minutes", "0.2"]) != 0
+    assert main(["train-stereo", *common, "--minutes", "0.2"]) != 0
     blocked.rmdir()
-    assert command.main([*common, "--minutes", "0.2"]) == 0
+    assert main(["train-stereo", *common, "--minutes", "0.2"]) == 0
     assert states.load_network(blocked)[1]["recipe"]["batches"] == 2
 
 
@@ -155,7 +156,7 @@ def test_failed_weight_write_is_retried(tmp_path: Path, common: list[str]) -> No
 def test_mistyped_folder_is_reported(
     common: list[str], option: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert command.main([*common, option, "nowhere"]) != 0
+    assert main(["train-stereo", *common, option, "nowhere"]) != 0
     assert "nowhere" in capsys.readouterr().err
 
 
@@ -163,13 +164,13 @@ def test_truncated_window_is_reported_once(
     tmp_path: Path, common: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "train/1.npz").write_bytes(b"PK\x03\x04")
-    assert command.main([*common, "--minutes", "0.2", "--drawn-share", "0"]) == 0
+    assert main(["train-stereo", *common, "--minutes", "0.2", "--drawn-share", "0"]) == 0
     assert capsys.readouterr().err.count("1.npz: the file is truncated") == 1
 
 
 def test_command_trains_resumes_and_logs(tmp_path: Path, common: list[str]) -> None:
-    assert command.main([*common, "--minutes", "0.5"]) == 0
-    assert command.main([*common, "--minutes", "1"]) == 0
+    assert main(["train-stereo", *common, "--minutes", "0.5"]) == 0
+    assert main(["train-stereo", *common, "--minutes", "1"]) == 0
     lines = [json.loads(line) for line in (tmp_path / "stereo.jsonl").read_text().splitlines()]
     reports = [line for line in lines if "drawn_epe_px" in line]
     assert [report["batches"] for report in reports] == [3, 6]

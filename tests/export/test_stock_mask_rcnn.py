@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from synthetic_detectron2 import CONFIG, detectron2_weights
 from synthetic_weights import make_test_image
 
+from export.__main__ import main
 from export.convert import mask_rcnn as conversion
 from export.convert import mask_rcnn_graph as graphs
 from export.convert import segmentation as networks
@@ -49,7 +50,7 @@ def test_detections_match_detectron2(
     trained: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = [str(trained), str(tmp_path), "--classes", "leaf,apple", "--fruitlet", "apple"]
-    assert conversion.main(command) == ExitCode.OK
+    assert main(["import-mask-rcnn", *command]) == ExitCode.OK
     assert "matches PyTorch, " in capsys.readouterr().out
     added = add_model(NetworkRole.SEGMENTATION, tmp_path / "segmentation.onnx", tmp_path / "data")
     assert (added.metadata["score_threshold"], added.metadata["scale"]) == (0.4, 1.0)
@@ -231,5 +232,5 @@ def test_a_threshold_in_percent_is_rejected(
     trained: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     command = [str(trained), str(tmp_path), "--score-threshold", "40"]
-    assert conversion.main(command) == ExitCode.BAD_INPUT
+    assert main(["import-mask-rcnn", *command]) == ExitCode.BAD_INPUT
     assert "less than 1" in capsys.readouterr().err

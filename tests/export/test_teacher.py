@@ -3,14 +3,17 @@
 import json
 from dataclasses import dataclass
 from pathlib import Path
+from unittest.mock import patch
 
 import cv2
 import numpy as np
 import pytest
 
+from export.__main__ import build_app
 from export.data.segmentation import teacher
 from export.data.segmentation.crops import F32
 from export.data.segmentation.labels import has_masks, load_labeled_images
+from fieldcam._util.command_line import parse_command
 from fieldcam.errors import InputError, StorageError
 from fieldcam.types import BoolMask, ImageU8
 
@@ -58,8 +61,9 @@ class RedTeacher:
 
 def make_masks(labels: Path, model: RedTeacher, *more: str) -> Path:
     out = labels.parent / "masks"
-    options = teacher.build_parser().parse_args([str(labels), "--out", str(out), *more])
-    teacher.make_masks(options, lambda name: model)
+    command = parse_command(build_app(), ["make-masks", str(labels), "--out", str(out), *more])
+    with patch.object(teacher, "load_teacher", lambda name: model):
+        command()
     return out
 
 

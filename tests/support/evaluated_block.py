@@ -1,8 +1,5 @@
 """A sample evaluation for report tests, and the command that makes one."""
 
-import sys
-from unittest.mock import patch
-
 from export.__main__ import main
 from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
 from fieldcam.evaluation.blocks import Comparison
@@ -39,7 +36,6 @@ COMPARED = Comparison("North", caliper_block([]), FOUND.result_sets[0].pairs, un
 
 def run_evaluate_block(capsys: Capture, *arguments: object) -> tuple[int, str, str]:
     """Run `python -m export evaluate-block`, and return its status, stdout and stderr."""
-    with patch.object(sys, "argv", ["export", "evaluate-block", *map(str, arguments)]):
-        code = main()
+    code = main(["evaluate-block", *map(str, arguments)])
     out, err = capsys.readouterr()
     return code, out, err

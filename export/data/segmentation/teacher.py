@@ -1,16 +1,7 @@
-"""Turn box labels into masks with SAM 2.1, so that boxes alone can train both heads.
-
-`python -m export make-masks LABELS --out masks` reads YOLO or COCO labels and writes
-`masks/annotations.json` in COCO format, which `train-segmentation` accepts. Fruit whose mask fails
-the quality checks keeps its box. The images are not copied or changed.
-
-Progress is saved every 16 boxes. Run the same command again to resume, or with a larger
-`--max-boxes` to continue. The teacher (150 MB) is downloaded on first use.
-"""
+"""Turn box labels into masks with SAM 2.1, so that boxes alone can train both heads."""
 
 from __future__ import annotations
 
-import argparse
 import hashlib
 import json
 import os
@@ -31,7 +22,7 @@ import numpy as np
 import torch
 from pycocotools import mask as coco_mask
 
-from export.common import run_command
+from export.common import TEACHER
 from export.data.segmentation.coco import CocoSample
 from export.data.segmentation.crops import F32, Box, compute_tight_box
 from export.data.segmentation.labels import LabeledImage, load_labeled_images
@@ -39,13 +30,10 @@ from export.data.segmentation.yolo import try_read_image
 from export.models.pretrained import IMAGENET_MEAN, IMAGENET_SD, load_pretrained
 from export.train.resume import handle_stop_signals
 from fieldcam._util.atomic import write_durably
-from fieldcam._util.text import format_count
-from fieldcam.cli.arguments import Parser, parse_positive_count
-from fieldcam.cli.console import format_time_left
+from fieldcam._util.text import format_count, format_time_left
 from fieldcam.errors import InputError
 from fieldcam.types import BoolMask, Floats, ImageU8
 
-TEACHER = "facebook/sam2.1-hiera-tiny"
 TEACHER_LICENSE = "Apache-2.0"
 ANNOTATIONS_NAME = "annotations.json"
 CELL_PX, GRID = 256, 4
@@ -260,39 +248,40 @@ def build_coco(
     }
 
 
-def make_masks(options: argparse.Namespace, load: Callable[[str], Predict] = load_teacher) -> None:
+def write_masks(
+    labels: Path, out: Path, fruit: tuple[str, ...], max_boxes: int | None, teacher: str
+) -> None:
     """Run the teacher on the boxes that have no saved outcome, then write the COCO file."""
-    fruit = tuple(filter(None, options.fruitlet.split(",")))
-    if options.labels.is_dir() and options.out.resolve().is_relative_to(options.labels.resolve()):
+    if labels.is_dir() and out.resolve().is_relative_to(labels.resolve()):
         raise InputError(
-            f"{options.out} is inside {options.labels}, where it would be read as more labels.",
+            f"{out} is inside {labels}, where it would be read as more labels.",
             "Choose another folder with --out.",
         )
-    photos = list(read_photos(load_labeled_images(options.labels, fruit)))
-    prompts = select_prompts(photos)[: options.max_boxes]
+    photos = list(read_photos(load_labeled_images(labels, fruit)))
+    prompts = select_prompts(photos)[:max_boxes]
     if not prompts:
         raise InputError(
-            f"{options.labels} has no boxes that need a mask and are suitable for one.",
+            f"{labels} has no boxes that need a mask and are suitable for one.",
             f"Boxes must be at least {MIN_SIDE_PX} px wide, roughly square and inside the image.",
         )
-    progress = options.out / "progress" / Path(options.teacher).name
+    progress = out / "progress" / Path(teacher).name
     records = load_records(progress)
     pending = [prompt for prompt in prompts if prompt.key not in records]
-    get_teacher, stop, started_s = cache(load), [], time.monotonic()
+    get_teacher, stop, started_s = cache(load_teacher), [], time.monotonic()
     with handle_stop_signals(lambda: stop.append(True)):
         for done in range(0, len(pending), GRID**2):
             if stop:
                 sys.stderr.write("Stopped. Run the same command to resume.\n")
                 break
-            sheet = segment_sheet(pending[done : done + GRID**2], get_teacher(options.teacher))
+            sheet = segment_sheet(pending[done : done + GRID**2], get_teacher(teacher))
             content = msgspec.json.encode(sheet)
             write_durably(progress / f"{hashlib.sha256(content).hexdigest()[:16]}.sheet", content)
             records |= sheet
             count = done + len(sheet)
             left = format_time_left((time.monotonic() - started_s) * (len(pending) / count - 1))
             sys.stderr.write(f"{count} of {len(pending)} boxes{left}\n")
-    path = options.out / ANNOTATIONS_NAME
-    document = build_coco(photos, records, options.out, options.teacher)
+    path = out / ANNOTATIONS_NAME
+    document = build_coco(photos, records, out, teacher)
     write_durably(path, json.dumps(document).encode())
     keys = [prompt.key for photo in photos for prompt in photo.prompts]
     outcomes = Counter(records[key].outcome for key in keys if key in records)
@@ -301,36 +290,3 @@ def make_masks(options: argparse.Namespace, load: Callable[[str], Predict] = loa
         f" {outcomes[Outcome.UNCERTAIN]} uncertain and {outcomes[Outcome.MISMATCHED]} that did not"
         f" match the box; {len(keys) - outcomes.total()} boxes were not tried.\n"
     )
-
-
-def build_parser() -> Parser:
-    """Build the command's argument parser."""
-    parser = Parser(
-        prog="python -m export make-masks",
-        description=__doc__,
-        formatter_class=argparse.RawDescriptionHelpFormatter,
-    )
-    parser.add_argument("labels", type=Path, help="a folder of labeled images, or a COCO file")
-    parser.add_argument("--out", type=Path, required=True, help="folder for progress and output")
-    parser.add_argument(
-        "--fruitlet", metavar="NAMES", default="", help="the fruit classes, if there are several"
-    )
-    parser.add_argument(
-        "--max-boxes", type=parse_positive_count, metavar="N", help="try only N of the boxes"
-    )
-    parser.add_argument(
-        "--teacher", default=TEACHER, help="a SAM 2 model name or folder (default: %(default)s)"
-    )
-    parser.add_argument("--threads", type=parse_positive_count, default=2)
-    return parser
-
-
-def main(argv: list[str] | None = None) -> int:
-    """Make the masks and return the exit status."""
-
-    def run() -> None:
-        options = build_parser().parse_args(argv)
-        torch.set_num_threads(options.threads)
-        make_masks(options)
-
-    return run_command(run)
