@@ -55,6 +55,11 @@ def test_the_command_line_defers_heavy_imports() -> None:
     assert not loaded_by(parse) & HEAVY
 
 
+def test_export_does_not_import_the_command_line() -> None:
+    graph = grimp.build_graph("export", "fieldcam", cache_dir=None)
+    assert not graph.chain_exists("export", "fieldcam.cli", as_packages=True)
+
+
 def test_no_import_cycles(imports: grimp.ImportGraph) -> None:
     arrows = [(a, b) for a in imports.modules for b in imports.find_modules_directly_imported_by(a)]
     arrows.remove(("fieldcam", "fieldcam.api"))  # For type checkers; at run time it is lazy.
