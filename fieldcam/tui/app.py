@@ -59,7 +59,7 @@ QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here n
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
 WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_analysis")
 CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute", "start")
-BLOCK_ACTIONS = ("end", "set_up")
+BLOCK_ACTIONS = ("end", "set_up", "command_palette")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
@@ -375,7 +375,7 @@ class FieldcamApp(BaseApp[None]):
         setup = self._setup
         if setup is None or self._date_prompts is None:
             self.back_to_walk()
-        elif setup.block is None and not self.has_camera:
+        elif setup.block is None and self._home is not None:
             self.action_start()
         elif setup.block is None:
             self._announce(Notice("Choose or create a block first.", bad=True))

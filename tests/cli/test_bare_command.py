@@ -393,3 +393,13 @@ def test_deleted_database_is_rebuilt_without_a_question(
     delete_database(data)
     assert main(["--data", str(data)]) == ExitCode.OK
     assert any(line.startswith("Records restored to the database") for line in opened[0])
+
+
+@pytest.mark.integration
+def test_escape_takes_back_the_choice_of_the_camera(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    titles = use_start_screen(monkeypatch, "c", "escape")
+    for _ in range(2):
+        assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
+    assert titles == [["Start", "Start"]] * 2
