@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 
 from textual import work
 from textual.binding import Binding, BindingType
+from textual.screen import Screen
 
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
@@ -96,6 +97,7 @@ class DemoApp(FieldcamApp):
         """Create the app. If the demo `is_over`, it opens on the recommendation."""
         super().__init__(*arguments, **options)
         self._run, self._is_over, self._is_changing = run, is_over, False
+        self._captioned: FullScreen | None = None
         self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
 
@@ -108,7 +110,13 @@ class DemoApp(FieldcamApp):
 
     def on_mount(self) -> None:
         """Keep the caption on whichever screen is shown."""
-        self.screen_change_signal.subscribe(self, lambda _: self.call_after_refresh(self._caption))
+        self.screen_change_signal.subscribe(self, self._caption_new_screen)
+
+    def _caption_new_screen(self, screen: Screen[object]) -> None:
+        """Caption a screen, unless a dialog has only closed over it and left its message there."""
+        if isinstance(screen, FullScreen) and screen is not self._captioned:
+            self._captioned = screen
+            self.call_after_refresh(self._caption)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
         """Linger after a pass until its verdict is there, as an operator would."""
