@@ -137,16 +137,17 @@ def build_scan_input(
         for each in scan.facts.all(events.Missing)
     )
     added = {each.number for each in scan.facts.all(events.Added)}
-    # A size that names no photo was typed for a fruitlet on the tree, which is therefore listed.
-    added.update(each.number for each in scan.facts.all(events.Calipered) if not each.seen_at)
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
+    sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
+    # A fruitlet that was measured is listed, also if the view that showed it was discarded.
+    added.update(each.number for each in sizes if each.detection is None)
     return ScanInput(
         scan.day,
         tuple(own.values()),
         numbers,
         answers,
         frozenset(added),
-        sizes=() if is_by_calipers else _list_hand_sizes(scan, views),
+        sizes,
         calipers=scan.caliper_sheet if is_by_calipers else None,
         is_finished=scan.state.is_finished,
         is_confirmed=scan.is_confirmed,

@@ -230,7 +230,7 @@ class _Tracker:
 
     def _add_hand_size(self, day: date, size: HandSize) -> None:
         if (track := self._find_track(size.number, size.detection)) is None:
-            return  # Only a discarded view showed this fruit.
+            return  # The operator has since chosen another cluster.
         visit = track.visits[day]
         if size.wins or visit.camera_mm is None:
             confidence = visit.sighting.confidence

@@ -18,7 +18,7 @@ from fieldcam.journal import events
 from fieldcam.journal.season import Scan
 from fieldcam.session import messages
 from fieldcam.session.actions.captures import correct_tag, retake, start_again, switch_target
-from fieldcam.session.actions.fruitlets import mark_missing
+from fieldcam.session.actions.fruitlets import enter_size, mark_missing
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
@@ -144,3 +144,20 @@ def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None
     with pytest.raises(CommandRefusedError):
         apply(visit, do(correct_tag, 12))
     assert len(visit.now.season.get_scan(TAG_ID, visit.now.day).views) == 1
+
+
+def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedWalk) -> None:
+    walk.send(on(1, enter_size, 1, 9.3))
+    before = read_list(walk.state.fruitlets)
+    walk.send(do(retake))
+    assert read_list(walk.state.fruitlets) == {1: (Presence.SIZED, 9.3)}
+    swing_again(walk)
+    walk.analyze_all()
+    after = read_list(walk.state.fruitlets)
+    assert (after.keys(), after[1]) == (before.keys(), before[1])
+
+
+def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> None:
+    walk.send(on(1, enter_size, 1, 9.3))
+    walk.send(do(correct_tag, 12))
+    assert walk.state.season.load_list(TAG_ID, walk.state.day).fruitlets == ()

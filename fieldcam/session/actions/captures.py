@@ -6,7 +6,7 @@ from datetime import date
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.journal import events
 from fieldcam.journal.lists import FIRST_OUTLINE_ID, is_replaced
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, Scan
 from fieldcam.session.actions import Outcome, check_tag_id
 from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.actions.scans import finish_if_done, store_numbers, to_pixel
@@ -47,6 +47,8 @@ def retake(visit: OpenVisit) -> Outcome:
         if not is_single:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
         visit.store.append(*stated)
+        if sizes := sum(bool(each.diameter_mm) for each in scan.caliper_sheet.values()):
+            message += f" Kept {format_count(sizes, 'size')} by hand."
     if is_single:
         return Outcome(message, reopened=tag_id)
     return Outcome(message, retaken=tag_id)
@@ -65,12 +67,12 @@ def start_again(visit: OpenVisit) -> Outcome:
     visit.check_not_exposing()
     tag_id = visit.require_tag()
     scan, name = visit.now.season.get_scan(tag_id, visit.now.day), cluster_name(tag_id)
-    entries = len(scan.facts.all(events.FruitletEvent))
+    entries = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
     if not (scan.kept or entries):
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
     what = format_count(len(scan.kept), "view")
     if entries:
-        what += f" and {format_count(entries, 'fruitlet record')}"
+        what += f" and {format_count(entries, 'correction')}"
     visit.confirm(f"Discard today's {what} of {name}?")
     rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
     visit.store.append(events.Restarted(visit.id, tag_id), *rejected)
@@ -82,24 +84,36 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     last, now = visit.require_capture(), visit.now
     check_tag_id(tag_id)
     captures = [last]
+    retracted: list[events.Retracted] = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
         captures = [each for each in scan.list_pass(last) if each in scan.kept]
-    if not captures:
-        raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
+        if not captures:
+            raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
+        if last.tag_id != tag_id:
+            retracted = _retract_since(visit, scan, captures[0])
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_finished and last.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
     if stop is None and now.route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
-    visit.store.append(*(events.TagCorrected(each.id, tag_id) for each in captures))
-    kept = visit.now.season.get_scan(tag_id, now.day).kept
-    if {each.id for each in captures}.isdisjoint(each.id for each in kept):
+    keys = tuple(each.id for each in captures)
+    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted)
+    if not any(each.id in keys for each in visit.now.season.get_scan(tag_id, now.day).kept):
         raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
-    what = "The photo was" if len(captures) == 1 else f"{len(captures)} views were"
-    keys = tuple(each.id for each in captures)
-    return Outcome(f"{what} assigned to tag {tag_id}.", to_reanalyze=keys)
+    what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
+    message = f"{what} assigned to tag {tag_id}."
+    if retracted:
+        message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
+    return Outcome(message, to_reanalyze=keys)
+
+
+def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
+    """Return the events that cancel what was said while views of another cluster were shown."""
+    said = scan.facts.select(events.FruitletEvent)
+    numbers = {each.event.number for each in said if first.precedes(each.entry)}
+    return [events.Retracted(visit.id, scan.tag_id, number=each) for each in sorted(numbers)]
 
 
 def switch_target(visit: OpenVisit) -> Outcome:
