@@ -65,10 +65,12 @@ class RecordedCamera:
         started_at: datetime,
         playback: Playback | None = None,
         simulated: bool = False,
+        keeps_thumbnails: bool = False,
     ) -> None:
         """Open a video whose first frame was taken at `started_at`.
 
         Without `playback`, previews come as fast as they are asked for, also after the end.
+        `keeps_thumbnails` is needed for `read_thumbnails`.
 
         Raises:
             VideoError: If the file cannot be read. Every other method raises it too if the decoder
@@ -83,7 +85,7 @@ class RecordedCamera:
         """The time on the monotonic clock at which the video would have begun."""
         self._process = FunctionProcess()
         try:
-            self.info = self._call(_open, path)
+            self.info = self._call(_open, path, keeps_thumbnails)
         except BaseException:
             self.close()
             raise
@@ -130,6 +132,12 @@ class RecordedCamera:
             simulated=self._simulated,
         )
 
+    def read_thumbnails(self) -> list[bytes]:
+        """Play the video to its end, and return `compute_thumbnail` of each of its frames."""
+        while self.preview(0) is not None:
+            pass
+        return self._call(_get_thumbnails)
+
     def check_connected(self) -> None:
         """Do nothing, because a video has no cable."""
 
@@ -162,16 +170,20 @@ _readers: list[VideoReader] = []
 """The subprocess's one video."""
 
 
-def _open(path: Path) -> VideoInfo:
+def _open(path: Path, keeps_thumbnails: bool) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
     from fieldcam.io.video import VideoReader
 
-    _readers[:] = [VideoReader(path)]
+    _readers[:] = [VideoReader(path, keeps_thumbnails)]
     return _readers[0].info
 
 
 def _read_preview() -> tuple[float, ImageU8] | None:
     return _readers[0].read_preview(PREVIEW_STEP)
+
+
+def _get_thumbnails() -> list[bytes]:
+    return _readers[0].thumbnails
 
 
 def _read_photo() -> tuple[float, bytes] | None:

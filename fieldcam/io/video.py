@@ -18,10 +18,8 @@ from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import VideoError
 from fieldcam.io.images import encode_png, measure_sharpness
 from fieldcam.types import ImageU8
-from fieldcam.types.videos import VideoInfo
+from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo, compute_thumbnail
 
-PREVIEWS_PER_S = 8
-"""The video is cut into intervals at this rate, and only the first frame of each is looked at."""
 MAX_BURST_FRAMES = 4
 MAX_BAD_PACKETS = 30
 """The decoder reports a damaged frame as it does the end of the file."""
@@ -35,8 +33,11 @@ FIRST_YEAR = 2000
 class VideoReader:
     """An open video, whose times are in seconds from its first frame."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, keeps_thumbnails: bool = False) -> None:
         """Open a video, or raise VideoError."""
+        self._keeps_thumbnails = keeps_thumbnails
+        self.thumbnails: list[bytes] = []
+        """If they are kept, those of all frames so far, even of the frames that were skipped."""
         os.environ["OPENCV_FFMPEG_CAPTURE_OPTIONS"] = FFMPEG_OPTIONS
         options = [cv2.CAP_PROP_N_THREADS, DECODER_THREADS]
         self._video = video = cv2.VideoCapture(str(path.absolute()), cv2.CAP_FFMPEG, options)
@@ -100,6 +101,8 @@ class VideoReader:
         """Decode the next frame and return its timestamp, or None at the end."""
         if not any(self._video.grab() for _ in range(MAX_BAD_PACKETS)):
             return None
+        if self._keeps_thumbnails and (frame := self._retrieve()) is not None:
+            self.thumbnails.append(compute_thumbnail(frame))
         return self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
 
     def _retrieve(self) -> ImageU8 | None:

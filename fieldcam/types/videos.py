@@ -1,7 +1,16 @@
-"""What is known about a recording before it is played."""
+"""What is known about a recording before it is played, and how its frames are recognized."""
 
 from dataclasses import dataclass
 from datetime import datetime
+
+import numpy as np
+
+from fieldcam.types.images import ImageU8
+
+PREVIEWS_PER_S = 8
+"""A video is cut into intervals at this rate, and only the first frame of each is looked at."""
+THUMBNAIL_ROWS, THUMBNAIL_COLUMNS = 24, 32
+THUMBNAIL_BYTES = THUMBNAIL_ROWS * THUMBNAIL_COLUMNS
 
 
 @dataclass(frozen=True, slots=True)
@@ -13,3 +22,16 @@ class VideoInfo:
     duration_s: float | None
     recorded_at: datetime | None
     """The timezone-aware time that the container states, which is never the file's own."""
+
+
+def compute_thumbnail(frame: ImageU8) -> bytes:
+    """Reduce the left half of an (H, 2 W, 3) RGB or BGR frame to its mean green in 24 x 32 cells.
+
+    Compression and scaling hardly change these means. They are stored, so this must never change.
+    """
+    green = frame[:, : frame.shape[1] // 2, 1]
+    tops = np.arange(THUMBNAIL_ROWS) * green.shape[0] // THUMBNAIL_ROWS
+    lefts = np.arange(THUMBNAIL_COLUMNS) * green.shape[1] // THUMBNAIL_COLUMNS
+    sums = np.add.reduceat(np.add.reduceat(green, lefts, axis=1, dtype=np.uint32), tops)
+    areas = np.outer(np.diff(tops, append=green.shape[0]), np.diff(lefts, append=green.shape[1]))
+    return np.asarray(sums // areas.clip(min=1), np.uint8).tobytes()
