@@ -52,9 +52,14 @@ def read_pair_files(file: CaptureFile) -> PairFiles:
     return PairFiles(left, right, _read_valid_calibration(file.calibration, left.size_px))
 
 
-@lru_cache(maxsize=4)
 def _read_valid_calibration(path: Path, size_px: tuple[int, int]) -> bytes:
     """Return a calibration file's content after checking it against the image size."""
-    found = load_camera(path, size_px)
-    check_size(size_px, found.size_px)
-    return read_untrusted(path, CALIBRATION)
+    content = read_untrusted(path, CALIBRATION)
+    _check_calibration(path, content, size_px)
+    return content
+
+
+@lru_cache(maxsize=4)
+def _check_calibration(path: Path, content: bytes, size_px: tuple[int, int]) -> None:
+    """Parse a calibration once for each `content`, since the user may correct the file."""
+    check_size(size_px, load_camera(path, size_px).size_px)
