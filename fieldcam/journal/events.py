@@ -24,6 +24,7 @@ from fieldcam._util.text import format_count, is_valid_name
 from fieldcam.types import Action, Answer, Detection, Exposure, Position, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.serialization import check_arrays
+from fieldcam.types.videos import THUMBNAIL_BYTES
 
 YEARS = range(1900, 3000)
 """Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
@@ -46,6 +47,15 @@ class StoredFile(msgspec.Struct, frozen=True):
 
     name: FileName
     bytes: Count
+
+
+class VideoFrame(msgspec.Struct, frozen=True):
+    """The video that an imported view is a frame of."""
+
+    sha256: Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
+    """The hash of the video's file, which identifies its import."""
+    thumbnail: Annotated[bytes, Meta(min_length=THUMBNAIL_BYTES, max_length=THUMBNAIL_BYTES)]
+    """As from `compute_thumbnail`. It identifies the frame in a converted copy of the video."""
 
 
 class UndoScope(Enum):
@@ -394,6 +404,8 @@ class Captured(VisitEvent, frozen=True):
     """The original path of an imported pair."""
     pass_id: Count | None = None
     """What a device's views of one pass and its extra looks share. None for a single photo."""
+    frame: VideoFrame | None = None
+    """Set for a view of an imported video, except by version 0.5.0."""
 
     def __post_init__(self) -> None:
         check_year(self.exposure.taken_at)
@@ -619,6 +631,13 @@ class Decided(CaptureEvent, frozen=True):
 
     def describe(self) -> str:
         return "accepted" if self.action is Action.ACCEPT else "marked for retake"
+
+
+class Withdrawn(CaptureEvent, frozen=True):
+    """The capture's import was taken back. Its files stay, but nothing about it counts."""
+
+    def describe(self) -> str:
+        return "import withdrawn"
 
 
 class TagCorrected(CaptureEvent, frozen=True):

@@ -7,6 +7,7 @@
 4. If two crews state one fact differently, and neither knew of the other, that is a conflict. The
    later statement counts until somebody states the fact again.
 5. An event whose visit or capture has not arrived waits, and is counted.
+6. A withdrawn capture does not count, nor does a statement or a visit that rests only on such.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -14,7 +15,7 @@ in full. That takes milliseconds, because the parts for unchanged captures and s
 
 import math
 from collections import defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from functools import lru_cache
@@ -76,13 +77,20 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         each.entry.id: (notes[each.entry.id].last(events.VisitRedated) or each.event).day
         for each in starts
     }
-    captures = {
+    taken_ever = {
         entry.id: _fold_capture(tuple(about.pop(entry.id)), days[taken.visit])
         for entry in live
         if entry.events and isinstance(taken := entry.events[0], events.Captured)
         if taken.visit in days
     }
-    clusters = _fold_clusters(captures.values(), about, days)
+    withdrawn = {key: each for key, each in taken_ever.items() if each.facts.last(events.Withdrawn)}
+    captures = {key: each for key, each in taken_ever.items() if key not in withdrawn}
+    void = _find_void_entries(live, captures, withdrawn)
+    clusters = _fold_clusters(captures.values(), about, days, void)
+    live = [entry for entry in live if entry.id not in void]
+    emptied = _find_emptied_visits(withdrawn.values(), live, catalog)
+    starts = [each for each in starts if each.entry.id not in emptied]
+    days = {key: day for key, day in days.items() if key not in emptied}
     visits = _fold_visits(starts, notes, days, captures.values(), clusters.values())
 
     trees, successors = _fold_trees(setup)
@@ -107,6 +115,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         visits=visits,
         days=days,
         captures=captures,
+        withdrawn=withdrawn,
         clusters=clusters,
         entries=tuple(live),
         conflicts=(
@@ -189,10 +198,57 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     return Capture(first.entry, first.event, day, tag_id, action, result, facts)
 
 
+def _find_void_entries(
+    entries: Iterable[Entry],
+    captures: Mapping[EntryId, Capture],
+    withdrawn: Mapping[EntryId, Capture],
+) -> set[EntryId]:
+    """Return the entries whose command was about a withdrawn capture, or a fruit in one.
+
+    Such a fruit's number may go to another fruit. A statement about it therefore counts only if its
+    author also knew that number from a capture that remains.
+    """
+    void = set(withdrawn)
+    for entry in entries:
+        first = entry.events[0] if entry.events else None
+        if isinstance(first, events.CaptureEvent) and not isinstance(first, events.Withdrawn):
+            if first.capture in withdrawn:
+                void.add(entry.id)
+        elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:
+            is_in_withdrawn = first.seen_at[0] in withdrawn
+            if is_in_withdrawn and not _knew_number(entry, first, captures.values()):
+                void.add(entry.id)
+    return void
+
+
+def _knew_number(entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]) -> bool:
+    """Return whether a statement's author had its fruitlet's number on one of these captures."""
+    return any(
+        each.entry is entry or entry.knew(each.entry)
+        for capture in captures
+        for each in capture.facts.select(events.Numbered)
+        if (each.event.tag_id, each.event.number) == (stated.tag_id, stated.number)
+    )
+
+
+def _find_emptied_visits(
+    withdrawn: Iterable[Capture], entries: Iterable[Entry], catalog: Catalog
+) -> set[EntryId]:
+    """Return the visits that had only withdrawn captures, except any that an app may have open."""
+    emptied = {each.taken.visit for each in withdrawn}
+    if not emptied:
+        return emptied
+    for event in chain.from_iterable(entry.events for entry in entries):
+        if isinstance(event, events.VisitEvent) and not isinstance(event, events.VisitRedated):
+            emptied.discard(event.visit)
+    return emptied - {each.visit for each in catalog.facts.all(events.WalkOpened)}
+
+
 def _fold_clusters(
     captures: Iterable[Capture],
     about: dict[Hashable, list[Statement[Event]]],
     days: Mapping[EntryId, date],
+    void: Container[EntryId],
 ) -> dict[int, Cluster]:
     """Build the clusters from their captures, and take their scans' statements out of `about`."""
     taken: dict[tuple[int, date], list[Capture]] = defaultdict(list)
@@ -202,7 +258,9 @@ def _fold_clusters(
     stated: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
     for subject, (first, *_) in list(about.items()):
         if isinstance(event := first.event, events.ScanEvent) and event.visit in days:
-            stated[event.tag_id, days[event.visit]] += about.pop(subject)
+            counting = [each for each in about.pop(subject) if each.entry.id not in void]
+            if counting:
+                stated[event.tag_id, days[event.visit]] += counting
     scans: dict[int, list[Scan]] = defaultdict(list)
     for key in sorted({*taken, *stated}):
         statements = tuple(sorted(stated[key], key=_by_order))
@@ -387,6 +445,8 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
 def _adds_tag(capture: Capture) -> bool:
     if capture.action is Action.ACCEPT or capture.facts.last(events.TagCorrected):
         return True
+    if capture.taken.source is not None and capture.taken.frame is None:
+        return True  # Somebody named its files after the tag.
     is_read = capture.result is not None and capture.result.tag_read == capture.tag_id
     is_aimed = capture.taken.tag_expected is not None
     return is_read and capture.action is None and not (is_aimed and capture.is_flawed)

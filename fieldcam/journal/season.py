@@ -430,10 +430,12 @@ class Season:
     """The date of each visit ID."""
     captures: Mapping[EntryId, Capture]
     """Oldest first."""
+    withdrawn: Mapping[EntryId, Capture]
+    """The captures whose import was taken back. They are part of no visit, scan or cluster."""
     clusters: Mapping[int, Cluster]
     """The clusters about which anything was recorded, by ascending tag."""
     entries: tuple[Entry, ...]
-    """The block's entries that were not undone, oldest first."""
+    """The block's entries that were not undone or withdrawn, oldest first."""
     conflicts: tuple[Conflict, ...]
     unknown: int
     """The number of events of kinds that only a later version knows."""
@@ -468,7 +470,8 @@ class Season:
     def locate(self, statement: Statement[Event]) -> Correction | None:
         """Return a statement with its day, tag and capture, or None if it is not about a visit."""
         event = statement.event
-        if isinstance(event, events.CaptureEvent) and (capture := self.captures.get(event.capture)):
+        captures = self.withdrawn if isinstance(event, events.Withdrawn) else self.captures
+        if isinstance(event, events.CaptureEvent) and (capture := captures.get(event.capture)):
             return Correction(statement, capture.day, capture.tag_id, capture.id)
         if isinstance(event, events.VisitEvent) and event.visit in self.days:
             tag_id = event.tag_id if isinstance(event, events.ScanEvent) else None

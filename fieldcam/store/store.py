@@ -131,8 +131,9 @@ class StoreReader:
         return entry.block
 
     def load_capture(self, key: EntryId) -> Capture:
-        """Return a capture of any block, raising StorageError if there is none with this ID."""
-        return self.load_season(self.find_block_of(key) or "").captures[key]
+        """Return a capture of any block, even a withdrawn one, or raise StorageError."""
+        season = self.load_season(self.find_block_of(key) or "")
+        return season.captures.get(key) or season.withdrawn[key]
 
     def list_recent_blocks(self) -> list[Block]:
         """Return the blocks, the most recently created or visited first. Imports count too."""

@@ -54,6 +54,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.TargetChosen(two, (100, 100)),
         e.Struck(other, (100, 100), 4),
         e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
+        e.Withdrawn(walk.accept(later, 23)),
     ):
         store.append(event)
     store.append(e.Undone(store.append(e.Skipped(later, 22))))
