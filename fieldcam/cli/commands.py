@@ -48,7 +48,7 @@ COMMANDS = {
         "block": ("blocks:app", "List, rename, merge and split blocks."),
         "import": (
             "imports:import_captures",
-            "Store and analyze a video of a walk, or a folder of captures.",
+            "Store and analyze the videos of a walk, or a folder of captures.",
         ),
         "office": ("office:app", "Collect the data that several laptops sync."),
     },

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
 from datetime import date
+from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -18,154 +18,248 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_json, narrate, open_progress
 from fieldcam.cli.options import DataFolder, Day, Name, TagSize
 from fieldcam.errors import InputError
-from fieldcam.types import ReasonCode, Status
+from fieldcam.types import Presence, ReasonCode, ScanState, Status
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity
 
 if TYPE_CHECKING:
+    from fieldcam.dataset.import_plans import ImportPlan
     from fieldcam.dataset.importer import ImportedScan, ImportOptions, ImportOutcome
-    from fieldcam.io.capture_folders import FolderProblem
-    from fieldcam.store.store import Store
-    from fieldcam.vision.model_registry import Models
-    from fieldcam.worker.supervisor import Supervisor
-
-    Imported = tuple[Sequence[FolderProblem], Models, Sequence[ImportOutcome | ImportedScan]]
-    """The problems of the source itself, the networks, and the results of its pairs and scans."""
+    from fieldcam.dataset.videos import Video
+    from fieldcam.dataset.withdrawal import Withdrawal
+    from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
 
 DECIDE_HINT = (
     "Their scans do not count yet. Finish them on the app's Cluster screen (V), or run again with"
     " --accept-confirm."
 )
+STATE_LABELS = {
+    ScanState.WAITING: "not analyzed",
+    ScanState.OPEN: "undecided",
+    ScanState.EXTENDED: "new views undecided",
+    ScanState.BY_CALIPERS: "measured with calipers",
+    ScanState.SKIPPED: "skipped",
+}
+AMBIGUITY_NOTES = {
+    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so there are no growth rates.",
+    Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so there are no growth"
+    " rates.",
+    Ambiguity.MIXED_VIEWS: "A view shows the tag beside other fruitlets.",
+}
+UNSIZED_BECAUSE = {
+    Presence.SEEN: "no usable view shows enough of its outline",
+    Presence.NOT_SEEN: "no usable view shows it",
+}
 
 
 def import_captures(
     source: Path,
     /,
-    *,
-    block: Name,
+    *more: Path,
+    block: Name | None = None,
     calibration: Path | None = None,
     day: Annotated[Day | None, Parameter(name="--date")] = None,
+    replace: Switch = False,
+    withdraw: Switch = False,
+    force: Switch = False,
     accept_confirm: Switch = False,
     tag_size_mm: TagSize = None,
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Store and analyze a video of a walk, or a folder of captures.
+    """Store and analyze the videos of a walk, or a folder of captures.
 
     Args:
-        source: A side-by-side video or a folder of captures.
-        block: The block to import into: one variety in one orchard in one season.
-        calibration: The calibration of the video's camera (default: the data folder's).
-        day: The day on which the video was recorded (default: the date stored in it).
+        source: A side-by-side video, a folder of videos, or a folder of captures.
+        more: More videos or folders of videos.
+        block: The block to import into: one variety in one orchard in one season. Only --withdraw
+            needs none.
+        calibration: The calibration of the videos' camera (default: the data folder's).
+        day: The day on which the videos were recorded (default: the date stored in each).
+        replace: Withdraw the earlier import of these files, and import them as the options say now.
+        withdraw: Only take back the earlier import of these files. Its photos stay on disk.
+        force: Go on although the import contradicts a video's own date or a finished scan, or a
+            video is a copy of an imported one.
         accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
     """
     from fieldcam.dataset.importer import ImportOptions
+    from fieldcam.dataset.videos import check_video, sort_videos
+    from fieldcam.store.folder import resolve_data_path
 
-    if not source.exists():
-        raise InputError(f"{source} does not exist.", "Specify a video or a folder of captures.")
-    if source.is_dir() and (calibration or day):
+    if replace and withdraw:
+        raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
+    found = _find_sources([source, *more])
+    path = resolve_data_path(data)
+    if withdraw:
+        _withdraw(found, force, as_json, path)
+        return
+    if block is None:
+        raise InputError("The import needs a block.", "Name it, as in --block North.")
+    options = ImportOptions(accept_confirm, tag_size_mm, replace, force)
+    if isinstance(found, list):
+        videos = sort_videos(check_video(each, calibration, day, path) for each in found)
+        _import(videos, source if source.is_dir() else source.parent, block, options, as_json, path)
+    elif calibration or day:
         raise InputError(
             "--calibration and --date are only for a video.",
             "A folder of captures holds its own calibration and dates.",
         )
-    options = ImportOptions(accept_confirm, tag_size_mm)
-    if source.is_file():
-        folder = source.parent
-        found, models, results = _import_video(source, calibration, day, block, options, data)
     else:
-        folder = source
-        found, models, results = _import_folder(source, block, options, data)
-    outcomes, scans = _split_results(results)
-    problems = _collect_problems(found, outcomes)
-    again, unsized = _list_unusable(scans, outcomes), _list_unsized(scans)
-    questions = [] if accept_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
-    counts = _count_outcomes(found, outcomes, scans)
+        _import(found, source, block, options, as_json, path)
+
+
+def _find_sources(sources: Sequence[Path]) -> CaptureFolder | list[Path]:
+    """Return the one folder of captures, or else the videos among the files and in the folders."""
+    from fieldcam.dataset.videos import list_videos
+    from fieldcam.io.capture_folders import read_capture_folder
+
+    videos = []
+    for source in sources:
+        if not source.exists():
+            raise InputError(
+                f"{source} does not exist.", "Specify a video or a folder of captures."
+            )
+        if not source.is_dir():
+            videos.append(source)
+            continue
+        try:
+            captures = read_capture_folder(source)
+        except InputError:
+            if not (own := list_videos(source)):
+                raise
+            videos += own
+            continue
+        if len(sources) > 1:
+            raise InputError(f"{source} is a folder of captures.", "Import it by itself.")
+        return captures
+    return videos
+
+
+def _withdraw(
+    found: CaptureFolder | list[Path], is_forced: bool, as_json: bool, data: Path
+) -> None:
+    """Take back the import of a folder of captures or of videos, and print what that removed."""
+    from fieldcam.dataset.withdrawal import find_folder_import, find_video_import, withdraw
+    from fieldcam.store.tables import open_with_tables
+
+    with open_with_tables(data) as store:
+        if isinstance(found, list):
+            captures = find_video_import(store, found, is_forced)
+        elif not (captures := find_folder_import(store, found.captures)):
+            raise InputError(
+                "These pairs were not imported into this data folder, or are already withdrawn.",
+                "Nothing was changed.",
+            )
+        withdrawals = withdraw(store, captures)
+    if as_json:
+        emit_json({"withdrawn": list(map(_describe_withdrawal, withdrawals))})
+    else:
+        lines = map(_format_withdrawal, withdrawals)
+        emit("\n".join([*lines, "The photos stay on disk. To use them, import the files again."]))
+
+
+def _import(
+    found: CaptureFolder | list[Video],
+    folder: Path,
+    block: str,
+    options: ImportOptions,
+    as_json: bool,
+    data: Path,
+) -> None:
+    """Plan an import, carry it out and print its summary, with paths relative to `folder`."""
+    from fieldcam.dataset.import_plans import ImportPlan, open_scratch
+    from fieldcam.dataset.withdrawal import withdraw
+    from fieldcam.session.walk import start_analysis
+    from fieldcam.store.tables import open_with_tables
+    from fieldcam.types import DataKind
+    from fieldcam.types.state import WorkerConfig
+
+    models = load_verified_models(data)
+    with (
+        open_with_tables(data, DataKind.FIELD) as store,
+        start_analysis(WorkerConfig(None, data=data), data) as analysis,
+        open_scratch(store) as scratch,
+    ):
+        plan = ImportPlan(store, block, options, analysis, scratch)
+        _fill_plan(plan, found)
+        withdrawals = withdraw(store, plan.replaced)
+        for each in withdrawals:
+            narrate(_format_withdrawal(each))
+        if options.replaces and not withdrawals:
+            narrate("There is no earlier import to replace.")
+        outcomes, scans = _split_results(_run_plan(plan, is_video=isinstance(found, list)))
+    problems = _collect_problems(plan.problems, outcomes)
+    again = _list_unusable(scans, outcomes)
+    questions = [] if options.accepts_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
+    counts = _count_outcomes(plan.problems, outcomes, scans)
     if as_json:
         narrate(models.notice)
         listed = {
+            "clusters": list(map(_describe_scan, scans)),
+            "withdrawn": list(map(_describe_withdrawal, withdrawals)),
             "to_confirm": _to_entries(questions),
-            "unsized": _to_entries(unsized),
+            "unsized": _to_entries(_list_unsized(scans)),
             "to_retake": _to_entries(again),
             "problems": _to_entries(problems),
         }
         emit_json({"block": block, **counts, **listed})
     else:
-        lines = [
-            *_format_counts(block, counts),
-            *_format_section("Need a decision", folder, questions),
-        ]
+        lines = [*_format_counts(block, counts), *_format_scans(scans)]
+        lines += _format_section("Need a decision", folder, questions)
         if questions:
             lines += ["", DECIDE_HINT]
-        lines += _format_section("Finished without a size for every fruitlet", folder, unsized)
         lines += _format_section("Need a retake", folder, again)
         lines += _format_section("Problems", folder, problems)
         emit("\n".join([*lines, "", models.notice]))
     if counts["skipped"] == counts["pairs"]:
-        raise InputError(f"None of the pairs in {source} could be imported.")
+        raise InputError(f"None of the pairs in {folder} could be imported.")
 
 
-def _import_folder(folder: Path, block: str, options: ImportOptions, data: Path | None) -> Imported:
-    """Import a folder into the block, with a progress bar over its pairs."""
+def _fill_plan(plan: ImportPlan, found: CaptureFolder | list[Video]) -> None:
+    """Plan an import, and warn about implausible dates and the contradictions that were forced."""
+    from fieldcam.growth.warnings import check_dates
+    from fieldcam.report.growth_warnings import format_warning
+    from fieldcam.session.blocks import get_visit_days
+
+    if isinstance(found, list):
+        total_s = int(sum(each.info.duration_s or 0 for each in found))
+        for video in found:
+            narrate(f"Reading {video.path.name} for the visit of {video.day}.")
+        with open_progress("second") as update:
+            # A video that was not closed properly does not state its duration.
+            plan.add_videos(found, lambda time_s: update(int(time_s), max(total_s, int(time_s), 1)))
+        days = {each.day for each in found}
+    else:
+        days = {each.day for each in found.captures}
+    if not plan.options.replaces:  # The visits that are replaced may be the implausible ones.
+        days |= get_visit_days(plan.store, plan.block)
+    for warning in check_dates(sorted(days), date.today()):
+        narrate(format_warning(warning))
+    if not isinstance(found, list):
+        plan.problems += found.problems
+        plan.add_folder(found.captures)
+    for contradiction in plan.warnings:
+        narrate(f"Warning: {contradiction}")
+
+
+def _run_plan(plan: ImportPlan, is_video: bool) -> list[ImportOutcome | ImportedScan]:
+    """Store and analyze a plan's pairs, with a progress bar."""
     from fieldcam.dataset.importer import ImportOutcome, import_pairs
-    from fieldcam.io.capture_folders import read_capture_folder
+    from fieldcam.dataset.videos import stop_unless_stereo
     from fieldcam.journal.events import BlockCreated
 
-    found, results = read_capture_folder(folder), []
-    models, done = load_verified_models(data), 0
-    days = {capture.day for capture in found.captures}
-    with _open_block(block, days, data) as (store, analysis), open_progress("capture") as update:
-        for each in import_pairs(store, BlockCreated(block), analysis, found.captures, options):
+    steps = import_pairs(
+        plan.store, BlockCreated(plan.block), plan.analyzer, plan.pairs, plan.options
+    )
+    if is_video:
+        steps = stop_unless_stereo(steps)
+    results = []
+    done = 0
+    with open_progress("capture") as update:
+        for each in steps:
             results.append(each)
             done += isinstance(each, ImportOutcome)
-            update(done, len(found.captures))
-    return found.problems, models, results
-
-
-def _import_video(
-    path: Path,
-    calibration: Path | None,
-    day: date | None,
-    block: str,
-    options: ImportOptions,
-    data: Path | None,
-) -> Imported:
-    """Import a video into the block, with a progress bar over its duration."""
-    from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
-    from fieldcam.io.capture_folders import FolderProblem
-    from fieldcam.journal.events import BlockCreated
-    from fieldcam.store.folder import resolve_data_path
-
-    created = BlockCreated(block)
-    video = check_video(path, calibration, day, resolve_data_path(data))
-    models, total_s = load_verified_models(data), int(video.info.duration_s or 0)
-    narrate(f"Importing {video.path.name} as the visit of {video.day}.")
-    with (
-        _open_block(block, {video.day}, data) as (store, analysis),
-        open_progress("second") as update,
-    ):
-        chooser = prepare_chooser(store, created, video, options.tag_size_mm)
-        # A video that was not closed properly does not state its duration.
-        chooser.on_progress = lambda time_s: update(int(time_s), max(total_s, int(time_s), 1))
-        results = list(import_video(store, created, analysis, chooser, options))
-    return [FolderProblem(video.path, text) for text in chooser.list_problems()], models, results
-
-
-@contextmanager
-def _open_block(
-    block: str, days: set[date], data: Path | None
-) -> Iterator[tuple[Store, Supervisor]]:
-    """Open the data folder and start the analysis, for captures of these days."""
-    from fieldcam.session.walk import start_analysis
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.tables import open_with_tables
-    from fieldcam.types import DataKind
-    from fieldcam.types.state import WorkerConfig
-
-    path = resolve_data_path(data)
-    with (
-        open_with_tables(path, DataKind.FIELD) as store,
-        start_analysis(WorkerConfig(None, data=path), path) as analysis,
-    ):
-        _check_dates(store, block, days)
-        yield store, analysis
+            update(done, len(plan.pairs))
+    return results
 
 
 def _split_results(
@@ -176,21 +270,6 @@ def _split_results(
 
     scans = {(e.file.day, e.file.tag_id): e for e in results if isinstance(e, ImportedScan)}
     return [each for each in results if isinstance(each, ImportOutcome)], list(scans.values())
-
-
-def _check_dates(store: Store, name: str, taken: set[date]) -> None:
-    """Check that the captures to import belong to the season of the block `name`.
-
-    Also warns about implausible dates among the days `taken` and the block's existing visits.
-    """
-    from fieldcam.growth.warnings import check_dates
-    from fieldcam.report.growth_warnings import format_warning
-    from fieldcam.session.blocks import check_season, get_visit_days
-
-    check_season(store, name, taken)
-    days = taken | get_visit_days(store, name)
-    for warning in check_dates(sorted(days), date.today()):
-        narrate(format_warning(warning))
 
 
 def _collect_problems(
@@ -220,6 +299,10 @@ def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> lis
     ]
 
 
+def _needs_retake(scan: ImportedScan) -> bool:
+    return not (scan.fruitlets.used or scan.state.is_finished)
+
+
 def _list_unusable(
     scans: Sequence[ImportedScan], outcomes: Sequence[ImportOutcome]
 ) -> list[FolderProblem]:
@@ -227,7 +310,7 @@ def _list_unusable(
     from fieldcam.io.capture_folders import FolderProblem
 
     found = []
-    for last in (scan.file for scan in scans if not scan.fruitlets.used):
+    for last in (scan.file for scan in scans if _needs_retake(scan)):
         own = [e for e in outcomes if (e.file.day, e.file.tag_id) == (last.day, last.tag_id)]
         found += _filter_by_verdict(Status.RETAKE, own)
         if not any(each.verdict or each.problem for each in own):
@@ -245,7 +328,8 @@ def _list_unsized(scans: Sequence[ImportedScan]) -> list[FolderProblem]:
             f"Tag {scan.file.tag_id} has no size for fruitlet {', '.join(numbers)}.",
         )
         for scan in scans
-        if scan.is_finished and (numbers := [str(each.number) for each in scan.fruitlets.unsettled])
+        if scan.state.is_finished
+        if (numbers := [str(each.number) for each in scan.fruitlets.unsettled])
     ]
 
 
@@ -264,8 +348,8 @@ def _count_outcomes(
         "unpaired": sum(problem.unpaired for problem in found),
         "analyzed": sum(each.verdict is not None for each in outcomes),
         "scans": len(scans),
-        "finished": sum(scan.is_finished for scan in scans),
-        "retakes": sum(not scan.fruitlets.used for scan in scans),
+        "finished": sum(scan.state.is_finished for scan in scans),
+        "retakes": sum(map(_needs_retake, scans)),
         "unread": sum(each.analysis_failed for each in outcomes),
         "repaired": sum(each.repaired for each in outcomes),
     }
@@ -298,6 +382,81 @@ def _format_counts(block: str, counts: dict[str, int]) -> Iterator[str]:
         )
 
 
+def _list_notes(scan: ImportedScan) -> list[str]:
+    """Return why a scan lacks views, sizes or growth rates."""
+    listed = scan.fruitlets
+    if scan.state in (ScanState.SKIPPED, ScanState.BY_CALIPERS):
+        return []
+    notes = [
+        f"{format_count(count, 'view')} left out: {reason}"
+        for reason, count in scan.left_out.most_common()
+    ]
+    if not listed.used:
+        return notes
+    if len(listed.used) < FIRST_VISIT_VIEWS:
+        views = format_count(len(listed.used), "usable view")
+        notes.append(f"With only {views}, hidden fruitlets may be missing.")
+    notes += [
+        f"Fruitlet {each.number} has no size, because {UNSIZED_BECAUSE[each.presence]}."
+        for each in listed.unsettled
+    ]
+    if listed.ambiguity is not None:
+        notes.append(f"{AMBIGUITY_NOTES[listed.ambiguity]} Check it on the Cluster screen.")
+    return notes
+
+
+def _describe_scan(scan: ImportedScan) -> dict[str, object]:
+    fruitlets = [
+        {"number": each.number, "state": each.presence.value, "diameter_mm": each.diameter_mm}
+        for each in scan.fruitlets.fruitlets
+    ]
+    return {
+        "date": scan.file.day.isoformat(),
+        "tag": scan.file.tag_id,
+        "state": scan.state.value,
+        "views": scan.views,
+        "usable_views": len(scan.fruitlets.used),
+        "fruitlets": fruitlets,
+        "notes": _list_notes(scan),
+    }
+
+
+def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
+    """Yield a heading for each day, and each cluster's views, sizes and notes below it."""
+    for day, own in groupby(scans, key=lambda each: each.file.day):
+        yield f"\nClusters on {day}:"
+        for scan in own:
+            listed = scan.fruitlets
+            parts = [f"{len(listed.used)} of {format_count(scan.views, 'view')} usable"]
+            if sizes := [
+                f"{each.diameter_mm:.2f}" for each in listed.fruitlets if each.diameter_mm
+            ]:
+                on_tree = format_count(listed.on_tree, "fruitlet")
+                parts.append(f"{len(sizes)} of {on_tree} sized ({', '.join(sizes)} mm)")
+            else:
+                parts.append("no sizes")
+            if scan.state in STATE_LABELS:
+                parts.append(STATE_LABELS[scan.state])
+            yield f"  Tag {scan.file.tag_id}: {', '.join(parts)}"
+            yield from (f"    {note}" for note in _list_notes(scan))
+
+
+def _describe_withdrawal(withdrawal: Withdrawal) -> dict[str, object]:
+    return {
+        "block": withdrawal.block,
+        "date": withdrawal.day.isoformat(),
+        "photos": withdrawal.photos,
+        "corrections": withdrawal.corrections,
+    }
+
+
+def _format_withdrawal(withdrawal: Withdrawal) -> str:
+    lost = format_count(withdrawal.photos, "photo")
+    if withdrawal.corrections:
+        lost += f" and {format_count(withdrawal.corrections, 'correction')} to them"
+    return f"Withdrew {lost} from the visit of {withdrawal.day} in block {withdrawal.block}."
+
+
 def _format_section(heading: str, folder: Path, problems: Sequence[FolderProblem]) -> Iterator[str]:
     """Yield a heading and one indented line per problem, or nothing if there are none."""
     if problems:
@@ -306,7 +465,9 @@ def _format_section(heading: str, folder: Path, problems: Sequence[FolderProblem
 
 
 def _format_problem(folder: Path, problem: FolderProblem) -> str:
-    relative, text = problem.path.relative_to(folder), problem.text.replace(f"{folder}{os.sep}", "")
+    path = problem.path
+    relative = path.relative_to(folder) if path.is_relative_to(folder) else path
+    text = problem.text.replace(f"{folder}{os.sep}", "") if folder.parts else problem.text
     return text if str(relative) in text else f"{relative}: {text}"
 
 

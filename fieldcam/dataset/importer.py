@@ -1,29 +1,43 @@
 """Import of recorded stereo pairs. Each is stored first and then analyzed.
 
 An import can be interrupted and repeated at any time. Pairs are identified by content, and a stored
-pair that has no result is analyzed on the next run.
+pair that has no result is analyzed on the next run. `import_plans.py` checks an import beforehand.
 """
 
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
-from datetime import date
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import date, timedelta
 from enum import StrEnum
 from itertools import groupby
+from pathlib import Path
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.errors import AnalysisError, InputError, WorkerStoppedError
+from fieldcam.errors import AnalysisError, CorruptResultError, InputError, WorkerStoppedError
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.pair_files import PairFiles, read_pair_files
 from fieldcam.journal import events
-from fieldcam.session.actions.scans import record_finish
+from fieldcam.journal.lists import build_scan_input
+from fieldcam.journal.season import Capture, Scan
+from fieldcam.session.actions.scans import locate_detection, record_finish
 from fieldcam.session.blocks import set_tag_size
 from fieldcam.session.messages import VerdictReady
 from fieldcam.session.results import CaptureAnalyzer, RetryableErrors, analyze_capture
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.captures import check_data_kind, save_file
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
-from fieldcam.types import Expectation, Exposure, SavedCapture, Status, Verdict, cluster_name
-from fieldcam.types.scans import FruitletList
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import (
+    Expectation,
+    Exposure,
+    SavedCapture,
+    ScanState,
+    Status,
+    Verdict,
+    cluster_name,
+)
+from fieldcam.types.scans import Ambiguity, FruitletList
 
 OPERATOR = "import"
 
@@ -51,13 +65,39 @@ class StoredPair:
 
 
 @dataclass(frozen=True, slots=True)
+class IncomingPair:
+    """A pair to import, which is either files in a folder or a view of a video."""
+
+    file: CaptureFile
+    """The paths of a view name its moment in the video, and do not exist."""
+    image: Path | None = None
+    """The side-by-side image of a view, which is named by its hash."""
+    frame: events.VideoFrame | None = None
+    pass_number: int | None = None
+    """What the views of one pass share within this import."""
+
+    def read(self) -> PairFiles:
+        """Load its files, raising InputError if it could not be analyzed."""
+        if self.image is None:
+            return read_pair_files(self.file)
+        return read_pair_files(replace(self.file, left=self.image, right=self.image))
+
+    @property
+    def scan(self) -> tuple[date, int]:
+        """Its day and tag."""
+        return self.file.day, self.file.tag_id
+
+
+@dataclass(frozen=True, slots=True)
 class PairWriter:
     """A writer of pairs to one block, which is created when the first pair is added."""
 
     store: Store
     block: events.BlockCreated
+    _pass_ids: dict[int, int] = field(default_factory=dict)
+    """The `Captured.pass_id` of each `IncomingPair.pass_number`."""
 
-    def add(self, file: CaptureFile, pair: PairFiles) -> StoredPair:
+    def add(self, incoming: IncomingPair, pair: PairFiles) -> StoredPair:
         """Durably store a pair unless it is already known."""
         self.store.space.check()
         objects = self.store.objects
@@ -69,7 +109,7 @@ class PairWriter:
             save_file(objects, each.content, each.suffix) for each in (pair.left, pair.right)
         )
         # Hold the write lock, so that concurrent imports add each pair only once.
-        stored = self.store.transact(self._record, file, pair, left, right)
+        stored = self.store.transact(self._record, incoming, pair, left, right)
         return replace(stored, repaired=repaired)
 
     def open_visit(self, day: date) -> OpenVisit:
@@ -79,36 +119,57 @@ class PairWriter:
         )
 
     def _record(
-        self, file: CaptureFile, pair: PairFiles, left: events.StoredFile, right: events.StoredFile
+        self,
+        incoming: IncomingPair,
+        pair: PairFiles,
+        left: events.StoredFile,
+        right: events.StoredFile,
     ) -> StoredPair:
-        """Record a pair whose files are saved, unless a capture has the same two."""
-        if (key := self.store.journal.find_capture(left.name, right.name)) is not None:
-            season, known = (
-                self.store.load_season(self.store.find_block_of(key) or ""),
-                self.store.load_capture(key),
-            )
-            is_same_block = season.block == season.catalog.find_block(self.block.name)
-            if is_same_block and (known.day, known.taken.tag_expected) == (file.day, file.tag_id):
-                pending = None if known.result else season.locate_files(known)
-                return StoredPair(StorageOutcome.KNOWN, pending)
-            where = f"{cluster_name(known.tag_id)} on {known.day} in block {season.block.name}"
-            names = f"{file.left.name} and {file.right.name} are"
-            names = f"{file.left.name} is" if pair.is_side_by_side else names
-            return StoredPair(StorageOutcome.SKIPPED, problem=f"{names} already stored as {where}.")
+        """Record a pair whose files are saved, unless a capture that counts has the same two."""
+        file = incoming.file
+        for key in self.store.journal.find_captures(left.name, right.name):
+            season = self.store.load_season(self.store.find_block_of(key) or "")
+            if key in season.captures:
+                return self._recognize(incoming, season, season.captures[key])
         visit = self.open_visit(file.day)
-        if file.tag_id not in (season := visit.now.season).tree_of:
-            self.store.append(events.TagAssigned(season.block.id, file.tag_id))
+        view = file.view
+        if incoming.frame is not None:  # It may follow the views of another video.
+            view = len(visit.now.season.get_scan(file.tag_id, file.day).captures) + 1
         taken = events.Captured(
             visit.id,
             left,
             right,
             Exposure(pair.pixel_format, file.local_time),
             file.tag_id,
-            file.view,
+            view,
             calibration=self.store.save_calibration(pair.calibration),
             source=escape_surrogates(str(file.left.absolute())),
+            pass_id=self._choose_pass_id(incoming.pass_number),
+            frame=incoming.frame,
         )
         return StoredPair(StorageOutcome.ADDED, self.store.add_capture(taken))
+
+    def _recognize(
+        self, incoming: IncomingPair, season: StoredSeason, known: Capture
+    ) -> StoredPair:
+        """Return the state of a pair whose images a capture already has."""
+        is_same_block = season.block == season.catalog.find_block(self.block.name)
+        if is_same_block and (known.day, known.taken.tag_expected) == incoming.scan:
+            if incoming.pass_number is not None and known.taken.pass_id is not None:
+                self._pass_ids[incoming.pass_number] = known.taken.pass_id
+            pending = None if known.result else season.locate_files(known)
+            return StoredPair(StorageOutcome.KNOWN, pending)
+        left, right = incoming.file.left, incoming.file.right
+        names = f"{left.name} is" if left == right else f"{left.name} and {right.name} are"
+        where = f"{cluster_name(known.tag_id)} on {known.day} in block {season.block.name}"
+        return StoredPair(StorageOutcome.SKIPPED, problem=f"{names} already stored as {where}.")
+
+    def _choose_pass_id(self, pass_number: int | None) -> int | None:
+        """Return the logical time at which a pass's first view was stored."""
+        if pass_number is None:
+            return None
+        now = max(each.logical_time for each in self.store.journal.list_devices().values())
+        return self._pass_ids.setdefault(pass_number, now)
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,26 +195,25 @@ class ImportedScan:
     file: CaptureFile
     """Its last pair."""
     fruitlets: FruitletList
-    is_finished: bool
-    """False if it has no usable view, or one with a warning that a person should judge."""
+    state: ScanState
+    views: int
+    """The number of its photos, including those of other imports and the rejected ones."""
+    left_out: Counter[str]
+    """How many of them do not count, by the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImportOptions:
-    """The options for importing a folder of pairs."""
+    """The options of an import."""
 
     accepts_confirm: bool = False
     """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
     tag_size_mm: float | None = None
     """The tag size to store for the block, or None to keep its setting."""
-
-
-@dataclass(frozen=True, slots=True)
-class IncomingPair:
-    """A view of a video, which has no file of its own."""
-
-    file: CaptureFile
-    content: PairFiles
+    replaces: bool = False
+    """Whether to withdraw the earlier import of the same files."""
+    is_forced: bool = False
+    """Whether a contradiction is only a warning."""
 
 
 def import_pairs(
@@ -174,7 +234,8 @@ def import_pairs(
     if options.tag_size_mm is not None:
         set_tag_size(store, block, options.tag_size_mm)
     intake = PairWriter(store, block)
-    for _, group in groupby(files, key=_get_scan):
+    pairs = (IncomingPair(each) if isinstance(each, CaptureFile) else each for each in files)
+    for _, group in groupby(pairs, key=lambda each: each.scan):
         last = None
         for outcome in _import_views(intake, reader, group):
             last = last if outcome.storage is StorageOutcome.SKIPPED else outcome.file
@@ -183,24 +244,19 @@ def import_pairs(
             yield _finish_scan(intake, last, options.accepts_confirm)
 
 
-def _get_scan(source: CaptureFile | IncomingPair) -> tuple[date, int]:
-    file = source.file if isinstance(source, IncomingPair) else source
-    return file.day, file.tag_id
-
-
 def _import_views(
-    intake: PairWriter, reader: CaptureAnalyzer, sources: Iterable[CaptureFile | IncomingPair]
+    intake: PairWriter, reader: CaptureAnalyzer, sources: Iterable[IncomingPair]
 ) -> Iterator[ImportOutcome]:
     """Store and analyze the pairs of one scan."""
     for source in sources:
-        is_followed = isinstance(source, IncomingPair)
-        file = source.file if isinstance(source, IncomingPair) else source
+        file = source.file
+        is_followed = source.image is not None
         try:
-            pair = source.content if isinstance(source, IncomingPair) else read_pair_files(file)
+            pair = source.read()
         except InputError as error:
             yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
             continue
-        stored = intake.add(file, pair)
+        stored = intake.add(source, pair)
         try:
             yield _analyze_pair(intake, reader, file, stored, is_followed, (AnalysisError,))
         except WorkerStoppedError:
@@ -212,15 +268,88 @@ def _import_views(
 def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
     """Finish a scan, since no further view can come, unless a photo's warning needs a decision."""
     visit = intake.open_visit(file.day)
-    listed, scan = (
-        visit.now.load_list(file.tag_id),
-        visit.now.season.get_scan(file.tag_id, file.day),
-    )
-    statuses = [each.result.status for each in scan.undecided if each.result]
-    has_warning = Status.CONFIRM in statuses and not accepts_confirm
-    if not has_warning:
+    if numbers := _inherit_numbers(visit.now.season, file.tag_id, file.day):
+        intake.store.append(*numbers)
+    undecided = visit.now.season.get_scan(file.tag_id, file.day).undecided
+    statuses = [each.result.status for each in undecided if each.result]
+    if accepts_confirm or Status.CONFIRM not in statuses:
         intake.store.transact(record_finish, visit, file.tag_id, file.day)
-    return ImportedScan(file, listed, bool(listed.used) and not has_warning)
+    season = visit.now.season
+    scan = season.get_scan(file.tag_id, file.day)
+    listed = season.load_list(file.tag_id, file.day)
+    left_out = Counter[str]()
+    texts: dict[object, str] = {}
+    for each in scan.captures:
+        if each.id not in listed.used:
+            text = _explain_left_out(season, each)
+            # The texts of one flaw differ in their figures, so the first stands for all.
+            cause = each.result.reasons if each.result and each.is_flawed else text
+            left_out[texts.setdefault(cause, text)] += 1
+    return ImportedScan(file, listed, scan.state, len(scan.captures), left_out)
+
+
+def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[events.Numbered]:
+    """Return the events that give a new scan the numbers of a withdrawn one, if others need them.
+
+    Tracking links a scan to the other visits' photos by itself. A caliper sheet has no photo, so
+    only its numbers link it.
+    """
+    cluster = season.get_cluster(tag_id)
+    stated = (e for scan in cluster.scans.values() for e in scan.facts.all(events.FruitletEvent))
+    orphans = {each.number for each in stated} - {each.number for each in cluster.numbers}
+    numbered = [
+        each
+        for each in season.withdrawn.values()
+        if each.tag_id == tag_id and each.result is not None
+        if any(stored.number in orphans for stored in each.facts.all(events.Numbered))
+    ]
+    scan = season.get_scan(tag_id, day)
+    if not numbered or any(each.facts.last(events.Numbered) for each in scan.captures):
+        return []
+    # Those that were accepted together are the last scan that had the numbers.
+    earlier = [each for each in numbered if each.decision is numbered[-1].decision]
+    try:
+        views = {each.id: season.load_view(each) for each in (*earlier, *scan.views)}
+    except CorruptResultError:
+        return []
+    stored = [number for each in earlier for number in each.facts.all(events.Numbered)]
+    before = build_scan_input(Scan(tag_id, day, tuple(earlier)), views, stored)
+    listed = match_passes(before, [views[each.id] for each in scan.views])
+    if listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
+        return []
+    return [
+        events.Numbered(*locate_detection(season, ref), tag_id, each.number)
+        for each in listed.fruitlets
+        if each.before is not None and each.number in orphans
+        for ref in each.refs
+    ]
+
+
+def match_passes(earlier: ScanInput, views: Sequence[View]) -> FruitletList:
+    """List the fruitlets of new views beside those of another scan of the same cluster and day.
+
+    The views are tracked as if they were the next day's, so `last_mm` is the other scan's size.
+    """
+    from fieldcam.tracking.scans import list_fruitlets
+    from fieldcam.tracking.tracker import track_fruitlets
+
+    later = ScanInput(earlier.day + timedelta(days=1), tuple(views))
+    return list_fruitlets(track_fruitlets([earlier, later]), later.day)
+
+
+def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
+    """Return why a capture is not one of the views that its fruitlet list is made from."""
+    if capture.result is None:
+        return "The analysis failed."
+    try:
+        verdict = season.load_result(capture.result).verdict
+    except CorruptResultError as error:
+        return str(error)
+    if verdict.status is Status.RETAKE:
+        return " ".join(reason.text for reason in verdict.reasons)
+    if capture.decision is not None and capture.decision.operator != OPERATOR:
+        return "The operator set it aside."
+    return "It repeats another view, or does not show the same fruitlets."
 
 
 def _analyze_pair(

@@ -146,9 +146,11 @@ def get_visit_days(store: StoreReader, name: str) -> set[date]:
     return set(season.visits) if season else set()
 
 
-def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
-    """Raise InputError if one of the days is outside the named block's season."""
-    known = get_visit_days(store, name)
+def check_season(
+    store: StoreReader, name: str, days: Iterable[date], ignored: Iterable[date] = ()
+) -> None:
+    """Raise InputError if a day is outside the season of a block's visits, without `ignored`."""
+    known = get_visit_days(store, name).difference(ignored)
     for day in sorted(days) if known else ():
         if min(abs(day - walked) for walked in known) > MAX_SEASON:
             last = max(known)
@@ -156,7 +158,8 @@ def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
                 f"{day} is outside the season of block {name}, which was last walked on"
                 f" {last}. A block covers one season.",
                 f'Use a separate name for the other season, such as --block "{name}'
-                f' {day.year + (day.year == last.year)}".',
+                f' {day.year + (day.year == last.year)}". If {last} is wrong, correct that'
+                " visit's date in Setup, or import its video again with --replace and --date.",
             )
 
 

@@ -42,7 +42,9 @@ def score_choice(video: Path, scratch: Path) -> str:
 def measure_errors_mm(video: Path, data: Path) -> list[float | None]:
     """Import a video, and return each true fruitlet's size error, or None if it has no size."""
     options = "--block", "Bench", "--calibration", str(video.with_name("camera.yml"))
-    run_fieldcam(["--data", str(data), "import", str(video), *options, "--accept-confirm"])
+    run_fieldcam(
+        ["--data", str(data), "import", str(video), *options, "--accept-confirm", "--force"]
+    )
     store, errors_mm = open_read_only(data), list[float | None]()
     view = VisitReader(store, next(iter(store.choose_season(None).days)))
     started_at = read_video_info(video).recorded_at

@@ -69,7 +69,11 @@ def document(capsys: Capture, folder: Path) -> dict[str, Any]:
 def test_json_has_counts_and_second_run_adds_nothing(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
-    assert document(capsys, folder) == {
+    first = document(capsys, folder)
+    clusters = [(e["date"], e["tag"], e["state"], e["usable_views"]) for e in first.pop("clusters")]
+    assert clusters == [(stem[:10], int(stem[11:13]), "by_camera", 1) for stem in THREE]
+    assert first == {
+        "withdrawn": [],
         "block": "North",
         "pairs": 3,
         "added": 3,

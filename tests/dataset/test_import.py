@@ -134,7 +134,7 @@ def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) ->
     every = import_pairs(store, BlockCreated("North"), ImmediateAnalyzer(analyst), found.captures)
     first, second = (each for each in every if isinstance(each, ImportedScan))
     for scan in (first, second):
-        assert scan.is_finished and scan.fruitlets.next_step is NextStep.DONE
+        assert scan.state.is_finished and scan.fruitlets.next_step is NextStep.DONE
         assert [len(each.refs) for each in scan.fruitlets.fruitlets] == [3] * 3
     assert [each.rate_mm_per_day for each in second.fruitlets.fruitlets] == [0.0] * 3
     assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, False] * 2

@@ -19,12 +19,14 @@ from support.recordings import FRAMES_PER_PASS, choose_views, disturb, read_fram
 from fieldcam.camera import recording
 from fieldcam.camera.recording import Playback, RecordedCamera, read_video_info
 from fieldcam.cli import main
-from fieldcam.dataset.importer import ImportOptions, ImportOutcome
-from fieldcam.dataset.videos import check_video, import_video, prepare_chooser
+from fieldcam.dataset.import_plans import ImportPlan
+from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
+from fieldcam.dataset.videos import check_video, stop_unless_stereo
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.blocks import import_route
+from fieldcam.store.folder import Objects
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,
@@ -56,11 +58,11 @@ def cut_short(path: Path, fraction: float) -> Path:
 def iter_outcomes(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> Iterator[ImportOutcome]:
     checked = check_video(video, CALIBRATION, DAY, tmp_path)
     with open_store(tmp_path / "data", DataKind.FIELD) as store:
-        chooser, analyzer = (
-            prepare_chooser(store, BlockCreated("North"), checked),
-            ImmediateAnalyzer(analyst),
-        )
-        for each in import_video(store, BlockCreated("North"), analyzer, chooser, ImportOptions()):
+        analyzer, scratch = ImmediateAnalyzer(analyst), Objects(tmp_path / "scratch")
+        plan = ImportPlan(store, "North", ImportOptions(), analyzer, scratch)
+        plan.add_videos([checked])
+        results = import_pairs(store, BlockCreated("North"), analyzer, plan.pairs)
+        for each in stop_unless_stereo(results):
             if isinstance(each, ImportOutcome):
                 yield each
 
@@ -70,7 +72,7 @@ def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
 ) -> None:
     video, documents = cut_short(tmp_path / "walk.mp4", 0.33), list[dict[str, Any]]()
     for _ in range(2):
-        assert run_import(tmp_path, video, "--json") == ExitCode.OK
+        assert run_import(tmp_path, video, "--date", str(DAY), "--json") == ExitCode.OK
         documents.append(json.loads(capsys.readouterr().out))
     counts = [[each[key] for key in ("added", "known", "finished")] for each in documents]
     assert counts == [[PASS_VIEWS, 0, 1], [0, PASS_VIEWS, 1]]
@@ -84,6 +86,9 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
     outcomes = list(iter_outcomes(tmp_path, video, analyst))
     assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * 3
     assert len(analyst.asked) == PASS_VIEWS
+    with open_store(tmp_path / "data") as store:
+        scan = store.choose_season("North").get_scan(8, DAY)
+    assert scan.list_pass(scan.captures[0]) == list(scan.captures)
     # The stored frame is the decoded one, pixel for pixel.
     saved, taken_at = analyst.asked[0][0], outcomes[0].file.local_time
     (frame,) = read_frames(DEMO, round(8 * (taken_at - NOON).total_seconds()), 1)
@@ -99,14 +104,15 @@ def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None
 def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> None:
     video = write_video(tmp_path / "walk.avi", read_frames(DEMO, 0, 11))
     assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.OK
-    assert "Tag 8 has only 1 view." in capsys.readouterr().out
+    assert "With only 1 usable view" in capsys.readouterr().out
 
 
 def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys: Capture) -> None:
     with open_store(tmp_path / "data", DataKind.FIELD) as store:
         route = PlannedRoute((PlannedStop("1", 30),), ())
         import_route(store, store.ensure_block(BlockCreated("North")), route)
-    assert run_import(tmp_path, cut_short(tmp_path / "walk.mp4", 0.1)) == ExitCode.BAD_INPUT
+    video = cut_short(tmp_path / "walk.mp4", 0.1)
+    assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.BAD_INPUT
     assert "Tag 8 has no pass, because it is not on the block's route." in capsys.readouterr().err
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 import cv2
@@ -14,6 +15,7 @@ import numpy as np
 from fieldcam.cli import main
 from fieldcam.dataset.videos import ViewChooser, check_video
 from fieldcam.demo.block import VISITS
+from fieldcam.store.folder import Objects
 from fieldcam.types import ImageU8, WalkRoute
 from fieldcam.vision.tags import detect_tags, render_tag_cells
 
@@ -71,8 +73,10 @@ def write_video(path: Path, frames: Iterable[ImageU8], frames_per_s: float = FRA
 def choose_views(video: Path, calibration: Path) -> list[tuple[int, float]]:
     """Return the tag and time of each view that an import would take, on an open route."""
     checked = check_video(video, calibration, VISITS[0].day, video.parent)
-    views = ViewChooser(checked, WalkRoute(())).iter_views()
-    return [(tag_id, frame.timestamp_ns / 1e9) for tag_id, frame in views]
+    with TemporaryDirectory() as scratch:
+        (played,) = ViewChooser(WalkRoute(()), Objects(Path(scratch))).play([checked])
+    files = (each.file for each in played.views)
+    return [(e.tag_id, (e.local_time - checked.started_at).total_seconds()) for e in files]
 
 
 def paint_tag(image: ImageU8, corners_px: object, tag_id: int | None, border: int = 0) -> None:
