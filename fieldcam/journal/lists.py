@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from datetime import date
 
 from fieldcam.journal import events
-from fieldcam.journal.season import Cluster, Scan
+from fieldcam.journal.entries import Entry
+from fieldcam.journal.season import Capture, Cluster, Scan
 from fieldcam.tracking.tracks import (
     Answered,
     Association,
@@ -157,17 +158,23 @@ def build_scan_input(
 def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSize, ...]:
     """Return each fruitlet's last size by hand. It wins unless it is only a check of the camera."""
     sizes: dict[int, HandSize] = {}
-    for each in scan.facts.all(events.FruitletEvent):
+    for statement in scan.facts.select(events.FruitletEvent):
+        each = statement.event
         if isinstance(each, events.Missing):
             sizes.pop(each.number, None)
         elif isinstance(each, events.Added) and each.diameter_mm is not None:
-            sizes[each.number] = HandSize(each.diameter_mm, each.number)
+            known = frozenset(view.id for view in scan.views if _knew_result(statement.entry, view))
+            sizes[each.number] = HandSize(each.diameter_mm, each.number, missed_by=known)
         elif isinstance(each, events.Calipered):
             is_on_whole_sheet = scan.is_calipered and each.seen_at is None
             wins = each.overrides and not is_on_whole_sheet
             ref = _find_ref(views, each.seen_at)
             sizes[each.number] = HandSize(each.diameter_mm, each.number, ref, wins)
     return tuple(sizes.values())
+
+
+def _knew_result(entry: Entry, view: Capture) -> bool:
+    return any(entry.knew(each.entry) for each in view.facts.select(events.Analyzed))
 
 
 def _find_ref(

@@ -400,6 +400,8 @@ def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot
     """Return the number of the hand-sized fruitlet that each spot may be, the most alike first."""
     candidates = []
     for spot, size in product(spots, sizes):
+        if size.missed_by.issuperset(ref.view for ref in spot.refs):
+            continue
         camera_mm = spot.sighting.diameter_mm
         difference = SAME_SIZE_FRACTION
         if camera_mm is not None:
