@@ -93,7 +93,9 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
     for scan in cluster.scans.values():
         kept = {each.id for each in scan.kept}
         used.update(each.number for each in cluster.numbers if each.capture in kept)
-        used.update(each.number for each in scan.facts.all(events.FruitletEvent))
+        for each in scan.facts.all(events.FruitletEvent):
+            if each.seen_at or isinstance(each, events.Added | events.Retracted):
+                used.add(each.number)
     return used
 
 
@@ -140,8 +142,9 @@ def build_scan_input(
     added = {each.number for each in scan.facts.all(events.Added)}
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
     sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
-    # A fruitlet that was measured is listed, also if the view that showed it was discarded.
-    added.update(each.number for each in sizes if each.detection is None)
+    # A fruitlet that was measured is listed, also if the view that showed it was discarded. Until
+    # numbers are stored, though, a size that was typed beside views means the tracker's number.
+    added.update(e.number for e in sizes if e.detection is None and (numbers or not e.known_views))
     return ScanInput(
         scan.day,
         tuple(own.values()),
@@ -162,14 +165,12 @@ def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSiz
         each = statement.event
         if isinstance(each, events.Missing):
             sizes.pop(each.number, None)
-        elif isinstance(each, events.Added) and each.diameter_mm is not None:
-            known = frozenset(view.id for view in scan.views if _knew_result(statement.entry, view))
-            sizes[each.number] = HandSize(each.diameter_mm, each.number, missed_by=known)
-        elif isinstance(each, events.Calipered):
+        elif isinstance(each, events.Added | events.Calipered) and each.diameter_mm:
             is_on_whole_sheet = scan.is_calipered and each.seen_at is None
-            wins = each.overrides and not is_on_whole_sheet
+            wins = isinstance(each, events.Added) or (each.overrides and not is_on_whole_sheet)
+            known = frozenset(e.id for e in scan.views if _knew_result(statement.entry, e))
             ref = _find_ref(views, each.seen_at)
-            sizes[each.number] = HandSize(each.diameter_mm, each.number, ref, wins)
+            sizes[each.number] = HandSize(each.diameter_mm, each.number, ref, wins, known)
     return tuple(sizes.values())
 
 

@@ -229,6 +229,7 @@ class _Tracker:
         return next(by_detection, None) or next(by_number, None)
 
     def _add_hand_size(self, day: date, size: HandSize) -> None:
+        self.number_tracks()  # The operator read its number from the screen.
         if (track := self._find_track(size.number, size.detection)) is None:
             return  # The operator has since chosen another cluster.
         visit = track.visits[day]
@@ -400,8 +401,8 @@ def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot
     """Return the number of the hand-sized fruitlet that each spot may be, the most alike first."""
     candidates = []
     for spot, size in product(spots, sizes):
-        if size.missed_by.issuperset(ref.view for ref in spot.refs):
-            continue
+        if size.wins and size.known_views.issuperset(ref.view for ref in spot.refs):
+            continue  # The operator saw this spot, and measured another fruitlet.
         camera_mm = spot.sighting.diameter_mm
         difference = SAME_SIZE_FRACTION
         if camera_mm is not None:

@@ -158,8 +158,8 @@ class HandSize(NamedTuple):
     """As in `Answered`."""
     wins: bool = True
     """Whether it replaces the camera's size. Otherwise, it counts only if there is none."""
-    missed_by: frozenset[str] = frozenset()
-    """The views that did not show the fruitlet, according to the operator who added it."""
+    known_views: frozenset[str] = frozenset()
+    """The views whose results the operator had when entering it."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -39,7 +39,7 @@ def test_csv_has_all_results(capsys: Capture, field: Path, tmp_path: Path) -> No
     ]  # fmt: skip
     assert first["1"]["is_struck"] == "True"
     assert (first["2"]["diameter_mm"], first["2"]["measured_by"]) == ("", "")
-    assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.0"]
+    assert [first["0"][name] for name in ("state", "scan_diameter_mm")] == ["sized", "9.2"]
     assert {row["notes"] for row in first.values()} == {"'=windy"}
     (added,) = read_rows(out, cluster="11", capture="", tree="tree 1")
     assert (added["state"], added["measured_by"], added["diameter_mm"]) == (
