@@ -115,7 +115,7 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
         assert "f5 Finish" in driven.text and "j Retake" in driven.text
         await driven.press("r", "enter", "j", "f5", "f7")
         await driven.press("question_mark")
-        assert "J Reject" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
+        assert "J Discard" in driven.read(".box") and "F5 Finish the scan" in driven.read(".box")
 
     assert drive(SMALL, script, own_keymap=found.keymap).walk.asked == [
         do(retake),

@@ -23,7 +23,7 @@ PLAIN = (
     "Skip this cluster today",
     "Quit",
     "Theme: day or night",
-    "Reject the last photo",
+    "Discard the last pass",
     "Note on the photo",
     "Cluster",
 )

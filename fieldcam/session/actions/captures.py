@@ -99,11 +99,15 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
     keys = tuple(each.id for each in captures)
     visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted)
-    if not any(each.id in keys for each in visit.now.season.get_scan(tag_id, now.day).kept):
+    is_discarded = last.action is Action.RETAKE and last.tag_id is None
+    kept = visit.now.season.get_scan(tag_id, now.day).kept
+    if not is_discarded and not any(each.id in keys for each in kept):
         raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
     what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
     message = f"{what} assigned to tag {tag_id}."
+    if is_discarded:
+        message += " It was discarded, so take another."
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
     return Outcome(message, to_reanalyze=keys)

@@ -62,7 +62,7 @@ class WalkScreen(RoutePage):
     )
     skip_hint = "scan it instead."
     DATA_ACTIONS = frozenset(
-        {"shoot", "finish", "fallen", "hidden", "undo", "next_tree", *NEED_A_PHOTO}
+        {"shoot", "finish", "fallen", "hidden", "undo", "next_tree", "start_again", *NEED_A_PHOTO}
         - {"correct_tag"}
     )
     BINDINGS: ClassVar[list[BindingType]] = [
