@@ -3,11 +3,14 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from fieldcam.errors import CalibrationError
+from fieldcam.journal.season import Capture
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.messages import AnalysisFailed
-from fieldcam.session.results import CaptureAnalyzer, analyze_capture, recall_expectation
+from fieldcam.session.results import CaptureAnalyzer, analyze_capture, plan_analysis
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
-from fieldcam.types import DataKind, Expectation, SavedCapture
+from fieldcam.types import DataKind
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,10 +22,10 @@ class BacklogOutcome:
     """The reason why it still has no result."""
 
 
-def list_backlog(store: StoreReader) -> list[tuple[SavedCapture, Expectation]]:
+def list_backlog(store: StoreReader) -> list[tuple[StoredSeason, Capture]]:
     """Return the captures whose result is absent, missing or corrupted. This hashes all results."""
     return [
-        (season.locate_files(each), recall_expectation(each))
+        (season, each)
         for season in store.iter_seasons()
         for each in season.captures.values()
         if each.result is None or not store.objects.is_intact(each.result.file.name)
@@ -36,10 +39,12 @@ def analyze_backlog(store: Store, analyzer: CaptureAnalyzer) -> Iterator[Backlog
     without a calibration use the current one.
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
-    for saved, expected in list_backlog(store):
-        if (complete := calibration.attach_to(saved) if calibration else saved) is None:
-            yield BacklogOutcome(expected.tag_id, calibration.problem if calibration else "")
+    for season, capture in list_backlog(store):
+        try:
+            request = plan_analysis(season, capture, calibration)
+        except CalibrationError as error:
+            yield BacklogOutcome(capture.tag_id, error.message)
             continue
-        outcome = analyze_capture(store, analyzer, complete, expected)
+        outcome = analyze_capture(store, analyzer, request)
         problem = outcome.error.message if isinstance(outcome, AnalysisFailed) else ""
-        yield BacklogOutcome(expected.tag_id, problem)
+        yield BacklogOutcome(capture.tag_id, problem)

@@ -22,14 +22,18 @@ from fieldcam.journal.season import Capture, Scan
 from fieldcam.session.actions.scans import locate_detection, record_finish
 from fieldcam.session.blocks import set_tag_size
 from fieldcam.session.messages import VerdictReady
-from fieldcam.session.results import CaptureAnalyzer, RetryableErrors, analyze_capture
+from fieldcam.session.results import (
+    CaptureAnalyzer,
+    RetryableErrors,
+    analyze_capture,
+    plan_analysis,
+)
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.captures import check_data_kind, save_file
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
-    Expectation,
     Exposure,
     SavedCapture,
     ScanState,
@@ -146,6 +150,7 @@ class PairWriter:
             source=escape_surrogates(str(file.left.absolute())),
             pass_id=self._choose_pass_id(incoming.pass_number),
             frame=incoming.frame,
+            is_followed=incoming.frame is not None,
         )
         return StoredPair(StorageOutcome.ADDED, self.store.add_capture(taken))
 
@@ -250,7 +255,6 @@ def _import_views(
     """Store and analyze the pairs of one scan."""
     for source in sources:
         file = source.file
-        is_followed = source.image is not None
         try:
             pair = source.read()
         except InputError as error:
@@ -258,11 +262,11 @@ def _import_views(
             continue
         stored = intake.add(source, pair)
         try:
-            yield _analyze_pair(intake, reader, file, stored, is_followed, (AnalysisError,))
+            yield _analyze_pair(intake, reader, file, stored, (AnalysisError,))
         except WorkerStoppedError:
             raise
         except AnalysisError:  # The machine may have been busy.
-            yield _analyze_pair(intake, reader, file, stored, is_followed)
+            yield _analyze_pair(intake, reader, file, stored)
 
 
 def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
@@ -357,7 +361,6 @@ def _analyze_pair(
     reader: CaptureAnalyzer,
     file: CaptureFile,
     stored: StoredPair,
-    is_followed: bool,
     retryable: RetryableErrors = (),
 ) -> ImportOutcome:
     """Analyze a stored pair if it has no result yet, and return its import outcome.
@@ -366,9 +369,9 @@ def _analyze_pair(
     """
     if stored.pending is None:
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
-    cluster_mm = intake.open_visit(file.day).now.load_list(file.tag_id).cluster_mm
-    expected = Expectation(file.tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
-    outcome = analyze_capture(intake.store, reader, stored.pending, expected, retryable)
+    season = intake.open_visit(file.day).now.season
+    request = plan_analysis(season, season.captures[stored.pending.key], is_next_view=True)
+    outcome = analyze_capture(intake.store, reader, request, retryable)
     if isinstance(outcome, VerdictReady):
         return ImportOutcome(file, stored.storage, outcome.verdict, repaired=stored.repaired)
     problem = f"The pair was stored but not analyzed: {outcome.error.message}"

@@ -16,7 +16,7 @@ from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStop
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture
 from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.results import recall_expectation
+from fieldcam.session.results import plan_analysis
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.types import DataKind, Settings, Status
@@ -87,11 +87,9 @@ def reprocess_captures(
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
     waiting: dict[Future[bytes], Candidate] = {}
     for each in candidates:
-        saved = each.season.locate_files(each.capture)
         try:
-            if (complete := calibration.attach_to(saved) if calibration else saved) is None:
-                raise StorageError(calibration.problem if calibration else "")
-            waiting[pool.submit(complete, recall_expectation(each.capture))] = each
+            request = plan_analysis(each.season, each.capture, calibration)
+            waiting[pool.submit(request.saved, request.expectation)] = each
         except FieldcamError as error:
             yield ReprocessOutcome(each, str(error))
         if len(waiting) >= pool.size * QUEUE_DEPTH:

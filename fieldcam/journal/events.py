@@ -406,6 +406,8 @@ class Captured(VisitEvent, frozen=True):
     """What a device's views of one pass and its extra looks share. None for a single photo."""
     frame: VideoFrame | None = None
     """Set for a view of an imported video, except by version 0.5.0."""
+    is_followed: bool = False
+    """As in `Expectation`."""
 
     def __post_init__(self) -> None:
         check_year(self.exposure.taken_at)
@@ -594,7 +596,7 @@ class Analyzed(CaptureEvent, frozen=True):
     duration_ms: float
     """The time from saving the capture to having the result."""
     is_followed: bool = False
-    """As in `Expectation`."""
+    """As in `Captured`. Version 0.5.0 stored it only here."""
     is_comparison: bool = False
     """Whether the result counts only once it is chosen."""
     replaces: FileName | None = None

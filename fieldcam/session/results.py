@@ -9,7 +9,13 @@ from time import perf_counter
 from typing import Protocol
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.errors import AnalysisError, AnalysisTimeoutError, FieldcamError, WorkerStoppedError
+from fieldcam.errors import (
+    AnalysisError,
+    AnalysisTimeoutError,
+    CalibrationError,
+    FieldcamError,
+    WorkerStoppedError,
+)
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture
 from fieldcam.session.actions.captures import add_outline
@@ -25,11 +31,13 @@ from fieldcam.session.messages import (
     VerdictReady,
 )
 from fieldcam.session.visit import OpenVisit
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.types import AnalysisResult, EntryId, Expectation, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
+from fieldcam.worker.protocol import Analyze
 
 MAX_ATTEMPTS = 2
 """The number of failures after which a capture is not retried automatically."""
@@ -109,25 +117,46 @@ def record_analysis(
 
 
 def analyze_capture(
-    store: Store,
-    analyzer: CaptureAnalyzer,
-    saved: SavedCapture,
-    expectation: Expectation,
-    retryable: RetryableErrors = (),
+    store: Store, analyzer: CaptureAnalyzer, request: Analyze, retryable: RetryableErrors = ()
 ) -> VerdictReady | AnalysisFailed:
     """Analyze a capture outside a walk, and store the outcome as `record_analysis` does."""
     started = perf_counter()
-    return record_analysis(store, saved, analyzer.submit(saved, expectation), started, retryable)
+    future = analyzer.submit(request.saved, request.expectation)
+    return record_analysis(store, request.saved, future, started, retryable)
 
 
-def recall_expectation(capture: Capture) -> Expectation:
-    """Return what to expect when a capture is analyzed again."""
-    is_followed = any(each.is_followed for each in capture.facts.all(events.Analyzed))
+def plan_analysis(
+    season: StoredSeason,
+    capture: Capture,
+    camera: CameraCalibration | None = None,
+    *,
+    is_next_view: bool = False,
+) -> Analyze:
+    """Build the request to analyze a capture, for a walk, a restart, an import or reprocessing.
+
+    Args:
+        season: The capture's season.
+        capture: The capture.
+        camera: The calibration for a capture that has none, or None if the worker knows it.
+        is_next_view: Whether the earlier views of its scan have just been analyzed. It is then
+            searched only where they located the cluster, which takes half as long.
+
+    Raises:
+        CalibrationError: If neither the capture nor `camera` has a usable calibration.
+    """
+    saved = season.locate_files(capture)
+    if camera is not None:
+        if (complete := camera.attach_to(saved)) is None:
+            raise CalibrationError(camera.problem)
+        saved = complete
     tag_id = capture.tag_id
     if capture.facts.last(events.TagCorrected) and capture.result is not None:
         # The operator has said which cluster it is, so accept whichever tag it shows.
         tag_id = tag_id if capture.result.tag_read is None else capture.result.tag_read
-    return Expectation(tag_id, is_followed=is_followed)
+    cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
+    results = capture.facts.all(events.Analyzed)
+    is_followed = capture.taken.is_followed or any(each.is_followed for each in results)
+    return Analyze(saved, Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed))
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +177,7 @@ class AnalysisQueue:
     """The captures that have timed out once."""
     _repaired: set[EntryId] = field(default_factory=set)
     """The captures that were analyzed again because their result was unreadable."""
-    _views: dict[int, deque[tuple[SavedCapture, bool]]] = field(default_factory=dict)
+    _views: dict[int, deque[EntryId]] = field(default_factory=dict)
     """The new views that await their result, by tag. Only the first of each is at the worker."""
 
     @property
@@ -156,34 +185,33 @@ class AnalysisQueue:
         """The tags whose new views await their result."""
         return frozenset(self._views)
 
-    def submit_view(self, saved: SavedCapture, tag_id: int | None, is_followed: bool) -> None:
+    def submit_view(self, key: EntryId, tag_id: int | None) -> None:
         """Queue a new capture behind the other views of its cluster.
 
-        It is then searched where they located the cluster, which takes half as long, and its result
-        does not depend on the machine's speed. `is_followed` is as in `Expectation`.
+        It is then searched where they located the cluster, and its result does not depend on the
+        machine's speed.
         """
         if tag_id is None:
-            self.submit(saved, Expectation(), urgent=True)
+            self._submit(key, urgent=True)
             return
-        self._views.setdefault(tag_id, deque()).append((saved, is_followed))
-        self.in_progress.add(saved.key)
+        self._views.setdefault(tag_id, deque()).append(key)
+        self.in_progress.add(key)
         if len(self._views[tag_id]) == 1:
             self._submit_next_view(tag_id)
 
     def _submit_next_view(self, tag_id: int) -> None:
         """Hand a cluster's oldest view to the worker. If that fails, its views stay pending."""
-        (saved, is_followed), is_submitted = self._views[tag_id][0], False
+        is_submitted = False
         try:
-            cluster_mm = self.visit.now.load_list(tag_id).cluster_mm
-            expected = Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed)
-            is_submitted = self.submit(saved, expected, urgent=True)
+            is_submitted = self._submit(self._views[tag_id][0], urgent=True, is_next_view=True)
         finally:
             if not is_submitted:
-                self.in_progress.difference_update(each.key for each, _ in self._views.pop(tag_id))
+                self.in_progress.difference_update(self._views.pop(tag_id))
 
-    def _release_view(self, saved: SavedCapture, tag_id: int | None) -> None:
-        """Go on to a cluster's next view, if `saved` is the one that it was waiting for."""
-        if tag_id not in self._views or self._views[tag_id][0][0].key != saved.key:
+    def _release_view(self, key: EntryId) -> None:
+        """Go on to a cluster's next view, if it was waiting for this capture."""
+        tag_id = next((tag_id for tag_id, keys in self._views.items() if keys[0] == key), None)
+        if tag_id is None:
             return
         self._views[tag_id].popleft()
         if self._views[tag_id]:
@@ -191,37 +219,37 @@ class AnalysisQueue:
         else:
             del self._views[tag_id]
 
-    def submit(
-        self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool = False
+    def _submit(
+        self, key: EntryId, *, urgent: bool, again: bool = False, is_next_view: bool = False
     ) -> bool:
         """Queue a capture for analysis, or return False if no calibration is available for it.
 
-        `urgent` means that the operator is waiting, and `again` marks a repeated analysis.
+        `urgent` means that the operator is waiting, and `again` retries a capture that crashed the
+        worker too often.
         """
-        complete = saved if self.calibration is None else self.calibration.attach_to(saved)
-        if complete is not None:
-            self._submit(complete, expectation, urgent, again)
-        return complete is not None
+        season = self.visit.now.season
+        capture = season.captures[key]
+        try:
+            request = plan_analysis(season, capture, self.calibration, is_next_view=is_next_view)
+        except CalibrationError:
+            return False
+        self._send(request, urgent, again)
+        return True
 
-    def _submit(
-        self, saved: SavedCapture, expectation: Expectation, urgent: bool, again: bool
-    ) -> None:
-        """Queue a capture for analysis and arrange for its outcome to be recorded later.
-
-        An `urgent` capture goes to the
-        front of the queue, and `again` retries one that crashed the worker too often.
-        """
+    def _send(self, request: Analyze, urgent: bool, again: bool) -> None:
+        """Hand a request to the worker, and arrange for its outcome to be recorded later."""
         started = perf_counter()
-        future = self.analysis.submit(saved, expectation, urgent=urgent, again=again)
-        self.in_progress.add(saved.key)
+        future = self.analysis.submit(
+            request.saved, request.expectation, urgent=urgent, again=again
+        )
+        self.in_progress.add(request.saved.key)
         future.add_done_callback(
-            lambda done: self.post(partial(self._handle_outcome, saved, expectation, started, done))
+            lambda done: self.post(partial(self._handle_outcome, request, started, done))
         )
 
     def reanalyze(self, capture: Capture) -> None:
         """Analyze a capture again, because its tag was corrected or its result is unreadable."""
-        saved = self.visit.now.season.locate_files(capture)
-        self.submit(saved, recall_expectation(capture), urgent=True)
+        self._submit(capture.id, urgent=True)
 
     def repair(self, unreadable: Iterable[EntryId]) -> None:
         """Report each capture whose result is unreadable, and analyze it again, once."""
@@ -272,17 +300,13 @@ class AnalysisQueue:
         for each in season.captures.values():
             is_due = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
             if each.result is None and each.id not in self.in_progress and is_due:
-                saved, expected = season.locate_files(each), Expectation(each.taken.tag_expected)
-                self.submit(saved, expected, urgent=False, again=again)
+                self._submit(each.id, urgent=False, again=again)
 
     def _handle_outcome(
-        self,
-        saved: SavedCapture,
-        expectation: Expectation,
-        started: float,
-        done: Future[EncodedResult],
+        self, request: Analyze, started: float, done: Future[EncodedResult]
     ) -> None:
         """Record a finished analysis; a capture's first timeout is not stored as a failure."""
+        saved = request.saved
         self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
         retryable = () if saved.key in self._timed_out else (AnalysisTimeoutError,)
@@ -292,10 +316,10 @@ class AnalysisQueue:
             return  # The worker's status reports this.
         except AnalysisTimeoutError:
             self._timed_out.add(saved.key)  # Retry once, after all other pending captures.
-            self._submit(saved, expectation, urgent=False, again=False)
+            self._send(request, urgent=False, again=False)
             return
         finally:
-            self._release_view(saved, expectation.tag_id)
+            self._release_view(saved.key)
         self.notify(self._continue_scan(message))
 
     def _continue_scan(

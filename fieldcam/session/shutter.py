@@ -51,6 +51,8 @@ class Shot:
     retake_of: EntryId | None = None
     pass_id: int | None = None
     """As in `Captured`."""
+    is_followed: bool = False
+    """As in `Expectation`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -253,6 +255,7 @@ class Shutter:
             view=shot.view,
             retake_of=shot.retake_of,
             pass_id=shot.pass_id,
+            is_followed=shot.is_followed,
             shutter=shutter,
             tree=shot.tree,
             calibration=None if self._calibration is None else self._calibration.stored,

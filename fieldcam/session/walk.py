@@ -312,7 +312,8 @@ class LiveWalk:
             if photo.is_followed and (day := self._check_date()) is not None:
                 self._notify(messages.DateConfirmationRequested(day))
             elif (shot := plan_shot(self._visit.now, self._machine.role)).tag_id == photo.tag_id:
-                self._shutter.fire(shot)  # Otherwise, the move to its cluster has failed.
+                # Otherwise, the move to its cluster has failed.
+                self._shutter.fire(replace(shot, is_followed=photo.is_followed))
                 is_fired = True
                 if shot.tag_id is not None and shot.view == 1:
                     self._tables.prepare(self._visit.now.season, shot.tag_id)
@@ -385,7 +386,7 @@ class LiveWalk:
         self._machine.note_outcome(isinstance(message, messages.Saved))
         self._handle_camera_message(message)
         if isinstance(message, messages.Saved):
-            self._results.submit_view(message.capture, photo.tag_id, photo.is_followed)
+            self._results.submit_view(message.capture.key, photo.tag_id)
 
     def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
         """Update the camera's state for a message from the camera thread, and pass that on."""

@@ -350,6 +350,7 @@ class Store(StoreReader):
         view: int = 1,
         retake_of: EntryId | None = None,
         pass_id: int | None = None,
+        is_followed: bool = False,
         tree: str | None = None,
         requested_at: int | None = None,
         calibration: events.StoredFile | None = None,
@@ -363,7 +364,8 @@ class Store(StoreReader):
         taken = events.Captured(
             visit, left, right, get_exposure(raw), tag_expected, view, retake_of
         )
-        taken = replace(taken, tree=tree, requested_at=requested_at, pass_id=pass_id)
+        taken = replace(taken, tree=tree, requested_at=requested_at)
+        taken = replace(taken, pass_id=pass_id, is_followed=is_followed)
         return self.add_capture(replace(taken, calibration=calibration, position=position), shutter)
 
     def add_capture(self, taken: events.Captured, shutter: Moment | None = None) -> SavedCapture:

@@ -100,6 +100,15 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     assert [each.cluster_mm is None for each in asked] == [True, False, True, False, False]
 
 
+def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) -> None:
+    walk = start(harness)
+    walk.scan(11)
+    walk.restart()
+    walk.analyze_all()
+    asked = [(each.tag_id, each.is_followed) for _, each in harness.analysis.asked]
+    assert asked[-PASS_VIEWS:] == [(11, True)] * PASS_VIEWS
+
+
 def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5))
     second.analyze_all()

@@ -48,8 +48,8 @@ def test_corrupt_result_is_left_out_and_reported(
     assert code == ExitCode.OK and "tag 11 on 21 May 2026, view 1" in err
     assert not verify_folder(folder).is_ok
     with small_store(folder) as store:
-        ((saved, _),) = list_backlog(store)
-        store.save_result(saved.key, encoded(make_walk_result(11)), 1.0)
+        ((_, capture),) = list_backlog(store)
+        store.save_result(capture.id, encoded(make_walk_result(11)), 1.0)
         assert (
             list_backlog(store) == []
             and store.choose_season("North").load_lists(11).unreadable == ()
