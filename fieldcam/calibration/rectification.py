@@ -35,6 +35,8 @@ Maps = tuple[FloatMap, FloatMap]
 FEATURE_WIDTH_PX, FEATURES = 800, 1000
 SAME_ROW_PX = 0.7
 MIN_VOTES = 6
+UNDISTORT_CRITERIA = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 50, 0.01)
+"""OpenCV's default of five iterations leaves pixels of error in a wide-angle image's corners."""
 
 
 def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
@@ -143,6 +145,39 @@ class CalibratedCamera:
     """None if the pairs are already rectified."""
     serials: tuple[str, str] | None = None
     """The serial numbers of the calibrated left and right cameras, or None if unknown."""
+
+    @property
+    def is_swapped(self) -> bool:
+        """Whether the rectified left image is made from the raw right one."""
+        return self.rectifier is not None and self.rectifier.rig.is_swapped
+
+    def to_raw_px(self, points_px: Floats) -> Floats:
+        """Map (N, 2) x, y positions from the rectified left image to its raw image."""
+        if self.rectifier is None:
+            return points_px.copy()
+        rig = self.rectifier.rig
+        homogeneous = np.column_stack([points_px, np.ones(len(points_px))])
+        rays = homogeneous @ np.linalg.inv(rig.projection).T @ rig.left.rotation
+        raw_px, _ = cv2.projectPoints(
+            rays, np.zeros(3), np.zeros(3), rig.left.camera_matrix, rig.left.distortion
+        )
+        return np.asarray(raw_px, np.float64).reshape(-1, 2)
+
+    def from_raw_px(self, points_px: Floats) -> Floats:
+        """Map (N, 2) x, y positions from the raw image to the rectified left image."""
+        if self.rectifier is None:
+            return points_px.copy()
+        rig = self.rectifier.rig
+        lens = rig.left
+        rectified_px = cv2.undistortPoints(
+            points_px[:, None],
+            lens.camera_matrix,
+            lens.distortion,
+            R=lens.rotation,
+            P=rig.projection,
+            criteria=UNDISTORT_CRITERIA,
+        )
+        return np.asarray(rectified_px, np.float64).reshape(-1, 2)
 
     def differs_from(self, serials: tuple[str, str] | None) -> bool:
         """Return whether the (left, right) serial numbers differ from the calibrated ones.
