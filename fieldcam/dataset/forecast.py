@@ -136,6 +136,8 @@ def check_records(
     yield from warn_of(
         WarningCode.CONFLICTS, list(dict.fromkeys(e.subject for e in season.conflicts))
     )
+    mixed = [visit.day for visit in season.visits.values() if visit.is_partly_recalibrated]
+    yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
 
 
 def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterator[ForecastWarning]:
@@ -149,7 +151,7 @@ def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterato
 def _iter_notes(season: StoredSeason) -> Iterator[str]:
     if season.is_simulated:
         yield "The captures are simulated."
-    used = (each.taken.calibration for each in season.captures.values())
+    used = (each.calibration for each in season.captures.values())
     for name in dict.fromkeys(each.name for each in used if each):
         if check := season.catalog.find_accuracy_check(name):
             yield f"Camera accuracy check: {check.label}."

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
 from fieldcam.journal import events
+from fieldcam.journal.lists import align_corrections
 from fieldcam.journal.season import Capture
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import plan_analysis
@@ -58,12 +59,24 @@ def list_candidates(
     seasons: Iterable[StoredSeason], config: AnalysisConfig | None
 ) -> list[Candidate]:
     """Return each capture with its newest result of a configuration or, for None, of its walk."""
-    found = []
-    for season, capture in ((s, each) for s in seasons for each in s.captures.values()):
-        results = capture.facts.all(events.Analyzed)[::-1]
-        wanted = (e for e in results if (config.has_made(e) if config else not e.is_comparison))
-        found.append(Candidate(season, capture, next(wanted, None)))
-    return found
+    return [
+        Candidate(season, capture, find_result(capture, config))
+        for season in seasons
+        for capture in season.captures.values()
+    ]
+
+
+def find_result(capture: Capture, config: AnalysisConfig | None) -> events.Analyzed | None:
+    """Return a capture's newest result of a configuration or, for None, its original one.
+
+    If its calibration was corrected, the original result is the one that the correction made.
+    """
+    corrected = capture.correction.result if capture.correction else None
+    for each in reversed(capture.results):
+        is_original = not each.is_comparison or each.file.name == corrected
+        if config.has_made(each) if config else is_original:
+            return each
+    return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +139,14 @@ def _collect_finished(
         else:
             store.space.check()  # The remaining space is needed for captures.
             duration_ms = result.decoded.timing_ms.get("total", 0.0)
-            made = store.save_result(candidate.capture.id, result, duration_ms, is_comparison=True)
+            capture = candidate.capture
+            made = store.save_result(
+                capture.id,
+                result,
+                duration_ms,
+                is_comparison=True,
+                correction=capture.correction_name,
+            )
             yield ReprocessOutcome(replace(candidate, made=made))
     if lost is not None:
         raise lost
@@ -152,15 +172,25 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
     for each in candidates:
         if each.made is None or each.made == each.capture.result:
             continue
-        facts, detections = each.capture.facts, [*each.season.load_result(each.made).fruitlets]
-        detections += (outlined.detection for outlined in facts.all(events.Outlined))
-        stated = (event for event in facts.all(events.DetectionEvent) if event.describe())
-        if not all(find_detection(detections, event.at_px) for event in stated):
+        if has_lost_fruit(each.season, each.capture, each.made):
             unmatched.append(each.capture)
         event = events.ResultChosen(each.capture.id, each.made.file.name)
         chosen.setdefault(each.capture.entry.block or "", []).append(event)
     store.transact(lambda: [store.append(*own) for own in chosen.values()])
     return Activation(sum(map(len, chosen.values())), tuple(unmatched))
+
+
+def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyzed) -> bool:
+    """Return whether a result lacks a fruit that the operator struck out, chose or matched.
+
+    Raises:
+        CorruptResultError: If the result is unreadable.
+    """
+    detections = list(season.load_result(result).fruitlets)
+    aligned = align_corrections(capture.facts.statements, capture.correction)
+    detections += (each.detection for each in aligned if isinstance(each, events.Outlined))
+    stated = (each for each in capture.facts.all(events.DetectionEvent) if each.describe())
+    return not all(find_detection(detections, capture.warp.apply(each.at_px)) for each in stated)
 
 
 @dataclass(frozen=True, slots=True)

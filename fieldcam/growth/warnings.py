@@ -39,6 +39,7 @@ class WarningCode(StrEnum):
     ODD_YEAR = "odd_year"
     LONG_INTERVAL = "long_interval"
     ANALYZED_DIFFERENTLY = "analyzed_differently"
+    MIXED_CALIBRATIONS = "mixed_calibrations"
     UNANALYZED_CAPTURES = "unanalyzed_captures"
     UNDECIDED_CAPTURES = "undecided_captures"
     UNANSWERED_QUESTIONS = "unanswered_questions"

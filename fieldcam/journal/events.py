@@ -25,6 +25,7 @@ from fieldcam.types import Action, Answer, Detection, Exposure, Position, Settin
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.serialization import check_arrays
 from fieldcam.types.videos import THUMBNAIL_BYTES
+from fieldcam.types.warps import PixelWarp
 
 YEARS = range(1900, 3000)
 """Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
@@ -39,7 +40,10 @@ Year = Annotated[int, Meta(ge=0, le=9999)]
 Millimeters = Annotated[float, Meta(gt=0, le=10_000)]
 _Coordinate = Annotated[int, Meta(ge=-100_000, le=100_000)]
 Pixel = tuple[_Coordinate, _Coordinate]
-"""The x, y of a detection's center in the rectified left image."""
+"""A detection's center x, y in the left image, as its capture's own calibration rectifies it.
+
+A corrected calibration does not change it. `Recalibrated.warp` leads to the current pixel.
+"""
 
 
 class StoredFile(msgspec.Struct, frozen=True):
@@ -67,6 +71,8 @@ class UndoScope(Enum):
     SETUP = auto()
     BLOCKS = auto()
     """With `fieldcam block undo`."""
+    REPROCESS = auto()
+    """With `fieldcam reprocess --undo`."""
 
 
 class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", tag=True):
@@ -601,6 +607,8 @@ class Analyzed(CaptureEvent, frozen=True):
     """Whether the result counts only once it is chosen."""
     replaces: FileName | None = None
     """The capture's earlier result if that was unreadable. Nobody needs that file any longer."""
+    correction: FileName | None = None
+    """The corrected calibration that it was made with, or None for the capture's own."""
 
     @property
     def files(self) -> tuple[StoredFile, ...]:
@@ -619,6 +627,28 @@ class ResultChosen(CaptureEvent, frozen=True):
     """One of the capture's results was made the current one."""
 
     result: FileName
+
+
+class Recalibrated(CaptureEvent, frozen=True):
+    """The capture's calibration was corrected. Only sizes that were made with this one count."""
+
+    undo = UndoScope.REPROCESS, "the calibration correction"
+    calibration: StoredFile
+    result: FileName | None = None
+    """The result that becomes the current one, or None if its analysis failed."""
+    warp: PixelWarp = PixelWarp()
+    """The map from a `Pixel` to the left image as this calibration rectifies it."""
+
+    @property
+    def fact(self) -> str:
+        return "the calibration of a photo"
+
+    @property
+    def files(self) -> tuple[StoredFile, ...]:
+        return (self.calibration,)
+
+    def describe(self) -> str:
+        return f"calibration corrected to {self.calibration.name[:8]}"
 
 
 class Decided(CaptureEvent, frozen=True):
@@ -673,15 +703,30 @@ class Outlined(CaptureEvent, frozen=True):
     detection: Detection
     is_span: bool = False
     """Whether its edges were marked. It then replaces any outline that covers its center."""
+    correction: FileName | None = None
+    """The corrected calibration that it was measured with, or None for the capture's own."""
+    warp: PixelWarp = PixelWarp()
+    """That correction's warp, because `detection` is in its pixels."""
 
     def __post_init__(self) -> None:
-        check_arrays(self.detection)
-        if not 0 < (self.detection.diameter_mm or 1) <= 10_000:
-            raise ValueError("the diameter is impossible")
+        _check_detection(self.detection)
 
     def describe(self) -> str:
         size_mm = self.detection.diameter_mm
         return f"fruitlet added on the photo, {f'{size_mm:.2f} mm' if size_mm else 'no size'}"
+
+
+class Remeasured(CaptureEvent, frozen=True):
+    """An outlined fruit was measured with another calibration, and counts while that one does."""
+
+    outline: Id
+    """The entry that holds the `Outlined` event."""
+    detection: Detection
+    correction: FileName | None = None
+    """As in `Outlined`."""
+
+    def __post_init__(self) -> None:
+        _check_detection(self.detection)
 
 
 class DetectionEvent(CaptureEvent, frozen=True):
@@ -740,6 +785,12 @@ def check_year(day: date) -> None:
     """Raise ValueError for a date that no clock gives."""
     if day.year not in YEARS:
         raise ValueError(f"the year {day.year} is impossible")
+
+
+def _check_detection(detection: Detection) -> None:
+    check_arrays(detection)
+    if not 0 < (detection.diameter_mm or 1) <= 10_000:
+        raise ValueError("the diameter is impossible")
 
 
 def _check_name(name: str) -> None:

@@ -179,14 +179,21 @@ def _iter_visit_conflicts(visit: Visit) -> Iterator[Conflict]:
 def _fold_capture(statements: Statements, day: date) -> Capture:
     facts = _settle.__wrapped__(statements)
     first, result = facts.select(events.Captured)[0], None
-    results = {each.file.name: each for each in facts.all(events.Analyzed)}
+    recalibrated = facts.last(events.Recalibrated)
+    calibration = recalibrated.calibration.name if recalibrated else None
+    made = facts.all(events.Analyzed)
+    results = {each.file.name: each for each in made if each.correction == calibration}
     for event in facts.all(events.CaptureEvent):
-        if isinstance(event, events.Analyzed) and not event.is_comparison:
-            result = event
-        elif isinstance(event, events.ResultChosen):
-            result = results.get(event.result, result)
+        if isinstance(event, events.Analyzed):
+            if event.correction == calibration and not event.is_comparison:
+                result = event
+        elif isinstance(event, events.ResultChosen | events.Recalibrated):
+            result = results.get(event.result or "", result)
     decision, correction = facts.last(events.Decided), facts.last(events.TagCorrected)
-    action, read = decision.action if decision else None, result.tag_read if result else None
+    action = decision.action if decision else None
+    read = result.tag_read if result else None
+    if recalibrated and result is None and made:  # It stays with its cluster meanwhile.
+        read = made[-1].tag_read
     # Until it is accepted, a photo of the wrong tag must not end the search for the right one.
     tags = (
         correction.tag_id if correction else None,
@@ -195,7 +202,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         read,
     )
     tag_id = next((each for each in tags if each is not None), None)
-    return Capture(first.entry, first.event, day, tag_id, action, result, facts)
+    return Capture(first.entry, first.event, day, tag_id, action, result, facts, recalibrated)
 
 
 def _find_void_entries(

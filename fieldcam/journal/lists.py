@@ -4,13 +4,15 @@ This is pure code. The caller loads the views, because their results are files. 
 SciPy, so that happens only when a list is computed.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 
+import msgspec
+
 from fieldcam.journal import events
-from fieldcam.journal.entries import Entry
-from fieldcam.journal.season import Capture, Cluster, Scan
+from fieldcam.journal.entries import Entry, Statement
+from fieldcam.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import (
     Answered,
     Association,
@@ -20,9 +22,10 @@ from fieldcam.tracking.tracks import (
     StoredNumber,
     View,
 )
-from fieldcam.types import Detection, DetectionRef, EntryId, ScanState
+from fieldcam.types import Detection, DetectionRef, EntryId, Flag, ScanState
 from fieldcam.types.results import find_detection
 from fieldcam.types.scans import FruitletList
+from fieldcam.types.warps import PixelWarp
 
 FIRST_OUTLINE_ID = 1000
 """The ID of the first fruit that the operator outlined. A result has far fewer detections."""
@@ -99,10 +102,72 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
     return used
 
 
-def apply_corrections(view: View, stated: Iterable[events.Event]) -> View:
-    """Return a view with the outlines, strikes and target choices among its capture's events."""
+def align_corrections(
+    statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
+) -> list[ViewCorrection]:
+    """Return a capture's outlines, strikes and target choices in the pixels of its calibration.
+
+    A fruit that was outlined under another calibration has no size until it is measured again.
+    """
+    warp = correction.warp if correction else PixelWarp()
+    measured = _find_measured(statements, correction)
+    aligned: list[ViewCorrection] = []
+    for each in statements:
+        event = each.event
+        if isinstance(event, events.Outlined):
+            detection = measured.get(each.entry.id) or _move_without_size(event, warp)
+            aligned.append(msgspec.structs.replace(event, detection=detection))
+        elif isinstance(event, events.Struck | events.TargetChosen):
+            x, y = warp.apply(event.at_px)
+            aligned.append(msgspec.structs.replace(event, at_px=(round(x), round(y))))
+    return aligned
+
+
+def list_stale_outlines(
+    statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
+) -> list[Statement[events.Outlined]]:
+    """Return a capture's outlines that have not been measured with its calibration."""
+    measured = _find_measured(statements, correction)
+    outlines = Facts(tuple(statements)).select(events.Outlined)
+    return [each for each in outlines if each.entry.id not in measured]
+
+
+def _find_measured(
+    statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
+) -> dict[EntryId, Detection]:
+    """Return the outlined fruit that was measured with a calibration, by its outline's entry."""
+    calibration = correction.calibration.name if correction else None
+    measured = {}
+    for each in statements:
+        event = each.event
+        if isinstance(event, events.Outlined) and event.correction == calibration:
+            measured[each.entry.id] = event.detection
+        elif isinstance(event, events.Remeasured) and event.correction == calibration:
+            measured[event.outline] = event.detection
+    return measured
+
+
+def _move_without_size(outlined: events.Outlined, warp: PixelWarp) -> Detection:
+    """Return an outlined fruit at its current pixels, without all that its old depth gave."""
+    old = outlined.detection
+    x, y = warp.apply(outlined.warp.invert(old.center_px))
+    dx, dy = round(x - old.center_px[0]), round(y - old.center_px[1])
+    x0, y0, x1, y1 = old.box_px
+    return replace(
+        old.strip_depth(),
+        in_target=True,
+        flags=(Flag.MANUAL, Flag.NO_DEPTH),
+        center_px=(x, y),
+        box_px=(x0 + dx, y0 + dy, x1 + dx, y1 + dy),
+        mask=replace(old.mask, x0=old.mask.x0 + dx, y0=old.mask.y0 + dy),
+        outline=None,
+    )
+
+
+def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
+    """Return a view with the outlines, strikes and target choices that `align_corrections` gave."""
     detections, struck_out, cluster = list(view.result.fruitlets), set[int](), None
-    for index, event in enumerate(each for each in stated if isinstance(each, ViewCorrection)):
+    for index, event in enumerate(stated):
         if isinstance(event, events.Outlined):
             detections = [each for each in detections if not is_replaced(each, event)]
             detections.append(replace(event.detection, id=FIRST_OUTLINE_ID + index))
@@ -182,9 +247,10 @@ def _find_ref(
     views: Mapping[EntryId, View], place: tuple[EntryId, events.Pixel] | None
 ) -> DetectionRef | None:
     """Return the detection at a capture's pixel, if that capture is a view and has one there."""
-    view = views.get(place[0]) if place else None
-    found = find_detection(view.result.fruitlets, place[1]) if view and place else None
-    return DetectionRef(view.id, found.id) if view and found else None
+    if place is None or (view := views.get(place[0])) is None:
+        return None
+    found = find_detection(view.result.fruitlets, view.warp.apply(place[1]))
+    return None if found is None else DetectionRef(view.id, found.id)
 
 
 def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:

@@ -35,6 +35,7 @@ from fieldcam.types import (
     is_pause,
 )
 from fieldcam.types.results import HARMLESS_FLAWS
+from fieldcam.types.warps import PixelWarp
 
 PHOTO_UNDONE = "the photo was undone"
 """The reason of the entry that rejects a photo for the undo key."""
@@ -155,8 +156,10 @@ class Capture:
     action: Action | None
     """None while its scan is open."""
     result: Analyzed | None
-    """The current one of its results."""
+    """The current one of its `results`."""
     facts: Facts
+    correction: events.Recalibrated | None = None
+    """The latest correction of its calibration."""
 
     @property
     def id(self) -> EntryId:
@@ -168,6 +171,27 @@ class Capture:
         """A label such as `tag 17 on 19 May 2026, view 1`."""
         what = "a photo without a tag" if self.tag_id is None else cluster_name(self.tag_id)
         return f"{what} on {self.day:%d %b %Y}, view {self.taken.view}"
+
+    @property
+    def calibration(self) -> events.StoredFile | None:
+        """The calibration that counts. None means the one that is current at its analysis."""
+        return self.correction.calibration if self.correction else self.taken.calibration
+
+    @property
+    def correction_name(self) -> str | None:
+        """The name of its corrected calibration, or None if it has its own."""
+        return self.correction.calibration.name if self.correction else None
+
+    @property
+    def warp(self) -> PixelWarp:
+        """The map from the pixels that events name to those of its current result."""
+        return self.correction.warp if self.correction else PixelWarp()
+
+    @property
+    def results(self) -> list[Analyzed]:
+        """The results that were made with the calibration that counts, oldest first."""
+        made = self.facts.all(Analyzed)
+        return [each for each in made if each.correction == self.correction_name]
 
     @property
     def failure(self) -> str:
@@ -372,6 +396,16 @@ class Visit:
         without_tag = (each for each in self.captures if each.tag_id is None)
         own = (each.id for each in without_tag if each.action or each.id in replaced)
         return frozenset(own).union(*(scan.retaken for scan in self.scans))
+
+    @property
+    def is_partly_recalibrated(self) -> bool:
+        """Whether a view still has a calibration that was corrected for others of its camera."""
+        views = [each for scan in self.scans for each in scan.views]
+        calibrations: dict[object, set[events.StoredFile | None]] = {}
+        for each in views:
+            camera = each.taken.calibration, each.taken.exposure.left_serial
+            calibrations.setdefault(camera, set()).add(each.calibration)
+        return any(len(used) > 1 for used in calibrations.values())
 
     def compute_times(self) -> VisitTimes:
         """Compute the time per cluster, from its first shutter to its first acceptance."""

@@ -39,6 +39,10 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Another network or method was used for {photos}, which can look like growth.",
         "Run `fieldcam reprocess --use`.",
     ),
+    Code.MIXED_CALIBRATIONS: (
+        "The calibration was corrected for only some photos of {items}.",
+        "Run `fieldcam reprocess --calibration` for that date again.",
+    ),
     Code.UNANALYZED_CAPTURES: (
         "Photos of {clusters} are not analyzed ({items}).",
         "Run `fieldcam reprocess`.",

@@ -112,7 +112,7 @@ def record_analysis(
             store.append(failure)
         return AnalysisFailed(saved, store.load_capture(saved.key).tag_id, error)
     duration_ms = (perf_counter() - started) * 1000
-    store.save_result(saved.key, result, duration_ms)
+    store.save_result(saved.key, result, duration_ms, correction=saved.correction)
     return VerdictReady(saved, store.load_capture(saved.key).tag_id, verdict, duration_ms)
 
 
@@ -274,15 +274,21 @@ class AnalysisQueue:
         saved, result = season.locate_files(capture), season.load_view(capture).result
         attached = None if self.calibration is None else self.calibration.attach_to(saved)
         self.analysis.measure_at(attached or saved, result, at_px).add_done_callback(
-            lambda done: self.post(partial(self._handle_measurement, key, len(at_px) == 4, done))
+            lambda done: self.post(partial(self._handle_measurement, saved, len(at_px) == 4, done))
         )
 
-    def _handle_measurement(self, key: EntryId, is_span: bool, done: Future[EncodedResult]) -> None:
+    def _handle_measurement(
+        self, saved: SavedCapture, is_span: bool, done: Future[EncodedResult]
+    ) -> None:
         """Store the fruitlet that the worker measured, or report why there is none."""
         try:
             found = next(iter(done.result().decoded.fruitlets), None)
         except FieldcamError as error:
             self.notify(Refused(str(error)))
+            return
+        key = saved.key
+        if self.visit.now.season.captures[key].correction_name != saved.correction:
+            self.notify(Refused("The photo's calibration has just changed. Point at it again."))
             return
         try:
             self.notify(

@@ -24,6 +24,7 @@ from fieldcam.journal.entries import Statement
 from fieldcam.journal.lists import (
     ClusterLists,
     ViewCorrection,
+    align_corrections,
     apply_corrections,
     build_scan_input,
     compute_lists,
@@ -85,8 +86,9 @@ class StoredSeason(Season):
             path(taken.left.name),
             path(taken.right.name),
             taken.exposure,
-            None if taken.calibration is None else path(taken.calibration.name),
+            None if capture.calibration is None else path(capture.calibration.name),
             self.get_settings().get(Setting.TAG_SIZE_MM),
+            capture.correction_name,
         )
 
     def load_result(self, result: events.Analyzed) -> AnalysisResult:
@@ -98,7 +100,8 @@ class StoredSeason(Season):
         assert capture.result is not None
         path = self.folder.objects.path(capture.result.file.name)
         is_kept = capture.action is Action.ACCEPT and capture.result.status is Status.RETAKE
-        return _load_view(capture.id, path, _list_corrections(capture), is_kept, self.tag_size_mm)
+        stated = _list_corrections(capture)
+        return _load_view(capture.id, path, stated, capture.correction, is_kept, self.tag_size_mm)
 
     def load_scans(self, tag_id: int, open_day: date | None = None) -> list[ScanInput]:
         """Load the tracker's input: the finished scans, and that of `open_day` if it has begun.
@@ -196,7 +199,9 @@ def get_code_version() -> str:
 
 def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
     return tuple(
-        each for each in capture.facts.statements if isinstance(each.event, ViewCorrection)
+        each
+        for each in capture.facts.statements
+        if isinstance(each.event, ViewCorrection | events.Remeasured)
     )
 
 
@@ -205,6 +210,7 @@ def _load_view(
     capture: EntryId,
     path: Path,
     corrections: Sequence[Statement[events.Event]],
+    recalibrated: events.Recalibrated | None,
     is_kept: bool,
     tag_size_mm: float,
 ) -> View:
@@ -214,4 +220,7 @@ def _load_view(
     if tag is not None and tag.translation_mm is not None:  # The size may have been corrected.
         x, y, z = (each * factor for each in tag.translation_mm)
         result = replace(result, tag=replace(tag, translation_mm=(x, y, z)))
-    return apply_corrections(View(capture, result, is_kept=is_kept), (e.event for e in corrections))
+    view = View(capture, result, is_kept=is_kept)
+    if recalibrated is not None:
+        view = replace(view, warp=recalibrated.warp)
+    return apply_corrections(view, align_corrections(corrections, recalibrated))

@@ -385,8 +385,9 @@ class Store(StoreReader):
         encoded: EncodedResult,
         duration_ms: float,
         is_comparison: bool = False,
+        correction: str | None = None,
     ) -> events.Analyzed:
-        """Durably save a capture's new result, and return its event."""
+        """Durably save a capture's new result, and return its event, which describes the rest."""
         result = encoded.decoded
         before = self.load_capture(capture).result
         file = self._with_reserve(lambda: save_file(self.objects, encoded.content, RESULT_SUFFIX))
@@ -405,6 +406,7 @@ class Store(StoreReader):
             is_followed=result.expectation.is_followed,
             is_comparison=is_comparison,
             replaces=before.file.name if before and is_repair else None,
+            correction=correction,
         )
         self.append(analyzed)
         return analyzed

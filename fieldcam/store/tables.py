@@ -128,7 +128,7 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
         "failure": capture.failure or None,
         "retake_of": taken.retake_of,
         "source": taken.source,
-        "calibration": taken.calibration and taken.calibration.name,
+        "calibration": capture.calibration and capture.calibration.name,
         "left_file": taken.left.name,
         "right_file": taken.right.name,
         "capture": capture.id,

@@ -27,6 +27,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.scans import FruitletList
+from fieldcam.types.warps import PixelWarp
 
 F64 = npt.NDArray[np.float64]
 VIEW_CORRELATION = 0.3
@@ -116,6 +117,8 @@ class View:
     """The target cluster (`Detection.cluster`), if the operator corrected it."""
     is_kept: bool = False
     """Whether it belongs to a finished scan, so that it counts whatever its verdict."""
+    warp: PixelWarp = field(default_factory=PixelWarp)
+    """The map from the pixels that the journal names to those of `result`."""
 
     @property
     def fruitlets(self) -> list[Detection]:

@@ -312,6 +312,8 @@ class SavedCapture:
     """The capture's calibration file. None selects that of the current camera."""
     tag_size_mm: float | None = None
     """The block's tag size, if it is set."""
+    correction: str | None = None
+    """The name of `calibration` if it replaces the one that the capture was taken with."""
 
 
 @dataclass(frozen=True, slots=True)

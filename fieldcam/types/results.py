@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 import numpy as np
@@ -196,6 +196,13 @@ class Detection:
         """The distance within which the center of another outline is that of the same fruit."""
         x0, y0, x1, y1 = self.box_px
         return max(0.4 * math.sqrt(abs((x1 - x0) * (y1 - y0))), 2.0)
+
+    def strip_depth(self) -> "Detection":
+        """Return the fruit without its size, 3D data and cluster, flagged as NO_DEPTH."""
+        return replace(
+            self, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
+            flags=(Flag.NO_DEPTH,), cluster=None, centroid_mm=None, cloud_mm=self.cloud_mm[:0],
+        )  # fmt: skip
 
 
 def get_center_px(at_px: PointPx | SpanPx) -> PointPx:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from typing import TYPE_CHECKING, Self
 
 from fieldcam._util.cpu import detect_cpu_class
@@ -16,7 +15,6 @@ from fieldcam.types import (
     Calibration,
     Detection,
     Expectation,
-    Flag,
     Matcher,
     ReasonCode,
     Settings,
@@ -59,15 +57,7 @@ def discard_invalid_depth(
     """Remove all depth-based values if the left and right images do not belong together."""
     if INVALID_STEREO_REASONS.isdisjoint(reason.code for reason in verdict.reasons):
         return fruitlets
-    return tuple(_strip_depth(fruitlet) for fruitlet in fruitlets)
-
-
-def _strip_depth(fruitlet: Detection) -> Detection:
-    """Return a fruitlet without its size, 3D data and cluster, flagged as NO_DEPTH."""
-    return replace(
-        fruitlet, in_target=False, diameter_mm=None, sd_mm=None, disparity_px=None, range_mm=None,
-        flags=(Flag.NO_DEPTH,), cluster=None, centroid_mm=None, cloud_mm=fruitlet.cloud_mm[:0],
-    )  # fmt: skip
+    return tuple(fruitlet.strip_depth() for fruitlet in fruitlets)
 
 
 class Pipeline:

@@ -7,8 +7,7 @@ from fieldcam.errors import ImageReadError, StorageError
 from fieldcam.evaluation.clusters import (
     NamedCluster,
 )
-from fieldcam.journal.events import CaptureEvent
-from fieldcam.journal.lists import apply_corrections
+from fieldcam.journal.lists import align_corrections, apply_corrections
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import DetectionRef, Settings
@@ -52,4 +51,5 @@ def _reanalyze(
         result = analyzer.analyze(season.locate_files(capture), view.result.expectation)
     except (StorageError, ImageReadError):
         return None
-    return apply_corrections(replace(view, result=result), capture.facts.all(CaptureEvent))
+    stated = align_corrections(capture.facts.statements, capture.correction)
+    return apply_corrections(replace(view, result=result), stated)

@@ -5,7 +5,7 @@ from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.journal import events
-from fieldcam.journal.lists import FIRST_OUTLINE_ID, is_replaced
+from fieldcam.journal.lists import FIRST_OUTLINE_ID, align_corrections, is_replaced
 from fieldcam.journal.season import Capture, Scan
 from fieldcam.session.actions import Outcome, check_tag_id
 from fieldcam.session.actions.fruitlets import Pick
@@ -141,7 +141,8 @@ def switch_target(visit: OpenVisit) -> Outcome:
     found = sorted(examples)
     current = next((each.cluster for each in _require_analyzed(visit, key).target), None)
     index = (found.index(current) + 1) % len(found) if current in found else 0
-    visit.store.append(events.TargetChosen(key, to_pixel(examples[found[index]].center_px)))
+    at_px = to_pixel(view.warp.invert(examples[found[index]].center_px))
+    visit.store.append(events.TargetChosen(key, at_px))
     finish_if_done(visit)
     showing = {ref.view for ref in visit.now.load_list(tag_id).numbers}
     blind = tuple(each for each in used if each not in showing)
@@ -166,8 +167,8 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
     """
     if found is None:
         raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
-    outlined = events.Outlined(capture, found, is_span)
     photo = _require_analyzed(visit, capture).capture
+    outlined = events.Outlined(capture, found, is_span, photo.correction_name, photo.warp)
     if photo.tag_id is None:
         raise CommandRefusedError("This photo's tag is not known yet.")
     if capture not in visit.now.season.load_list(photo.tag_id, photo.day).used:
@@ -200,8 +201,10 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
     listed = season.load_list(tag_id, day)
     if not listed.used:
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
-    earlier = season.captures[outlined.capture].facts.all(events.Outlined)
-    place = outlined.capture, to_pixel(outlined.detection.center_px)
+    photo = season.captures[outlined.capture]
+    stated = align_corrections(photo.facts.statements, photo.correction)
+    earlier = [each for each in stated if isinstance(each, events.Outlined)]
+    place = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
     if scan.facts.last(events.Added) and any(is_replaced(e.detection, outlined) for e in earlier):
         raise CommandRefusedError("That fruitlet has already been added.")
     number = Pick.of_new(season, tag_id, day, listed).number

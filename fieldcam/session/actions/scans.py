@@ -135,8 +135,9 @@ def store_numbers(
 
 def locate_detection(season: StoredSeason, ref: DetectionRef) -> tuple[EntryId, events.Pixel]:
     """Return the capture and the pixel under which a statement about a detection is stored."""
-    detections = season.load_view(season.captures[ref.view]).result.fruitlets
-    return ref.view, to_pixel(next(e.center_px for e in detections if e.id == ref.detection))
+    view = season.load_view(season.captures[ref.view])
+    center_px = next(each.center_px for each in view.result.fruitlets if each.id == ref.detection)
+    return ref.view, to_pixel(view.warp.invert(center_px))
 
 
 def to_pixel(point_px: PointPx) -> events.Pixel:

@@ -109,7 +109,7 @@ class PhotoSketch:
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
-        return self.shown.files.left, self.shown.result is None, self.marks, self.window
+        return self.shown.files, self.shown.result is None, self.marks, self.window
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""

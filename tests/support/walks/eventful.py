@@ -5,6 +5,7 @@ from datetime import date
 from fieldcam.journal import events as e
 from fieldcam.types import Answer, Flag, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
+from fieldcam.types.warps import PixelWarp
 from support.factories.results import encoded, made_fruitlet
 from support.sync import POSITION
 from support.walks.live import make_walk_result
@@ -57,4 +58,12 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Withdrawn(walk.accept(later, 23)),
     ):
         store.append(event)
+    warp = PixelWarp((640, 480), ((4.0, -3.0),) + ((0.0, 0.0),) * 35)
+    corrected = store.save_result(
+        blurred.key, encoded(flawed), 400.0, is_comparison=True, correction=calibration.name
+    )
+    fruit = made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))
+    outline = store.append(e.Outlined(blurred.key, fruit))
+    store.append(e.Remeasured(blurred.key, outline, fruit, calibration.name))
+    store.append(e.Recalibrated(blurred.key, calibration, corrected.file.name, warp))
     store.append(e.Undone(store.append(e.Skipped(later, 22))))
