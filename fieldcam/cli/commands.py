@@ -41,7 +41,7 @@ COMMANDS = {
         "evaluate": ("evaluate:evaluate", "Compare the camera's sizes with calipers."),
         "reprocess": (
             "reprocess:reprocess",
-            "Reanalyze stored photos with other networks or settings.",
+            "Reanalyze stored photos with other networks, settings or calibrations.",
         ),
     },
     "Data": {

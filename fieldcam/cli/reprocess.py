@@ -1,21 +1,29 @@
-"""`fieldcam reprocess`: reanalysis of stored captures with other networks or settings."""
+"""`fieldcam reprocess`: reanalysis of stored captures with other networks or calibrations."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
+from datetime import date
+from pathlib import Path
+from shlex import quote
 from statistics import mean
 from typing import TYPE_CHECKING, Annotated, Any
+
+from cyclopts import Parameter
 
 from fieldcam._util import system
 from fieldcam._util.command_line import Json, PositiveCount, Switch, make_exclusive
 from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.common import load_verified_models
-from fieldcam.cli.console import emit, emit_json, narrate, show_analysis_progress
-from fieldcam.cli.options import DataFolder, ModelFolder, Name, SizingMethod, Stereo
-from fieldcam.types import Matcher, Method, Settings, Status
+from fieldcam.cli.console import emit, emit_either, emit_json, narrate, show_analysis_progress
+from fieldcam.cli.options import DataFolder, Day, ModelFolder, Name, SizingMethod, Stereo
+from fieldcam.errors import InputError
+from fieldcam.types import Matcher, Method, ReasonCode, ScanState, Settings, Status
 
 if TYPE_CHECKING:
+    from fieldcam.dataset.recalibration import CalibrationChange, Recalibration
     from fieldcam.dataset.reprocess import (
         Activation,
         AnalysisConfig,
@@ -23,8 +31,10 @@ if TYPE_CHECKING:
         ReprocessOutcome,
         ResultTotals,
     )
+    from fieldcam.store.seasons import StoredSeason
     from fieldcam.store.store import Store
     from fieldcam.types.state import WorkerConfig
+    from fieldcam.worker.batch import Pool
 
 OPERATOR = "reprocess"
 INACTIVE_MESSAGE = (
@@ -42,6 +52,7 @@ ALREADY_ORIGINAL_MESSAGE = "The original results from walks and imports are alre
 
 
 _WHICH_RESULTS = make_exclusive()
+_WHICH_CHANGE = make_exclusive()
 _WHERE = make_exclusive()
 
 
@@ -65,6 +76,9 @@ class _RunSummary:
 def reprocess(
     *,
     block: Name | None = None,
+    day: Annotated[Day | None, Parameter(name="--date")] = None,
+    calibration: Annotated[Path | None, _WHICH_CHANGE] = None,
+    undo: Annotated[Switch, _WHICH_CHANGE] = False,
     models: ModelFolder = None,
     method: SizingMethod = Method.DEFAULT,
     stereo: Stereo = Matcher.RAFT,
@@ -75,10 +89,13 @@ def reprocess(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Reanalyze stored photos with other networks or settings.
+    """Reanalyze stored photos with other networks, settings or calibrations.
 
     Args:
         block: A stored block (default: all).
+        day: The visit whose calibration is corrected.
+        calibration: The right calibration for that visit's photos. It takes effect at once.
+        undo: Undo the latest correction of that visit's calibration.
         use: Activate the new results for growth and all screens; otherwise they are only stored.
         back: Reactivate the original results without analyzing anything.
         workers: The number of local processes (default: one per core).
@@ -89,6 +106,13 @@ def reprocess(
     from fieldcam.store.tables import open_with_tables
     from fieldcam.types.state import WorkerConfig
 
+    is_correction = calibration is not None or undo
+    if is_correction and (block is None or day is None):
+        raise InputError("A calibration is corrected for one visit.", "Give --block and --date.")
+    if is_correction and back:
+        raise InputError("--back does not change a calibration.", "Use --undo alone for that.")
+    if day is not None and not is_correction:
+        raise InputError("--date is only for --calibration and --undo.", "Leave it out.")
     with open_with_tables(resolve_data_path(data)) as store:
         store.operator = OPERATOR
         if back:
@@ -97,8 +121,21 @@ def reprocess(
         networks = load_verified_models(data, models)
         config = AnalysisConfig(networks.hashes, Settings(method, stereo))
         setup = WorkerConfig(None, config.settings, store.folder.path, models)
+        if day is not None:
+            season = store.choose_season(block)
+            if calibration is None:
+                _undo_correction(store, season, day, setup, as_json)
+                return
+            from fieldcam.dataset.recalibration import plan_recalibration
+
+            plan = plan_recalibration(store, season, day, calibration)
+            problems = _analyze_visit(
+                store, plan, config, _open_pool(store, setup, workers, scheduler)
+            )
+            _correct(store, plan, config, setup, problems, as_json)
+            return
         pending = [each for each in _list_candidates(store, block, config) if each.made is None]
-        outcomes = _analyze(store, pending, setup, workers, scheduler)
+        outcomes = _analyze(store, pending, _open_pool(store, setup, workers, scheduler))
         done = _finish_run(store, _list_candidates(store, block, config), outcomes, use)
         if as_json:
             narrate(networks.notice)
@@ -152,26 +189,134 @@ def _finish_run(
     )
 
 
-def _analyze(
-    store: Store,
-    pending: Sequence[Candidate],
-    setup: WorkerConfig,
-    workers: int | None,
-    scheduler: str | None,
-) -> list[ReprocessOutcome]:
-    """Reanalyze captures on the Dask `scheduler` if there is one, or else in local processes."""
-    from fieldcam.dataset.reprocess import reprocess_captures
+def _open_pool(
+    store: Store, setup: WorkerConfig, workers: int | None, scheduler: str | None
+) -> AbstractContextManager[Pool]:
+    """Return the Dask `scheduler`'s pool or else local processes, which start when entered."""
     from fieldcam.worker.batch import dask_pool, local_pool
+
+    if scheduler is not None:
+        return dask_pool(setup, scheduler)
+    log = store.folder.path / "logs" / "reprocess.log"
+    return local_pool(setup, workers or system.count_cores(), log)
+
+
+def _analyze(
+    store: Store, pending: Sequence[Candidate], workers: AbstractContextManager[Pool]
+) -> list[ReprocessOutcome]:
+    from fieldcam.dataset.reprocess import reprocess_captures
 
     if not pending:
         return []
-    if scheduler is None:
-        log = store.folder.path / "logs" / "reprocess.log"
-        opened = local_pool(setup, workers or system.count_cores(), log)
-    else:
-        opened = dask_pool(setup, scheduler)
-    with opened as pool:
+    with workers as pool:
         return list(show_analysis_progress(reprocess_captures(store, pool, pending), len(pending)))
+
+
+def _analyze_visit(
+    store: Store, plan: Recalibration, config: AnalysisConfig, workers: AbstractContextManager[Pool]
+) -> list[ReprocessOutcome]:
+    """Analyze the captures that lack a result with the new calibration; return the failures."""
+    from fieldcam.dataset.recalibration import try_calibration
+
+    def list_pending() -> list[Candidate]:
+        return [each for each in plan.list_candidates(store, config) if each.made is None]
+
+    if not (pending := list_pending()):
+        return []
+    with workers as pool:
+        if len(pending) == len(plan.captures):
+            narrate("Trying the calibration on a few photos.")
+            try_calibration(store, pool, pending)
+        outcomes = _analyze(store, list_pending(), nullcontext(pool))
+    return [each for each in outcomes if each.problem]
+
+
+def _correct(
+    store: Store,
+    plan: Recalibration,
+    config: AnalysisConfig,
+    setup: WorkerConfig,
+    problems: Sequence[ReprocessOutcome],
+    as_json: bool,
+) -> None:
+    """Switch a visit's analyzed captures to their new calibration, and print what changed."""
+    from fieldcam.dataset.recalibration import apply_recalibration
+    from fieldcam.dataset.reprocess import compute_totals
+    from fieldcam.worker.analyzer import VisionBackend
+
+    change = apply_recalibration(store, plan, config, VisionBackend(setup).measure_at)
+    season = store.load_season(plan.season.block.id)
+    results = [(each.result, season.captures[each.id].result) for each in plan.captures]
+    before = compute_totals((season, old) for old, new in results if old and new)
+    after = compute_totals((season, new) for old, new in results if old and new)
+    drifted = sum(ReasonCode.CALIBRATION_DRIFT in new.reasons for _, new in results if new)
+    scans = season.visits[plan.day].scans
+    waiting = [each.tag_id for each in scans if each.state is ScanState.OPEN]
+    document = _change_to_dict(change) | {
+        "captures": len(plan.captures),
+        "problems": _problems_to_list(problems),
+        "other_camera": [each.name for each in plan.others],
+        "drifted": drifted,
+        "unfinished": waiting,
+        "before": _totals_to_dict(before),
+        "after": _totals_to_dict(after),
+    }
+    lines = [f"The photos of {plan.day} already have this calibration."]
+    if change.captures:
+        photos = format_count(change.captures, "photo")
+        table = format_table(_compare_totals(before, after), "<>>")
+        lines = [f"Corrected the calibration of {photos} of {plan.day}.", "", *table, ""]
+    if plan.others:
+        lines.append(f"Left unchanged, because they are from another camera: {len(plan.others)}.")
+    if problems:
+        lines.append("These photos have no sizes until the same command succeeds for them:")
+        lines += (f"  {each.candidate.capture.name}: {each.problem}" for each in problems)
+    if drifted:
+        lines.append(
+            f"Warning: The tag shows calibration drift in {format_count(drifted, 'photo')}."
+        )
+    lines += _format_change(change)
+    if waiting:
+        lines.append(f"Scans to finish on the Route screen: tags {', '.join(map(str, waiting))}.")
+    if change.captures:
+        visit = f"--block {quote(season.block.label)} --date {plan.day}"
+        lines.append(f"`fieldcam reprocess {visit} --undo` reverses this.")
+    emit_either(as_json, document, lines)
+
+
+def _undo_correction(
+    store: Store, season: StoredSeason, day: date, setup: WorkerConfig, as_json: bool
+) -> None:
+    from fieldcam.dataset.recalibration import undo_recalibration
+    from fieldcam.worker.analyzer import VisionBackend
+
+    change = undo_recalibration(store, season, day, VisionBackend(setup).measure_at)
+    first = (
+        f"Undid the calibration correction of {format_count(change.captures, 'photo')} of {day}."
+    )
+    emit_either(as_json, _change_to_dict(change), [first, *_format_change(change)])
+
+
+def _format_change(change: CalibrationChange) -> Iterator[str]:
+    if change.finished:
+        yield f"Scans that are finished now: {len(change.finished)}."
+    if change.unmeasured:
+        yield "In these photos, a fruitlet that you outlined has no size now. Outline it again:"
+        yield from (f"  {each.name}" for each in change.unmeasured)
+    yield from _format_unmatched(change)
+
+
+def _change_to_dict(change: CalibrationChange) -> dict[str, Any]:
+    return {
+        "changed": change.captures,
+        "unmatched": [each.name for each in change.unmatched],
+        "unmeasured": [each.name for each in change.unmeasured],
+        "finished": list(change.finished),
+    }
+
+
+def _problems_to_list(problems: Sequence[ReprocessOutcome]) -> list[dict[str, str]]:
+    return [{"capture": each.candidate.capture.name, "text": each.problem} for each in problems]
 
 
 def _format_summary(done: _RunSummary) -> Iterator[str]:
@@ -196,7 +341,7 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
         yield from _format_unmatched(done.activation)
 
 
-def _format_unmatched(activation: Activation) -> Iterator[str]:
+def _format_unmatched(activation: Activation | CalibrationChange) -> Iterator[str]:
     """Yield the photos whose corrections find no fruit in the active result."""
     if activation.unmatched:
         yield (
@@ -228,9 +373,7 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
     return {
         "captures": done.captures,
         "analyzed": done.analyzed,
-        "problems": [
-            {"capture": each.candidate.capture.name, "text": each.problem} for each in done.problems
-        ],
+        "problems": _problems_to_list(done.problems),
         "before": _totals_to_dict(done.before),
         "after": _totals_to_dict(done.after),
         "in_use": done.activation is not None,

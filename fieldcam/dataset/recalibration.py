@@ -1,0 +1,449 @@
+"""Correcting the calibration of a visit's captures afterward, and undoing that.
+
+A correction has two phases. First, the new results and outlines are stored under the new
+calibration's name, where they do not count. That phase can be interrupted and continued. Then one
+entry switches all captures at once. The UI process must not import this module, because it loads
+OpenCV.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import wait
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import date
+from pathlib import Path
+
+import msgspec
+import numpy as np
+
+from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.calibration.formats.sources import read_serials
+from fieldcam.calibration.rectification import CalibratedCamera, Rectifier, load_cached_camera
+from fieldcam.dataset.reprocess import (
+    STALL_TIMEOUT_S,
+    AnalysisConfig,
+    Candidate,
+    find_result,
+    has_lost_fruit,
+)
+from fieldcam.errors import (
+    AnalysisError,
+    CalibrationError,
+    FieldcamError,
+    InputError,
+    RemoteError,
+    StorageError,
+)
+from fieldcam.io.images import decode_stored
+from fieldcam.journal import events
+from fieldcam.journal.entries import Entry, Statement
+from fieldcam.journal.fold import fold
+from fieldcam.journal.lists import align_corrections, apply_corrections, list_stale_outlines
+from fieldcam.journal.season import Capture, Visit
+from fieldcam.session.actions.scans import record_finish
+from fieldcam.session.results import plan_analysis
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.captures import load_raw
+from fieldcam.store.folder import CALIBRATION_SUFFIX
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store
+from fieldcam.tracking.tracks import View
+from fieldcam.types import (
+    Action,
+    AnalysisResult,
+    Calibration,
+    Detection,
+    ReasonCode,
+    SavedCapture,
+    Status,
+)
+from fieldcam.types.results import PointPx, SpanPx, find_detection
+from fieldcam.types.warps import PixelWarp
+from fieldcam.vision.pipeline import INVALID_STEREO_REASONS
+from fieldcam.worker.batch import Pool
+
+SAMPLE_SIZE = 5
+"""The number of captures on which a calibration is tried before anything is recorded."""
+WARP_GRID_POINTS = 16
+"""The number of points along each side of the image to which a warp is fitted."""
+CALIBRATION_REASONS = frozenset(
+    {*INVALID_STEREO_REASONS, ReasonCode.CALIBRATION_DRIFT, ReasonCode.OTHER_CAMERA}
+    | {ReasonCode.TOO_NEAR, ReasonCode.TOO_FAR, ReasonCode.NO_DEPTH}
+)
+"""The reasons of a verdict that a wrong calibration can cause."""
+RECALIBRATED = "the calibration was corrected"
+"""The reason of a correction and of the entries that follow from it, which are undone together."""
+
+Measure = Callable[[SavedCapture, AnalysisResult, PointPx | SpanPx], Detection | None]
+"""A function like `Backend.measure_at`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Recalibration:
+    """A calibration, and the captures of a visit that it is for."""
+
+    season: StoredSeason
+    day: date
+    calibration: events.StoredFile
+    captures: tuple[Capture, ...]
+    others: tuple[Capture, ...]
+    """The captures of another camera or image size, which keep their calibration."""
+
+    def list_candidates(self, store: Store, config: AnalysisConfig) -> list[Candidate]:
+        """Return each capture as it will be, with its result under the calibration, if any."""
+        season = store.load_season(self.season.block.id)
+        found = []
+        for capture in (season.captures[each.id] for each in self.captures):
+            if capture.calibration != self.calibration:
+                correction = events.Recalibrated(capture.id, self.calibration)
+                capture = replace(capture, correction=correction, result=None)
+            found.append(Candidate(season, capture, capture.result or find_result(capture, config)))
+        return found
+
+
+@dataclass(frozen=True, slots=True)
+class CalibrationChange:
+    """What a correction, or undoing one, has changed."""
+
+    captures: int
+    """The number of captures that have another calibration now."""
+    unmeasured: tuple[Capture, ...] = ()
+    """The captures with an outlined fruit that could not be measured again, and has no size."""
+    unmatched: tuple[Capture, ...] = ()
+    """As in `Activation`."""
+    finished: tuple[int, ...] = ()
+    """The tags whose scans were finished, because only their calibration had kept them open."""
+
+
+def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path) -> Recalibration:
+    """Find the captures of a day whose camera and image size a calibration file is for.
+
+    Raises:
+        InputError: If the block has no captures on that day.
+        CalibrationError: If the file is unreadable, or is for none of the captures.
+    """
+    visit = _get_visit(season, day)
+    content = read_untrusted(file, CALIBRATION)
+    serials = read_serials(file)
+    calibrated_px: dict[tuple[int, int], tuple[int, int]] = {}
+    misfits = {}
+    for capture in visit.captures:
+        exposure = capture.taken.exposure
+        own = exposure.left_serial, exposure.right_serial
+        size_px = _find_image_size(season, capture)
+        if size_px is not None and size_px not in calibrated_px:
+            calibrated_px[size_px] = load_camera(file, size_px).size_px
+        if size_px is not None and size_px != calibrated_px[size_px]:
+            wanted, found = ("{} x {}".format(*each) for each in (calibrated_px[size_px], size_px))
+            misfits[capture] = f"is for images of {wanted} pixels, but the photos have {found}"
+        elif serials is not None and all(own) and own != serials:
+            wanted, found = (" and ".join(dict.fromkeys(each)) for each in (serials, own))
+            misfits[capture] = f"is for the camera {wanted}, but the photos are from {found}"
+    fitting = tuple(each for each in visit.captures if each not in misfits)
+    if misfits and not any(_find_image_size(season, each) for each in fitting):
+        raise CalibrationError(
+            f"{file} {next(iter(misfits.values()))}.",
+            "Use a calibration of the camera that took them. Nothing was changed.",
+        )
+    return Recalibration(season, day, store.save_calibration(content), fitting, tuple(misfits))
+
+
+def _get_visit(season: StoredSeason, day: date) -> Visit:
+    days = [each.day for each in season.visits.values() if each.captures]
+    if day not in days:
+        raise InputError(
+            f'Block "{season.block.label}" has no photos of {day}.',
+            f"Days with photos: {', '.join(map(str, days)) or 'none'}.",
+        )
+    return season.visits[day]
+
+
+def _find_image_size(season: StoredSeason, capture: Capture) -> tuple[int, int] | None:
+    """Return the width and height of a capture's images, or None if nothing of it is readable."""
+    if (result := _load_result(season, capture.facts.last(events.Analyzed))) is not None:
+        return result.calibration.size_px
+    with suppress(StorageError, InputError):
+        height, width = load_raw(season.locate_files(capture), decode_stored).left.shape[:2]
+        return width, height
+    return None
+
+
+def _load_result(season: StoredSeason, result: events.Analyzed | None) -> AnalysisResult | None:
+    with suppress(StorageError):
+        return None if result is None else season.load_result(result)
+    return None
+
+
+def try_calibration(store: Store, pool: Pool, pending: Sequence[Candidate]) -> None:
+    """Analyze a few captures from all over a visit, and store the results only if they have depth.
+
+    Raises:
+        CalibrationError: If the two images of most of them do not match under the calibration.
+        RemoteError: If the pool is lost.
+    """
+    futures = {}
+    for each in pending[:: max(len(pending) // SAMPLE_SIZE, 1)][:SAMPLE_SIZE]:
+        request = plan_analysis(each.season, each.capture)
+        with suppress(StorageError):  # The full run reports the captures that fail.
+            futures[request.saved] = pool.submit(request.saved, request.expectation)
+    wait(futures.values(), STALL_TIMEOUT_S)
+    results = {}
+    for saved, future in futures.items():
+        if not future.done():
+            continue
+        try:
+            results[saved] = pool.outcome(future)
+        except RemoteError:
+            raise
+        except FieldcamError:
+            continue
+    verdicts = [each.decoded.verdict for each in results.values()]
+    faults = [each for each in verdicts if INVALID_STEREO_REASONS & {r.code for r in each.reasons}]
+    if 2 * len(faults) > len(verdicts):
+        raise CalibrationError(
+            f"The calibration does not fit the photos: in {len(faults)} of {len(verdicts)} that"
+            " were tried, it gives no usable depth.",
+            "Check that it is of this camera as it was on that day, and check the tag size in"
+            " Setup. Nothing was changed.",
+        )
+    for saved, result in results.items():
+        duration_ms = result.decoded.timing_ms.get("total", 0.0)
+        store.save_result(
+            saved.key, result, duration_ms, is_comparison=True, correction=saved.correction
+        )
+
+
+def apply_recalibration(
+    store: Store, plan: Recalibration, config: AnalysisConfig, measure: Measure
+) -> CalibrationChange:
+    """Measure the outlined fruit again, and then switch all captures in one transaction.
+
+    A capture that has no result under the new calibration is switched too. It then counts as not
+    analyzed, so that its old sizes are never mixed with the new ones.
+
+    Raises:
+        AnalysisError: If no capture has such a result. Nothing is switched.
+    """
+    candidates = plan.list_candidates(store, config)
+    if not any(each.made for each in candidates):
+        raise AnalysisError(
+            "No photo could be analyzed, so the calibration was not corrected.",
+            "Run `fieldcam verify`, and then the same command again.",
+        )
+    season = candidates[0].season
+    before = season.captures
+    after = [_switch(season, before[each.capture.id], each) for each in candidates]
+    unmeasured = tuple(
+        each for each in after if not _measure_outlines(store, season, each, measure)
+    )
+    changed = [each for each in after if each.correction != before[each.id].correction]
+    stated: list[events.Event] = [each.correction for each in changed if each.correction]
+    for each in after:
+        if each.result and each not in changed and before[each.id].result is None:
+            stated.append(events.ResultChosen(each.id, each.result.file.name))
+    if not stated:
+        return CalibrationChange(0, unmeasured)
+    cleared = [each for each in after if _is_cleared(before[each.id], each)]
+    restored = (each for each in cleared if _was_left_out(season, before[each.id]))
+    stated += (events.Decided(each.id, Action.ACCEPT) for each in restored)
+
+    def switch() -> tuple[int, ...]:
+        store.append(*stated, why=RECALIBRATED)
+        visit = OpenVisit(store, season.visits[plan.day].ids[0])
+        return tuple(_finish_scans(visit, cleared))
+
+    finished = store.transact(switch)
+    now = store.load_season(season.block.id)
+    switched = (now.captures[each.id] for each in changed)
+    unmatched = tuple(e for e in switched if e.result and has_lost_fruit(now, e, e.result))
+    return CalibrationChange(len(changed), unmeasured, unmatched, finished)
+
+
+def _switch(season: StoredSeason, before: Capture, candidate: Candidate) -> Capture:
+    """Return a capture with its new result, and with the complete event that corrects it."""
+    after = replace(candidate.capture, result=candidate.made)
+    if after.correction is None or after.correction == before.correction:
+        return after
+    correction = msgspec.structs.replace(
+        after.correction,
+        result=after.result.file.name if after.result else None,
+        warp=_fit_warp(season, before, after),
+    )
+    return replace(after, correction=correction)
+
+
+def _fit_warp(season: StoredSeason, before: Capture, after: Capture) -> PixelWarp:
+    """Follow a grid from a capture's original pixels, through its raw image, to its new ones."""
+    old_result = _load_result(season, before.result)
+    new_result = _load_result(season, after.result)
+    size_px = _find_image_size(season, before)
+    new = _find_camera(season, after, new_result, size_px) if size_px else None
+    if size_px is None or new is None:
+        return before.warp
+    old = _find_camera(season, before, old_result, size_px)
+    is_exact = old is not None and old.is_swapped == new.is_swapped
+    if old is None:
+        if old_result is None:  # It was never analyzed, so no event names a pixel of it.
+            return before.warp
+        old = _assume_same_lens(new, old_result.calibration)
+    columns, rows = (np.linspace(0, side, WARP_GRID_POINTS) for side in size_px)
+    grid = [(float(x), float(y)) for x in columns for y in rows]
+    current_px = np.array([before.warp.apply(each) for each in grid])
+    moved_px = new.from_raw_px(old.to_raw_px(current_px))
+    if not is_exact and old_result and old_result.tag and new_result and new_result.tag:
+        # The fruit hangs near its tag, so it is displaced by about as much.
+        predicted_px = new.from_raw_px(old.to_raw_px(np.array([old_result.tag.center_px])))
+        moved_px += new_result.tag.center_px - predicted_px
+    # A lens model diverges far outside the image that it was fitted to.
+    is_sane = (np.abs(moved_px - grid) < size_px).all(axis=1)
+    return PixelWarp.fit(np.array(grid)[is_sane], moved_px[is_sane], size_px)
+
+
+def _find_camera(
+    season: StoredSeason, capture: Capture, result: AnalysisResult | None, size_px: tuple[int, int]
+) -> CalibratedCamera | None:
+    """Return the camera that rectified a capture for a result, or None if its file is gone."""
+    codes = [each.code for each in result.verdict.reasons] if result else []
+    is_rendered = season.is_simulated and capture.calibration is None
+    if result and (is_rendered or ReasonCode.ALREADY_RECTIFIED in codes):
+        return CalibratedCamera(result.calibration)
+    objects = season.folder.objects
+    if capture.calibration is not None:
+        with suppress(CalibrationError):
+            camera = load_cached_camera(objects.path(capture.calibration.name), size_px)
+            return camera if camera.calibration.size_px == size_px else None
+    elif result is not None:  # The calibration that was current then was stored too.
+        for path in objects.folder.glob(f"objects/*/*{CALIBRATION_SUFFIX}"):
+            with suppress(CalibrationError):
+                if (camera := load_cached_camera(path, size_px)).calibration == result.calibration:
+                    return camera
+    return None
+
+
+def _assume_same_lens(camera: CalibratedCamera, rectified: Calibration) -> CalibratedCamera:
+    if camera.rectifier is None:
+        return CalibratedCamera(rectified)
+    return CalibratedCamera(
+        rectified, Rectifier(replace(camera.rectifier.rig, rectified=rectified))
+    )
+
+
+def _measure_outlines(
+    store: Store, season: StoredSeason, capture: Capture, measure: Measure
+) -> bool:
+    """Measure a capture's outlines of other calibrations again. Return whether all succeeded."""
+    statements = list(capture.facts.statements)
+    stale = list_stale_outlines(statements, capture.correction)
+    if not stale or (result := _load_result(season, capture.result)) is None:
+        return True
+    saved = season.locate_files(capture)
+    is_complete = True
+    for each in stale:
+        # The operator saw the earlier corrections, one of which may have split a detection.
+        later = set(statements[statements.index(each) :])
+        known = [s for s in statements if s not in later or isinstance(s.event, events.Remeasured)]
+        view = apply_corrections(
+            View(capture.id, result), align_corrections(known, capture.correction)
+        )
+        found = _measure_outline(each.event, capture.warp, saved, view.result, measure)
+        if found is None:
+            is_complete = False
+            continue
+        measured = events.Remeasured(capture.id, each.entry.id, found, saved.correction)
+        store.append(measured)
+        statements.append(Statement(measured, each.entry))
+    return is_complete
+
+
+def _measure_outline(
+    outlined: events.Outlined,
+    warp: PixelWarp,
+    saved: SavedCapture,
+    result: AnalysisResult,
+    measure: Measure,
+) -> Detection | None:
+    """Repeat the operator's point, or else measure between the edges of the earlier outline."""
+
+    def move(point_px: PointPx) -> PointPx:
+        return warp.apply(outlined.warp.invert(point_px))
+
+    old = outlined.detection
+    x, y = old.center_px
+    attempts: list[PointPx | SpanPx] = []
+    if not outlined.is_span:
+        # The center itself may be occluded.
+        visible_px = np.argwhere(old.mask.window)[:, ::-1] + (old.mask.x0, old.mask.y0)
+        distances_px = np.linalg.norm(visible_px - visible_px.mean(axis=0), axis=1)
+        attempts.append(move(tuple(visible_px[distances_px.argmin()].tolist())))
+    if old.outline is not None and old.diameter_mm is not None:
+        radius_px = old.outline.minor_px / 2
+        attempts.append((*move((x - radius_px, y)), *move((x + radius_px, y))))
+    for at_px in attempts:
+        with suppress(InputError, StorageError):
+            found = measure(saved, result, at_px)
+            is_same = found is not None and find_detection([found], move((x, y))) is not None
+            if found and is_same and (found.diameter_mm or old.diameter_mm is None):
+                return found
+    return None
+
+
+def _is_cleared(before: Capture, after: Capture) -> bool:
+    """Return whether only its calibration kept a capture from the verdict ACCEPT."""
+    if after.result is None or after.result.status is not Status.ACCEPT:
+        return False
+    return before.result is None or not CALIBRATION_REASONS.isdisjoint(before.result.reasons)
+
+
+def _was_left_out(season: StoredSeason, capture: Capture) -> bool:
+    """Return whether a view was rejected by finishing its scan, whose other views still count."""
+    if capture.action is not Action.RETAKE or capture.tag_id is None:
+        return False
+    kept = season.get_scan(capture.tag_id, capture.day).kept
+    return any(each.decision is capture.decision for each in kept)
+
+
+def _finish_scans(visit: OpenVisit, cleared: Sequence[Capture]) -> Iterator[int]:
+    """Finish the open scans of these captures, unless a person must judge a photo; yield tags."""
+    keys = {each.id for each in cleared}
+    for scan in visit.now.visit.scans:
+        statuses = [each.result.status for each in scan.undecided if each.result]
+        is_held_back = any(each.id in keys for each in scan.undecided)
+        if not is_held_back or Status.CONFIRM in statuses:
+            continue
+        if record_finish(visit, scan.tag_id, scan.day, why=RECALIBRATED):
+            yield scan.tag_id
+
+
+def undo_recalibration(
+    store: Store, season: StoredSeason, day: date, measure: Measure
+) -> CalibrationChange:
+    """Undo a day's latest correction. Fruit that was outlined since is measured again.
+
+    Raises:
+        InputError: If the day has no captures, or no correction.
+    """
+    keys = {each.id for each in _get_visit(season, day).captures}
+    own = [
+        e
+        for e in season.entries
+        if e.reason == RECALIBRATED and e.events and e.events[0].parent in keys
+    ]
+    # One correction has several entries if it was repeated for photos that arrived later.
+    undone: list[Entry] = []
+    latest = None
+    for index, entry in enumerate(own):
+        event = entry.events[0]
+        if isinstance(event, events.Recalibrated) and event.calibration != latest:
+            latest = event.calibration
+            undone = own[index:]
+    if not undone:
+        raise InputError(
+            f"The calibration of {day} has not been corrected.", "Nothing was changed."
+        )
+    remaining = [each for each in season.entries if each not in undone]
+    captures = fold([*season.catalog.entries, *remaining], season.block.id).visits[day].captures
+    changed = [e for e in captures if e.correction != season.captures[e.id].correction]
+    unmeasured = tuple(e for e in changed if not _measure_outlines(store, season, e, measure))
+    store.append(*(events.Undone(each.id) for each in undone))
+    return CalibrationChange(len(changed), unmeasured)
