@@ -57,6 +57,8 @@ SHADOW_CURVES = np.clip([np.sqrt(255 * _LEVELS), 2 * _LEVELS, 4 * _LEVELS], 0, 2
 The library separates black from white halfway between the local extremes. Where a leaf's shadow
 crosses the tag, shaded white falls below that threshold and the tag's outline breaks.
 """
+COMMON_SHADOW_CURVE = np.clip(3 * _LEVELS, 0, 255).astype(np.uint8)
+"""(256,) the one curve that finds the most of those tags. It is tried on every image."""
 
 
 def is_refinable(corners_px: Floats) -> bool:
@@ -183,13 +185,17 @@ def _detect_clear(gray: ImageU8, decimation: float) -> list[Detection]:
 
 
 def _search(gray: ImageU8) -> list[Detection]:
-    """Detect tags with the fastest method that finds any.
+    """Detect the evenly lit and the partly shaded tags, and try harder if there are none.
 
     Half resolution is five times faster than full, but is not precise enough for small tags.
     """
     found = _detect_clear(gray, 2.0)
     if not found or not all(is_refinable(detection.corners) for detection in found):
         found = _detect_clear(gray, 1.0)
+    for shaded in _detect_clear(np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8), 2.0):
+        reach_px = math.dist(shaded.center, shaded.corners[0]) / 2
+        if all(math.dist(shaded.center, each.center) > reach_px for each in found):
+            found.append(shaded)
     lifted = (np.asarray(cv2.LUT(gray, curve), np.uint8) for curve in SHADOW_CURVES)
     return found or next(filter(None, (_detect_clear(each, 2.0) for each in lifted)), [])
 

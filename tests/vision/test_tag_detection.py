@@ -62,6 +62,19 @@ def test_tag_is_found_under_the_edge_of_a_shadow(shade: float, turn_deg: int) ->
     assert np.abs(np.array(tag.corners_px) - truth).max() < 0.5
 
 
+@pytest.mark.parametrize("shade", [0.45, 0.35, 0.25])
+@pytest.mark.parametrize("turn_deg", [0, 20, 65])
+def test_shaded_tag_is_found_beside_a_sunlit_one(shade: float, turn_deg: int) -> None:
+    truth = square(110, (100.3, 98.8), turn_deg)
+    own, other = (draw_tag(truth, (200, 200), n, dark=20, light=235, noise=1) for n in (17, 18))
+    light = np.ones((200, 200), np.float32)
+    cv2.ellipse(light, (70, 60), (60, 35), 30, 0, 360, shade, cv2.FILLED)
+    shaded = (own * cv2.GaussianBlur(light, (0, 0), 1)).astype(np.uint8)
+    tags = sorted(detect_tags(np.hstack([shaded, other])), key=lambda tag: tag.id)
+    assert [tag.id for tag in tags] == [17, 18]
+    assert np.abs(np.array(tags[0].corners_px) - truth).max() < 0.5
+
+
 def project(points_mm: Array) -> Array:
     return np.column_stack(
         (
