@@ -69,7 +69,7 @@ def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
                 continue
             if photo is None:
                 sys.stderr.write(
-                    f"Skipped {capture.name}: it has no fruitlet, or one without an outline.\n"
+                    f"Skipped {capture.name}: not all of its cluster's fruitlets are outlined.\n"
                 )
             else:
                 clusters[f"{season.block.id} {capture.tag_id}"].append(photo)
@@ -81,7 +81,7 @@ def _load_photo(season: StoredSeason, capture: Capture) -> ClusterPhoto | None:
     reviewed, view = load_reviewed_capture(season, capture), season.load_view(capture)
     result = reviewed.result
     ranges_mm = [each.range_mm for each in result.target if each.range_mm is not None]
-    # A fruitlet that was added with calipers has no position, and would be learned as background.
+    # A fruitlet that this view missed has no box, and would be learned as background.
     if not ranges_mm or not result.models or reviewed.without_mask:
         return None
     # The operator has looked at every detection that is struck out, so it is known background.
@@ -129,8 +129,8 @@ def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> N
     clusters = load_clusters(data)
     if len(clusters) < MIN_CLUSTERS:
         raise InputError(
-            f"{data} has accepted photos of {format_count(len(clusters), 'cluster')}, but adapting"
-            f" needs {MIN_CLUSTERS}.",
+            f"{data} has fully outlined photos of {format_count(len(clusters), 'cluster')}, but"
+            f" adapting needs {MIN_CLUSTERS}.",
             "Photograph more clusters, add the missed fruitlets, and strike out the false ones.",
         )
     train, held_out = (

@@ -17,6 +17,7 @@ from fieldcam.store.tables import (
     build_fruitlet_rows,
 )
 from fieldcam.types import Action, Presence
+from fieldcam.types.scans import FruitletList
 
 FRUITLET_COLUMNS = (
     "block", "orchard", "variety", "season", "tree", "cluster", "date", "view", "taken_at",
@@ -100,6 +101,23 @@ def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCap
     view, listed = season.load_view(capture), season.load_list(capture.tag_id, capture.day)
     numbers = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == capture.id}
     detections = tuple(replace(each, in_target=each.id in numbers) for each in view.fruitlets)
-    present = (Presence.SIZED, Presence.SEEN)
-    by_hand = sum(each.presence in present and not each.refs for each in listed.fruitlets)
-    return ReviewedCapture(capture, replace(view.result, fruitlets=detections), numbers, by_hand)
+    without_mask = len(_list_possible_fruitlets(season, capture, listed) - set(numbers.values()))
+    result = replace(view.result, fruitlets=detections)
+    return ReviewedCapture(capture, result, numbers, without_mask)
+
+
+def _list_possible_fruitlets(
+    season: StoredSeason, capture: Capture, listed: FruitletList
+) -> set[int]:
+    """Return the numbers of the fruitlets that may have been on the tree when a photo was taken.
+
+    That includes those first seen on a later visit, because no fruitlet appears after bloom.
+    """
+    rows = (each for each in listed.fruitlets if each.found_as is None)
+    numbers = {each.number for each in rows if each.presence is not Presence.FALLEN}
+    lists = {} if capture.tag_id is None else season.load_lists(capture.tag_id).by_day
+    for day, later in lists.items():
+        if day > capture.day:
+            renumbered = {each.found_as for each in later.fruitlets}
+            numbers |= {each.number for each in later.fruitlets if each.before is None} - renumbered
+    return numbers

@@ -17,7 +17,7 @@ class ReviewedCapture:
     numbers: Mapping[int, int]
     """The fruitlet's number by the detection's ID."""
     without_mask: int = 0
-    """The number of fruitlets that were added by hand to its scan, and that no view shows."""
+    """The number of its cluster's fruitlets that it has no mask of, although it may show them."""
 
     @property
     def name(self) -> str:

@@ -4,6 +4,7 @@ import csv
 import errno
 import json
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import cv2
@@ -11,13 +12,16 @@ import numpy as np
 import pytest
 from pycocotools.coco import COCO
 from support.cli import Capture, assert_one_line_error, run
-from support.factories.results import CAMERA, disc_mask
+from support.factories.clusters import Pose, made_view, ring
+from support.factories.results import CAMERA, disc_mask, encoded
 from support.walks.photographed import TARGET, WINDOW, Photographed, corrected_field
-from support.walks.stored import small_store
+from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.errors import ExitCode
 from fieldcam.io.ply import VERTEX
-from fieldcam.journal.events import BlockCreated
+from fieldcam.journal.events import BlockCreated, Decided
+from fieldcam.types import Action
 
 
 @pytest.fixture
@@ -168,3 +172,20 @@ def test_empty_block_is_reported(capsys: Capture, tmp_path: Path, shape: str, ou
     done = run(capsys, "export", shape, tmp_path / out, "--data", tmp_path / "field")
     assert_one_line_error(*done, ExitCode.BAD_INPUT)
     assert "nothing to export" in done[2] and not (tmp_path / out).exists()
+
+
+@pytest.mark.parametrize(("days_later", "expected"), [(0, [0, 1]), (4, [0, 1]), (-4, [1, 0])])
+def test_fruitlet_that_one_view_missed_counts_as_without_mask(
+    tmp_path: Path, days_later: int, expected: list[int]
+) -> None:
+    with small_store(tmp_path / "data") as store:
+        walk = StoredWalk(store)
+        for day, orbit_deg, shown in ((0, 0, 5), (days_later, 30, 4)):
+            key = walk.take(walk.visit(day), 17).key
+            result = made_view(
+                "", ring([12.0, 11.0, 10.0, 9.0, 8.0]), Pose(orbit_deg=orbit_deg)
+            ).result
+            store.save_result(key, encoded(replace(result, fruitlets=result.fruitlets[:shown])), 1)
+            store.append(Decided(key, Action.ACCEPT))
+        captures = list_accepted_captures(walk.season)
+        assert [load_reviewed_capture(walk.season, e).without_mask for e in captures] == expected

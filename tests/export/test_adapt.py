@@ -2,10 +2,14 @@
 
 import json
 import shutil
+from dataclasses import replace
+from datetime import timedelta
 from pathlib import Path
 
+import msgspec
 import pytest
 import torch
+from support.factories.results import encoded
 
 from export.__main__ import main
 from export.convert.segmentation import BUNDLED_WEIGHTS
@@ -18,9 +22,10 @@ from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.io.images import write_png
-from fieldcam.journal.events import Struck
+from fieldcam.journal.events import Decided, Struck
 from fieldcam.session.actions.scans import to_pixel
 from fieldcam.store.store import open_read_only, open_store
+from fieldcam.types import Action
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,
@@ -126,6 +131,25 @@ def test_struck_out_detection_is_learned_as_background(data: Path) -> None:
                     store.append(Struck(capture.id, to_pixel(each.center_px), 99))
     after = load()
     assert after != before and all(new >= old for old, new in zip(before, after, strict=True))
+
+
+def test_view_that_missed_a_listed_fruitlet_is_not_learned(data: Path) -> None:
+    def count_photos() -> int:
+        return sum(map(len, adapt.load_clusters(data).values()))
+
+    before = count_photos()
+    with open_store(data) as store:
+        season = store.choose_season(None)
+        capture = list_accepted_captures(season)[0]
+        result = load_reviewed_capture(season, capture).result
+        missed = result.target[0]
+        others = tuple(each for each in result.fruitlets if each is not missed)
+        # The last visit has the same photo, in which the detector missed one fruitlet.
+        visit = store.ensure_visit(season.block.id, capture.day + timedelta(days=1))
+        key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
+        store.save_result(key, encoded(replace(result, fruitlets=others)), 1.0)
+        store.append(Decided(key, Action.ACCEPT))
+    assert count_photos() == before
 
 
 def test_the_detector_learns_and_the_mask_branch_stays(data: Path, tmp_path: Path) -> None:

@@ -39,7 +39,7 @@ class CocoImage(msgspec.Struct, frozen=True):
 
     @property
     def has_unlabeled_fruit(self) -> bool:
-        """Whether manually added fruit lacks a mask and would be learned as background."""
+        """Whether a known fruitlet lacks a mask and would be learned as background."""
         return isinstance(self.attributes, dict) and bool(self.attributes.get("without_mask"))
 
 
