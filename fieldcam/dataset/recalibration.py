@@ -424,11 +424,8 @@ def undo_recalibration(
         InputError: If the day has no captures, or no correction.
     """
     keys = {each.id for each in _get_visit(season, day).captures}
-    own = [
-        e
-        for e in season.entries
-        if e.reason == RECALIBRATED and e.events and e.events[0].parent in keys
-    ]
+    marked = (each for each in season.entries if each.reason == RECALIBRATED)
+    own = [each for each in marked if any(event.parent in keys for event in each.events)]
     # One correction has several entries if it was repeated for photos that arrived later.
     undone: list[Entry] = []
     latest = None

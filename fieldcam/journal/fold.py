@@ -218,7 +218,9 @@ def _find_void_entries(
     void = set(withdrawn)
     for entry in entries:
         first = entry.events[0] if entry.events else None
-        if isinstance(first, events.CaptureEvent) and not isinstance(first, events.Withdrawn):
+        if isinstance(first, events.Withdrawn | events.Recalibrated):
+            continue  # A corrected calibration is about the visit's other captures too.
+        if isinstance(first, events.CaptureEvent):
             if first.capture in withdrawn:
                 void.add(entry.id)
         elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:

@@ -263,6 +263,17 @@ def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_pa
         assert theirs.now.season.track(TAG) == farm.visit.now.season.track(TAG)
 
 
+def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> None:
+    farm.take()
+    record_finish(farm.visit, TAG, FIRST_DAY)
+    farm.scan()
+    farm.correct()
+    farm.store.append(events.Withdrawn(farm.views[0]))
+    assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4).values())
+    assert farm.correct("--undo")["changed"] == 3
+    assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4, by=SCALE).values())
+
+
 def test_interrupted_run_changes_nothing_and_continues(farm: Farm) -> None:
     for _ in range(7):
         farm.take()
