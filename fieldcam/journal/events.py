@@ -751,7 +751,7 @@ class TargetChosen(DetectionEvent, frozen=True):
 class Struck(DetectionEvent, frozen=True):
     """This is not a fruitlet."""
 
-    undo = UndoScope.WALK, "the mark"
+    undo = UndoScope.FRUITLETS, "the strike"
     number: Number
     """The number that it had on the list."""
 

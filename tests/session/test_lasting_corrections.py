@@ -81,3 +81,11 @@ def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -
     assert read_counted(visit)
     apply(visit, do(undo_fruitlets, TAG_ID))
     assert read_counted(visit) == {}
+
+
+def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:
+    visit = finish(add_views(made, 0, ring()))
+    before = read_counted(visit)
+    apply(visit, on(2, strike, tag_id=TAG_ID))
+    apply(visit, do(undo_fruitlets, TAG_ID))
+    assert read_counted(visit) == before

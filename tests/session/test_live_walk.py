@@ -311,7 +311,7 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
 DECISIONS: dict[str, tuple[Request, str]] = {
     "finish": (do(finish_scan), "the decision"),
     "retake": (do(retake), "the decision"),
-    "strike": (on(1, strike), "the mark"),
+    "strike": (on(1, strike), "the strike"),
     "target": (do(switch_target), "the target choice"),
     "note": (do(write_note, "a leaf"), "the note"),
     "skip": (do(skip_cluster), "the skip"),
