@@ -20,6 +20,7 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate, show_analysis_progress
 from fieldcam.cli.options import DataFolder, Day, ModelFolder, Name, SizingMethod, Stereo
 from fieldcam.errors import InputError
+from fieldcam.journal.entries import REPROCESS_OPERATOR
 from fieldcam.types import Matcher, Method, ReasonCode, ScanState, Settings, Status
 
 if TYPE_CHECKING:
@@ -36,7 +37,6 @@ if TYPE_CHECKING:
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.batch import Pool
 
-OPERATOR = "reprocess"
 INACTIVE_MESSAGE = (
     "The new results are stored but inactive, so growth and the screens are unchanged."
     " Run the same command with --use to activate them."
@@ -114,7 +114,7 @@ def reprocess(
     if day is not None and not is_correction:
         raise InputError("--date is only for --calibration and --undo.", "Leave it out.")
     with open_with_tables(resolve_data_path(data)) as store:
-        store.operator = OPERATOR
+        store.operator = REPROCESS_OPERATOR
         if back:
             _revert(store, block, as_json)
             return

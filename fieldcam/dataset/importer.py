@@ -17,6 +17,7 @@ from fieldcam.errors import AnalysisError, CorruptResultError, InputError, Worke
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.pair_files import PairFiles, read_pair_files
 from fieldcam.journal import events
+from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.lists import build_scan_input
 from fieldcam.journal.season import Capture, Scan
 from fieldcam.session.actions.scans import locate_detection, record_finish
@@ -42,8 +43,6 @@ from fieldcam.types import (
     cluster_name,
 )
 from fieldcam.types.scans import Ambiguity, FruitletList
-
-OPERATOR = "import"
 
 
 class StorageOutcome(StrEnum):
@@ -234,7 +233,7 @@ def import_pairs(
     Storage errors and a permanently stopped worker end the import.
     """
     check_data_kind(store.folder, simulated=False)
-    store.operator = OPERATOR
+    store.operator = IMPORT_OPERATOR
     options = options or ImportOptions()
     if options.tag_size_mm is not None:
         set_tag_size(store, block, options.tag_size_mm)
@@ -351,7 +350,7 @@ def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
         return str(error)
     if verdict.status is Status.RETAKE:
         return " ".join(reason.text for reason in verdict.reasons)
-    if capture.decision is not None and capture.decision.operator != OPERATOR:
+    if capture.decision is not None and capture.decision.is_by_person:
         return "The operator set it aside."
     return "It repeats another view, or does not show the same fruitlets."
 

@@ -17,12 +17,13 @@ import numpy as np
 
 from fieldcam.camera.recording import RecordedCamera
 from fieldcam.dataset.decoder import load_stored_image
-from fieldcam.dataset.importer import OPERATOR, IncomingPair
+from fieldcam.dataset.importer import IncomingPair
 from fieldcam.dataset.videos import MOMENT, hash_video
 from fieldcam.errors import ContradictionError, ImageReadError, InputError
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.images_raw import read_image_file
 from fieldcam.journal import events
+from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
@@ -231,7 +232,7 @@ def check_whole_passes(
 
 def withdraw(store: Store, captures: Iterable[ImportedCapture]) -> list[Withdrawal]:
     """Take back captures, all or none, and return what each visit has lost. No file is deleted."""
-    store.operator = OPERATOR
+    store.operator = IMPORT_OPERATOR
 
     def get_visit(each: ImportedCapture) -> tuple[str, date]:
         return each.season.block.id, each.capture.day
@@ -253,7 +254,7 @@ def _withdraw_from_visit(
     emptied = {each.tag_id for each in captures} - after.clusters.keys()
     for entry in after.entries:
         match entry.events:
-            case [events.TagAssigned(tag_id=tag_id)] if entry.operator == OPERATOR:
+            case [events.TagAssigned(tag_id=tag_id)] if entry.operator == IMPORT_OPERATOR:
                 if tag_id in emptied:
                     store.append(events.Undone(entry.id))
     return Withdrawal(after.block.label, day, len(captures), corrections)
@@ -262,4 +263,4 @@ def _withdraw_from_visit(
 def _count_corrections(season: StoredSeason) -> int:
     statements = (each.statement for each in season.iter_corrections())
     on_clusters = (e for e in statements if not isinstance(e.event, events.VisitRedated))
-    return len({each.entry.id for each in on_clusters if each.entry.operator != OPERATOR})
+    return len({each.entry.id for each in on_clusters if each.entry.is_by_person})

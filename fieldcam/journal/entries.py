@@ -20,6 +20,8 @@ from fieldcam.types.serialization import dump_json, unpack_array
 
 EventT = TypeVar("EventT", bound=Event, covariant=True)
 
+IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
+"""The operators of the entries that those commands write."""
 _KINDS = {kind.__name__: kind for kind in list_kinds()}
 _EVENT_DECODER = msgspec.json.Decoder(reduce(operator.or_, _KINDS.values()), dec_hook=unpack_array)
 
@@ -91,6 +93,11 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
             subject = self.id if isinstance(event, Captured) else event.subject
             found.setdefault(subject, []).append(Statement(event, self))
         return found
+
+    @property
+    def is_by_person(self) -> bool:
+        """Whether it is a step of somebody's walk, and not part of an import or a reprocessing."""
+        return self.operator not in (IMPORT_OPERATOR, REPROCESS_OPERATOR)
 
     def knew(self, other: "Entry") -> bool:
         """Return whether this entry's device had another entry when it wrote this one."""

@@ -20,10 +20,10 @@ from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.camera.recording import read_video_info
 from fieldcam.cli import main
-from fieldcam.dataset.importer import OPERATOR
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
 from fieldcam.journal import events
+from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.fold import fold
 from fieldcam.session.actions.scans import locate_detection
 from fieldcam.session.visit import VisitReader
@@ -366,7 +366,7 @@ def test_import_of_version_0_5_0_is_recognized_and_withdrawn(
     old = replace(command, data=tmp_path / "old")
     with open_store(old.data, DataKind.FIELD) as store:
         shutil.copytree(command.data / "objects", old.data / "objects", dirs_exist_ok=True)
-        store.operator = OPERATOR
+        store.operator = IMPORT_OPERATOR
         block = store.ensure_block(events.BlockCreated("North"))
         visit = store.ensure_visit(block, FIRST)
         store.append(events.TagAssigned(block, 8))

@@ -15,6 +15,7 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.journal import events
+from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Scan
 from fieldcam.session import messages
 from fieldcam.session.actions.captures import correct_tag, retake, start_again, switch_target
@@ -161,3 +162,14 @@ def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> Non
     walk.send(on(1, enter_size, 1, 9.3))
     walk.send(do(correct_tag, 12))
     assert walk.state.season.load_list(TAG_ID, walk.state.day).fruitlets == ()
+
+
+@pytest.mark.parametrize("is_finished", [False, True])
+def test_undo_does_not_take_an_import_apart(made: StoredWalk, is_finished: bool) -> None:
+    made.store.operator = IMPORT_OPERATOR
+    visit = add_views(made, 0, ring())
+    if is_finished:
+        finish(visit)
+    made.store.operator = "Ann"
+    with pytest.raises(CommandRefusedError):
+        apply(visit, do(undo_last))

@@ -26,6 +26,7 @@ from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
     ConfirmationRequested,
+    Done,
     Saved,
     StorageFailed,
     VerdictReady,
@@ -456,3 +457,13 @@ def test_question_about_the_cluster_is_asked_before_any_fruitlet(
 
     asked = drive(SMALL, script).walk.asked
     assert asked == [do(switch_target), do(confirm_cluster, 12, state.day)]
+
+
+def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM, Done("Undone: the skip on tag 11."), replace(AIM, tag_id=11))
+        assert "Undone" in driven.read("#message")
+        await driven.send(AIM)
+        assert driven.read("#message") == ""
+
+    drive(SMALL, script)

@@ -69,7 +69,9 @@ def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
     entries, device = visit.now.season.entries, visit.store.identity.device
     began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
     own = (
-        each for each in entries[began:] if each.device == device and each.reason != PHOTO_UNDONE
+        each
+        for each in entries[began:]
+        if each.device == device and each.is_by_person and each.reason != PHOTO_UNDONE
     )
     return filter_undoable(own, scopes)
 
@@ -88,6 +90,7 @@ def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -
     else:
         photos = now.season.get_scan(tag_id, now.day).undecided
     for each in reversed(photos):
-        if each.entry.device == visit.store.identity.device and each.entry.logical_time > since:
+        is_own = each.entry.device == visit.store.identity.device and each.entry.is_by_person
+        if is_own and each.entry.logical_time > since:
             return each
     return None

@@ -150,11 +150,20 @@ class RoutePage(Page):
 
     skip_hint: ClassVar[str] = "press F for each one instead."
     """How to record that all fruitlets fell."""
+    _has_new_message = False
+    """Whether a command's message has come since the last state, and so belongs to the next."""
+
+    def show_notice(self, notice: Notice) -> None:
+        """Show a status message."""
+        super().show_notice(notice)
+        self._has_new_message = not notice.bad
 
     def show(self, state: WalkState) -> None:
         """Remember a new walk state, and show the place on the route in the top bar."""
-        if self.state is not None and self.state.tag_id != state.tag_id:
+        has_moved = self.state is not None and self.state.tag_id != state.tag_id
+        if has_moved and not self._has_new_message:
             self.query_one("#message", PlainText).update("")
+        self._has_new_message = False
         self.state, bar = state, self.query_one(TopBar)
         place = format_place(state.route, state.tag_id) or (state.tree and f"Tree {state.tree}")
         bar.show(place, state.block, state.day, state.simulated, state.free_bytes)
