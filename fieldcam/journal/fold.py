@@ -17,7 +17,7 @@ import math
 from collections import defaultdict
 from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import date
+from datetime import date, datetime
 from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
@@ -253,6 +253,14 @@ def _find_emptied_visits(
     return emptied - {each.visit for each in catalog.facts.all(events.WalkOpened)}
 
 
+def _get_joining_order(capture: Capture) -> tuple[int, datetime, EntryId]:
+    """Return when a capture joined its scan. A pass that was moved to a tag is its latest."""
+    corrections = capture.facts.select(events.TagCorrected)
+    if corrections and capture.tag_id != capture.taken.tag_expected:
+        return corrections[-1].entry.order
+    return capture.entry.order
+
+
 def _fold_clusters(
     captures: Iterable[Capture],
     about: dict[Hashable, list[Statement[Event]]],
@@ -261,7 +269,7 @@ def _fold_clusters(
 ) -> dict[int, Cluster]:
     """Build the clusters from their captures, and take their scans' statements out of `about`."""
     taken: dict[tuple[int, date], list[Capture]] = defaultdict(list)
-    for capture in captures:
+    for capture in sorted(captures, key=_get_joining_order):
         if capture.tag_id is not None:
             taken[capture.tag_id, capture.day].append(capture)
     stated: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)

@@ -232,7 +232,7 @@ class Scan:
     tag_id: int
     day: date
     captures: tuple[Capture, ...] = ()
-    """Oldest first, including the rejected ones."""
+    """In the order in which they were taken or assigned to the tag, with the rejected ones."""
     facts: Facts = Facts()
     last_numbers: frozenset[int] = frozenset()
     """The fruitlets that were last photographed, if this scan has answers about them."""

@@ -20,6 +20,7 @@ from fieldcam.journal.season import Scan
 from fieldcam.session import messages
 from fieldcam.session.actions.captures import correct_tag, retake, start_again, switch_target
 from fieldcam.session.actions.fruitlets import enter_size, mark_missing
+from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
@@ -95,10 +96,10 @@ def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> Non
     assert len(get_scan(walk).views) == PASS_VIEWS
 
 
-def test_tag_moves_and_reanalyzes_the_whole_pass(walk: SteppedWalk) -> None:
+def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     before = read_list(walk.state.fruitlets)
     walk.send(do(correct_tag, 12))
-    assert len(walk.harness.analysis.asked) == 2 * PASS_VIEWS
+    assert len(walk.harness.analysis.asked) == PASS_VIEWS
     assert (get_scan(walk).state, len(get_scan(walk, 12).views)) == (ScanState.TODO, PASS_VIEWS)
     assert read_list(walk.state.fruitlets) == before
     walk.send(do(undo_last))
@@ -173,3 +174,22 @@ def test_undo_does_not_take_an_import_apart(made: StoredWalk, is_finished: bool)
     made.store.operator = "Ann"
     with pytest.raises(CommandRefusedError):
         apply(visit, do(undo_last))
+
+
+def test_views_that_were_rejected_for_their_tag_are_analyzed_again(walk: SteppedWalk) -> None:
+    walk.scan(12)
+    walk.analyze_all(is_blurred=True)
+    asked = len(walk.harness.analysis.asked)
+    walk.send(do(correct_tag, 21))
+    assert len(walk.harness.analysis.asked) == asked + PASS_VIEWS
+
+
+def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: SteppedWalk) -> None:
+    walk.scan(12)
+    walk.analyze_all()
+    own = get_scan(walk, 12).views
+    walk.send(do(go_to, TAG_ID))
+    visit = OpenVisit(walk.harness.store, walk.harness.visit)
+    apply(visit, do(correct_tag, 12), confirmed=True)
+    walk.send(do(retake))
+    assert get_scan(walk, 12).views == own

@@ -14,7 +14,7 @@ from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.state import DisplayedCapture
 from fieldcam.session.visit import OpenVisit
-from fieldcam.types import Action, Detection, EntryId, Flag, cluster_name
+from fieldcam.types import Action, Detection, EntryId, Flag, Status, cluster_name
 
 UNSIZED_REASONS = {
     Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
@@ -110,7 +110,9 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         message += " It was discarded, so take another."
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
-    return Outcome(message, to_reanalyze=keys)
+    # Only a verdict of RETAKE can be due to the tag. The other views keep their sizes.
+    rejected = (e.id for e in captures if e.result is None or e.result.status is Status.RETAKE)
+    return Outcome(message, to_reanalyze=tuple(rejected))
 
 
 def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
