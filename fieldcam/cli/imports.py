@@ -90,7 +90,7 @@ def import_captures(
     found = _find_sources([source, *more])
     path = resolve_data_path(data)
     if withdraw:
-        _withdraw(found, force, as_json, path)
+        _withdraw(found, block, force, as_json, path)
         return
     if block is None:
         raise InputError("The import needs a block.", "Name it, as in --block North.")
@@ -135,7 +135,7 @@ def _find_sources(sources: Sequence[Path]) -> CaptureFolder | list[Path]:
 
 
 def _withdraw(
-    found: CaptureFolder | list[Path], is_forced: bool, as_json: bool, data: Path
+    found: CaptureFolder | list[Path], block: str | None, is_forced: bool, as_json: bool, data: Path
 ) -> None:
     """Take back the import of a folder of captures or of videos, and print what that removed."""
     from fieldcam.dataset.withdrawal import find_folder_import, find_video_import, withdraw
@@ -149,6 +149,12 @@ def _withdraw(
                 "These pairs were not imported into this data folder, or are already withdrawn.",
                 "Nothing was changed.",
             )
+        for each in captures:
+            if block is not None and not each.is_in(block, each.capture.day):
+                raise InputError(
+                    f"These files are part of {each.place}, not of {block}. Nothing was changed.",
+                    "To withdraw them all the same, leave out --block.",
+                )
         withdrawals = withdraw(store, captures)
     if as_json:
         emit_json({"withdrawn": list(map(_describe_withdrawal, withdrawals))})

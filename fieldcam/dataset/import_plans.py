@@ -92,7 +92,7 @@ class ImportPlan:
     """The captures to withdraw first."""
     problems: list[FolderProblem] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """The contradictions on which the user has insisted."""
+    """The contradictions on which the user has insisted, and a change of the tag size."""
 
     def add_videos(
         self, videos: Sequence[Video], on_progress: Callable[[float], None] = lambda time_s: None
@@ -104,6 +104,7 @@ class ImportPlan:
                 finished scan.
             InputError: If the videos are unusable, or outside the block's season.
         """
+        self._check_tag_size()
         imported = list_imported(self.store)
         for video in videos:  # These checks come first, because playing takes minutes.
             own = [each for each in imported if each.sha256 == video.sha256]
@@ -133,6 +134,7 @@ class ImportPlan:
 
     def add_folder(self, files: Iterable[CaptureFile]) -> None:
         """Plan the import of a folder's pairs, raising as `add_videos` does."""
+        self._check_tag_size()
         self.pairs = [IncomingPair(each) for each in files]
         by_images: dict[tuple[str, str], list[IncomingPair]] = {}
         for pair in self.pairs:
@@ -182,6 +184,16 @@ class ImportPlan:
                 f"{contradiction} Nothing was changed.", f"{remedy} To insist, add --force."
             )
         self.warnings.append(contradiction)
+
+    def _check_tag_size(self) -> None:
+        """Warn that another tag size also applies to the photos that the block already has."""
+        season = find_season(self.store, self.block)
+        size_mm = self.options.tag_size_mm
+        if season is not None and season.captures and size_mm not in (None, season.tag_size_mm):
+            self.warnings.append(
+                f"The tag size of block {self.block} changes from {season.tag_size_mm:g} to"
+                f" {size_mm:g} mm, also for its earlier photos."
+            )
 
     def _check_date(self, video: Video) -> None:
         """Object to a date that the video's own contradicts, or that an unset clock gave."""

@@ -248,6 +248,7 @@ def _withdraw_from_visit(
     before = store.load_season(block)
     ordered = sorted(captures, key=lambda each: each.entry.order)
     store.append(*(events.Withdrawn(each.id) for each in ordered))
+    _undo_stranded_work(store, block, day, ordered)
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
     # Version 0.5.0 put an imported tag on the route with an entry of its own.
@@ -258,6 +259,25 @@ def _withdraw_from_visit(
                 if tag_id in emptied:
                     store.append(events.Undone(entry.id))
     return Withdrawal(after.block.label, day, len(captures), corrections)
+
+
+def _undo_stranded_work(store: Store, block: str, day: date, withdrawn: Sequence[Capture]) -> None:
+    """Undo the sizes and answers of each scan that has lost all its views, except a whole sheet."""
+    season = store.load_season(block)
+    first_views = {each.tag_id: each for each in reversed(withdrawn)}
+    for tag_id, first in first_views.items():
+        if tag_id is None:
+            continue
+        scan = season.get_scan(tag_id, day)
+        if scan.kept or scan.is_calipered:
+            continue
+        # Statements that a later one has replaced would otherwise count again.
+        stated = (e for e in season.iter_corrections() if (e.tag_id, e.day) == (tag_id, day))
+        about_fruit = (
+            e.statement for e in stated if isinstance(e.statement.event, events.FruitletEvent)
+        )
+        for key in dict.fromkeys(e.entry.id for e in about_fruit if e.entry.knew(first.entry)):
+            store.append(events.Undone(key))
 
 
 def _count_corrections(season: StoredSeason) -> int:

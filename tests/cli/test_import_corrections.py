@@ -16,6 +16,8 @@ from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_calibration, write_pairs
 from support.recordings import read_frames, write_video
+from support.requests import apply, do, one_more
+from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.camera.recording import read_video_info
@@ -25,8 +27,10 @@ from fieldcam.errors import ExitCode
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.fold import fold
+from fieldcam.session.actions.fruitlets import enter_size
+from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import locate_detection
-from fieldcam.session.visit import VisitReader
+from fieldcam.session.visit import OpenVisit, VisitReader
 from fieldcam.store.recovery import verify_folder
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, open_read_only, open_store
@@ -376,3 +380,34 @@ def test_import_of_version_0_5_0_is_recognized_and_withdrawn(
     assert "not imported" in old.refuse(videos[1], "--withdraw")
     old.run(videos[0], "--withdraw")
     assert (old.load().captures, old.load().visits, old.load().route) == ({}, {}, ())
+
+
+def test_sizes_by_hand_go_with_the_last_view_of_their_scan(
+    command: Command, days: tuple[Path, Path]
+) -> None:
+    for each in days:
+        command.run(each, "--block", "North")
+    with open_store(command.data) as store:
+        visit = OpenVisit(store, store.choose_season("North").visits[SECOND].ids[0])
+        apply(visit, do(go_to, 17))
+        for request in (with_number(1, enter_size, 1, 9.5), one_more(6.5)):
+            apply(visit, request)
+    (withdrawn,) = command.run(days[1], "--withdraw")["withdrawn"]
+    assert withdrawn["corrections"] == 2
+    command.run(days[1], "--block", "North")
+    assert command.query("SELECT * FROM fruitlets WHERE measured_by = 'calipers'") == []
+
+
+def test_withdrawal_from_another_block_is_refused(
+    command: Command, days: tuple[Path, Path]
+) -> None:
+    command.run(days[0], "--block", "North")
+    assert "block North" in command.refuse(days[0], "--withdraw", "--block", "South")
+    assert command.run(days[0], "--withdraw", "--block", "North")["withdrawn"]
+
+
+def test_change_of_the_tag_size_is_announced(command: Command, days: tuple[Path, Path]) -> None:
+    command.run(days[0], "--block", "North")
+    again = ["import", str(days[0]), "--block", "North", "--tag-size-mm", "30"]
+    assert main(["--data", str(command.data), *again]) == ExitCode.OK
+    assert "to 30 mm" in command.capsys.readouterr().err
