@@ -194,3 +194,16 @@ def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
     assert read_counted(visit) == counted | {8: (SIZED, 5.5)}
     apply(visit, on(7, match, 1))
     assert (read_counted(visit)[1], 7 in read_counted(visit)) == ((SIZED, 11.6), False)
+
+
+def test_added_fruitlet_can_be_joined_after_a_later_visit_has_measured_it(made: StoredWalk) -> None:
+    first = scan(made, 0, ring())
+    apply(first, one_more(6.9))
+    second = scan(made, 4, later(ring()))
+    apply(second, on(7, enter_size, 7, 8.5))
+    for visit in (first, second):
+        apply(visit, on(7, match, 6))
+    assert [max(read_counted(each).items()) for each in (first, second)] == [
+        (6, (SIZED, 6.9)),
+        (6, (SIZED, 8.5)),
+    ]

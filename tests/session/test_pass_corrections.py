@@ -24,8 +24,10 @@ from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
+from fieldcam.tui.appearance import Tone
+from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict
-from fieldcam.types.scans import PASS_VIEWS
+from fieldcam.types.scans import PASS_VIEWS, NextStep
 
 
 @pytest.fixture
@@ -193,3 +195,9 @@ def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: Stepped
     apply(visit, do(correct_tag, 12), confirmed=True)
     walk.send(do(retake))
     assert get_scan(walk, 12).views == own
+
+
+def test_band_does_not_say_done_for_a_scan_that_undo_has_reopened(walk: SteppedWalk) -> None:
+    walk.send(do(undo_last))
+    assert (get_scan(walk).state, walk.state.fruitlets.next_step) == (ScanState.OPEN, NextStep.DONE)
+    assert build_band(walk.state, None).tone is not Tone.GOOD

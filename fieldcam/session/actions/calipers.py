@@ -17,7 +17,7 @@ from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
 ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."
-NOT_YET = "The cluster stays skipped until its sheet is whole."
+NOT_YET = "The cluster stays skipped until you finish its sheet."
 CLOSED_MM = 0.1
 """Closed calipers read less than this."""
 

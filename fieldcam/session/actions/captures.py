@@ -70,9 +70,8 @@ def start_again(visit: OpenVisit) -> Outcome:
     entries = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
     if not (scan.kept or entries):
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
-    what = format_count(len(scan.kept), "view")
-    if entries:
-        what += f" and {format_count(entries, 'correction')}"
+    counts = {"view": len(scan.kept), "correction": entries}
+    what = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
     visit.confirm(f"Discard today's {what} of {name}?")
     rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
     visit.store.append(events.Restarted(visit.id, tag_id), *rejected)

@@ -125,8 +125,6 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
 
 def _retract(visit: OpenVisit, pick: Pick, row: ListedFruitlet) -> events.Retracted:
     """Return the event that cancels what was said about a row on the pick's day."""
-    if not row.refs and _is_found_later(visit.now.season, pick, row.number):
-        raise CommandRefusedError(f"Fruitlet {row.number} was on the tree on a later visit.")
     return events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
 
 

@@ -56,6 +56,13 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
     # A scan that was left unfinished resumes when the operator comes back.
     is_finished = state.scan_state.is_at_rest and guide is Guide.NOTHING
+    if (
+        state.is_reopened
+        and state.scan_state is ScanState.OPEN
+        and listed.next_step is NextStep.DONE
+    ):
+        sentence = f"It counts once you press {get_key_label('Enter')} or walk on."
+        return Band(Tone.PLAIN, "○ NOT FINISHED", sentence)
     if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
         return _announce_done(state)
     if listed.next_step is NextStep.CONFIRM and listed.fruitlets:
