@@ -25,7 +25,15 @@ from fieldcam.sync.remotes import normalize_address, open_remote
 from fieldcam.sync.transport import FolderTransport
 from fieldcam.types import DataKind
 
-NOT_FOR_EVERYONE = ("__main__", "terminal_guard", "posix_terminal", "postgres", "pixel_view")
+NOT_FOR_EVERYONE = (
+    "__main__",
+    "terminal_guard",
+    "posix_terminal",
+    "postgres",
+    "pixel_view",
+    "genapi.evaluator",
+)
+"""The last one needs the environment that `genapi/library.py` gives its process."""
 
 
 def test_every_module_can_be_imported() -> None:
