@@ -26,7 +26,6 @@ from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
 from fieldcam.tui.dialogs.setup import SetupDialogs, apply_change
 from fieldcam.tui.dialogs.walk import Confirmations, DatePrompts, WalkQuestion
-from fieldcam.tui.home import Home, StartWalk
 from fieldcam.tui.keys import (
     SHUTTER_KEYS_VARIABLE,
     bind_to_menu,
@@ -49,6 +48,7 @@ from fieldcam.tui.screens.setup_screen import SetUpScreen
 from fieldcam.tui.screens.start_screen import StartScreen, Task
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Silence, Sound, Tune
+from fieldcam.tui.start_options import StartOptions, StartWalk
 from fieldcam.tui.text.notices import Notice, to_notice
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainScrollBar
@@ -101,7 +101,7 @@ class FieldcamApp(BaseApp[None]):
         models: Models | None = None,
         appearance: Appearance = DEFAULT_APPEARANCE,
         setup: WalkSetup | None = None,
-        home: Home | None = None,
+        start_options: StartOptions | None = None,
     ) -> None:
         """Create the app.
 
@@ -112,15 +112,15 @@ class FieldcamApp(BaseApp[None]):
             models: The networks that the Device screen names.
             appearance: What the terminal can display.
             setup: The choice of the block, or None if the app has only one walk.
-            home: What the Start screen needs, or None if the app has none. It needs `setup`.
+            start_options: What the Start screen needs besides `setup`, or None to have none.
         """
         super().__init__(appearance)
         self._start = start
         self._lines = tuple(lines)
         self._models = models
         self._setup = setup
-        self._home = home
-        self.has_camera = home is None or home.opens_with_camera
+        self._start_options = start_options
+        self.has_camera = start_options is None or start_options.opens_with_camera
         self.equip: Callable[[bool], None] = lambda has_camera: None
         """Prepares the computer for work with or without the camera."""
         self.wants_demo = False
@@ -169,12 +169,12 @@ class FieldcamApp(BaseApp[None]):
 
     def _show_start(self) -> None:
         """Replace all screens with the Start screen. The walk, if any, must be closed."""
-        assert self._home is not None and self._setup is not None
+        assert self._start_options is not None and self._setup is not None
         self.walk = self.state = self.base_page = None
         self._setup.leave_block()
         self._use_camera(False)
         self._close_screens()
-        self.push_screen(StartScreen(self._home.data, self._home.today))
+        self.push_screen(StartScreen(self._start_options.data, self._start_options.today))
 
     def on_start_screen_chosen(self, event: StartScreen.Chosen) -> None:
         """Leave the Start screen for the task that was chosen."""
@@ -204,8 +204,8 @@ class FieldcamApp(BaseApp[None]):
 
     def _use_camera(self, has_camera: bool) -> None:
         """Work with or without the camera, also after the next start."""
-        assert self._home is not None
-        self._home.remember_camera(has_camera)
+        assert self._start_options is not None
+        self._start_options.remember_camera(has_camera)
         if has_camera != self.has_camera:
             self.has_camera = has_camera
             self.equip(has_camera)
@@ -263,7 +263,7 @@ class FieldcamApp(BaseApp[None]):
 
     def _offers(self, action: str) -> bool:
         """Return whether an action exists with the present equipment."""
-        if action == "start" and self._home is None:
+        if action == "start" and self._start_options is None:
             return False
         return self.has_camera or action not in CAMERA_ACTIONS
 
@@ -375,7 +375,7 @@ class FieldcamApp(BaseApp[None]):
         setup = self._setup
         if setup is None or self._date_prompts is None:
             self.back_to_walk()
-        elif setup.block is None and self._home is not None:
+        elif setup.block is None and self._start_options is not None:
             self.action_start()
         elif setup.block is None:
             self._announce(Notice("Choose or create a block first.", bad=True))
@@ -430,11 +430,11 @@ class FieldcamApp(BaseApp[None]):
         """Start a walk, and replace all screens with its Walk or Calipers screen."""
         self._close_screens()
         self.state = None
-        if self.has_camera or self._home is None:
+        if self.has_camera or self._start_options is None:
             self.walk = self._start(self._post_walk_message)
             self.base_page = WalkScreen(self.walk, self.play, self._post_walk_message)
         else:
-            self.walk = self._home.start_calipers(self._post_walk_message)
+            self.walk = self._start_options.start_calipers(self._post_walk_message)
             self.base_page = CaliperScreen(self.walk, has_camera=False)
         self.push_screen(self.base_page)
         if self.opens_on_advice:

@@ -27,8 +27,8 @@ from fieldcam.tui.dialogs.startup import (
     confirm_missing_images,
     confirm_recovery,
 )
-from fieldcam.tui.home import Home, expects_camera
 from fieldcam.tui.runner import run_app
+from fieldcam.tui.start_options import StartOptions, expects_camera
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import Models
@@ -82,11 +82,11 @@ def _run_on_folder(path: Path, models: Models | None, problems: Sequence[str]) -
             return _start_walk(configure_camera(), store, setup, listener)
 
         start_calipers = partial(_start_walk, WalkConfig(_open_no_camera, analysis), store, setup)
-        home = Home(path, start_calipers, has_camera)
+        start_options = StartOptions(path, start_calipers, has_camera)
         if has_camera:
-            home.remember_camera(True)
+            start_options.remember_camera(True)
             setup.resume()
-        return run_app(start_camera, lines, models=models, setup=setup, home=home)
+        return run_app(start_camera, lines, models=models, setup=setup, start_options=start_options)
 
 
 def _open_no_camera() -> StereoCamera:

@@ -14,9 +14,9 @@ from fieldcam.tui.app import WALK_BINDINGS, FieldcamApp
 from fieldcam.tui.appearance import Appearance, choose_appearance
 from fieldcam.tui.awake import stay_awake
 from fieldcam.tui.base_app import exit_on_signals
-from fieldcam.tui.home import Home, StartWalk
 from fieldcam.tui.keys import load_custom_keys
 from fieldcam.tui.sound import VARIABLE, choose_sound
+from fieldcam.tui.start_options import StartOptions, StartWalk
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
 
@@ -63,7 +63,7 @@ def run_app(
     lines: Sequence[str] = (),
     models: Models | None = None,
     setup: WalkSetup | None = None,
-    home: Home | None = None,
+    start_options: StartOptions | None = None,
     create: Callable[..., FieldcamApp] = FieldcamApp,
 ) -> bool:
     """Run the app that `create` builds from the other arguments, and close its walk afterward.
@@ -83,7 +83,7 @@ def run_app(
         models=models,
         appearance=appearance,
         setup=setup,
-        home=home,
+        start_options=start_options,
     )
     app.custom_keymap = custom_keys.keymap
     app.manager = get_service_manager(os.environ)

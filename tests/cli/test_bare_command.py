@@ -32,7 +32,7 @@ from fieldcam.tui.dialogs.startup import (
     MissingImagesPrompt,
     RecoverPrompt,
 )
-from fieldcam.tui.home import StartWalk
+from fieldcam.tui.start_options import StartWalk
 from fieldcam.types import DataKind
 
 Capture = pytest.CaptureFixture[str]
@@ -143,7 +143,7 @@ def test_having_no_camera_is_remembered_until_one_is_attached(
     titles = use_start_screen(monkeypatch)
     for _ in range(2):
         assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
-    monkeypatch.setattr("fieldcam.tui.home.check_camera_present", lambda data: None)
+    monkeypatch.setattr("fieldcam.tui.start_options.check_camera_present", lambda data: None)
     assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
     assert [first for first, _ in titles] == ["Start", "Start", "Setup"]
 

@@ -30,8 +30,8 @@ from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.store.store import open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.answers import parse_day, parse_path
-from fieldcam.tui.home import NO_CAMERA_NAME, Home
 from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.start_options import NO_CAMERA_NAME, StartOptions
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
@@ -103,7 +103,9 @@ def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
             config = WalkConfig(fail_to_open, WorkerConfig(None))
             return config.start_walk(store, setup.visit, listener, setup)
 
-        app = FieldcamApp(begin, setup=setup, home=Home(data, begin, today=lambda: today))
+        app = FieldcamApp(
+            begin, setup=setup, start_options=StartOptions(data, begin, today=lambda: today)
+        )
         yield app
         if app.walk is not None:
             app.walk.close()

@@ -21,7 +21,7 @@ StartWalk = Callable[[Listener], Walk]
 
 
 @dataclass(frozen=True, slots=True)
-class Home:
+class StartOptions:
     """What the app needs for its Start screen."""
 
     data: Path
