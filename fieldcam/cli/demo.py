@@ -84,7 +84,8 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
     from fieldcam.demo.headless import walk_block
     from fieldcam.store.tables import open_with_tables
 
-    models, scans = load_verified_models(data), []
+    models = load_verified_models(data)
+    scans = []
     narrate("Playing two recorded visits to three clusters …")
     path = _prepare_folder(data)
     with open_with_tables(path, DataKind.SIMULATED) as store:
@@ -94,7 +95,8 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
             if not as_json:
                 emit("\n".join(_format_scan(scan)) + "\n")
         season = store.load_season(block)
-    found, samples = forecast_block(season).advice, count_sample_clusters()
+    found = forecast_block(season).advice
+    samples = count_sample_clusters()
     advice, code = f"{found.title}: {found.reason}", found.code
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}

@@ -166,7 +166,9 @@ def _move_without_size(outlined: events.Outlined, warp: PixelWarp) -> Detection:
 
 def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
     """Return a view with the outlines, strikes and target choices that `align_corrections` gave."""
-    detections, struck_out, cluster = list(view.result.fruitlets), set[int](), None
+    detections = list(view.result.fruitlets)
+    struck_out: set[int] = set()
+    cluster = None
     for index, event in enumerate(stated):
         if isinstance(event, events.Outlined):
             detections = [each for each in detections if not is_replaced(each, event)]

@@ -31,12 +31,14 @@ def retake(visit: OpenVisit) -> Outcome:
 
     Pressing the key again discards nothing more.
     """
-    last, now = visit.require_capture(), visit.now
+    last = visit.require_capture()
+    now = visit.now
     if (tag_id := now.tag_id) is None:
         if last.action is not Action.RETAKE:
             visit.store.append(events.Decided(last.id, Action.RETAKE))
         return Outcome("Retake the photo.")
-    scan, name = now.season.get_scan(tag_id, now.day), cluster_name(tag_id)
+    scan = now.season.get_scan(tag_id, now.day)
+    name = cluster_name(tag_id)
     is_single = last.taken.pass_id is None
     discarded = [each for each in scan.list_pass(last) if each in scan.kept]
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
@@ -66,7 +68,8 @@ def start_again(visit: OpenVisit) -> Outcome:
     """Discard all of the current scan's photos, sizes and answers, after asking."""
     visit.check_not_exposing()
     tag_id = visit.require_tag()
-    scan, name = visit.now.season.get_scan(tag_id, visit.now.day), cluster_name(tag_id)
+    scan = visit.now.season.get_scan(tag_id, visit.now.day)
+    name = cluster_name(tag_id)
     entries = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
     if not (scan.kept or entries):
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
@@ -80,7 +83,8 @@ def start_again(visit: OpenVisit) -> Outcome:
 
 def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     """Set the tag of the latest pass or single photo. A done or unplanned tag needs a yes."""
-    last, now = visit.require_capture(), visit.now
+    last = visit.require_capture()
+    now = visit.now
     check_tag_id(tag_id)
     captures = [last]
     retracted: list[events.Retracted] = []
@@ -128,7 +132,8 @@ def switch_target(visit: OpenVisit) -> Outcome:
     searched only around the other cluster is analyzed again.
     """
     visit.require_capture()
-    tag_id, season = visit.require_tag(), visit.now.season
+    tag_id = visit.require_tag()
+    season = visit.now.season
     used = visit.now.load_list(tag_id).used
     if not used:
         raise CommandRefusedError("This cluster has no usable photo yet.")
