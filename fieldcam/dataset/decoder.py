@@ -15,8 +15,7 @@ from fieldcam._util import system
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
 from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
-from fieldcam.session.state import DisplayedCapture
-from fieldcam.types import ImageU8, PixelFormat, Region
+from fieldcam.types import ImageU8, PixelFormat, Region, SavedCapture
 from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
 
 TIMEOUT_S = 20.0
@@ -48,31 +47,31 @@ def load_stored_image(path: Path) -> ImageU8:
     return _decode_in_subprocess(path) if image is None else image
 
 
-def load_raw_image(shown: DisplayedCapture, is_second: bool = False) -> ImageU8:
+def load_raw_image(files: SavedCapture, is_second: bool = False) -> ImageU8:
     """Load a capture's first or second image as in `RawPair`, raising as `load_stored_image`."""
-    image = load_stored_image(shown.files.right if is_second else shown.files.left)
-    pixel_format = shown.files.exposure.pixel_format
+    image = load_stored_image(files.right if is_second else files.left)
+    pixel_format = files.exposure.pixel_format
     return split_frame(image, pixel_format)[is_second] if pixel_format.is_side_by_side else image
 
 
-def load_rectified_region(shown: DisplayedCapture, region: Region) -> ImageU8:
+def load_rectified_region(files: SavedCapture, region: Region) -> ImageU8:
     """Return a region of a capture's rectified left image, to which its outlines refer.
 
     The result is (h, w, 3) RGB at full resolution, and black outside the image. See
     `load_stored_image` for the errors.
     """
-    raw, pixel_format = load_raw_image(shown), shown.files.exposure.pixel_format
+    raw, pixel_format = load_raw_image(files), files.exposure.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
     found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
     if not (inside.width and inside.height):
         return found
-    file = shown.files.calibration
+    file = files.calibration
     sources = None if file is None else _load_source_pixels(file, whole.width, whole.height)
     if sources is None:
         found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
         return found
     if sources.is_swapped:
-        raw = load_raw_image(shown, is_second=True)
+        raw = load_raw_image(files, is_second=True)
     x, y = sources.x[inside.slices], sources.y[inside.slices]
     needed = Region(int(x.min()), int(y.min()), int(x.max()) + 1, int(y.max()) + 1)
     found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[

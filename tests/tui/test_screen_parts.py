@@ -131,9 +131,7 @@ def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> 
         .rectify(StereoPair(raw, raw))
         .left[region.slices]
     )
-    found = load_rectified_region(
-        replace(shown, files=replace(shown.files, calibration=calibration)), region
-    )
+    found = load_rectified_region(replace(shown.files, calibration=calibration), region)
     assert np.abs(found.astype(int) - expected).max() <= 1
     assert np.abs(found.astype(int) - raw[region.slices]).max() > 3
 

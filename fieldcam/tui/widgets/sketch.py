@@ -113,7 +113,7 @@ class PhotoSketch:
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
-        whole = load_raw_image(self.shown)
+        whole = load_raw_image(self.shown.files)
         if self.window is not None:
             (x, y), scale = self.window[0], self.window[1] / size[1]
             crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
@@ -123,7 +123,7 @@ class PhotoSketch:
             image = to_preview_rgb(whole, self.shown.files.exposure.pixel_format)
             width_px = self.shown.result.calibration.width_px if self.shown.result else None
             return _render_center(brighten(image), (width_px or 1) / image.shape[1], size, np.inf)
-        part = load_rectified_region(self.shown, crop.find_region(size))
+        part = load_rectified_region(self.shown.files, crop.find_region(size))
         # The whole photo sets the brightness, so that it does not change as the crop moves.
         return crop.resample(brighten(part, whole), size), crop
 
