@@ -48,6 +48,10 @@ class Rect:
         """The center point."""
         return (self.x0 + self.x1) / 2, (self.y0 + self.y1) / 2
 
+    def contains(self, point: Point) -> bool:
+        """Return whether a point is inside or on the edge."""
+        return self.x0 <= point[0] <= self.x1 and self.y0 <= point[1] <= self.y1
+
     @property
     def corners(self) -> list[Point]:
         """The four corners in order."""
@@ -73,6 +77,10 @@ class Canvas:
     def to_array(self) -> ImageU8:
         """Return the drawing as (H, W, 3) uint8 RGB."""
         return np.array(self._picture)
+
+    def paste(self, image: ImageU8, corner: tuple[int, int]) -> None:
+        """Copy an (h, w, 3) RGB image onto the canvas, with its top left at `corner`."""
+        self._picture.paste(Image.fromarray(image), corner)
 
     def draw_lines(
         self, paths: Sequence[npt.ArrayLike], color: Color, width_px: float, alpha: float = 1.0
