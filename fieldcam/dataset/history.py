@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 
+from fieldcam.dataset.best_views import Comparison, load_comparison
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
@@ -82,6 +83,8 @@ class ClusterHistory:
     """The fullest photo of the visit before that day."""
     paired_mm: tuple[tuple[float, float], ...] = ()
     """The camera's and the calipers' diameter of each of the block's fruitlets that has both."""
+    comparison: Comparison | None = None
+    """The best views of that day's fruitlets, or None if the day has no view and no size."""
 
     @property
     def captures(self) -> tuple[Capture, ...]:
@@ -123,6 +126,9 @@ def load_history(
         for each in season.iter_corrections()
         if each.tag_id == tag_id
     }
+    listed = season.load_list(tag_id, day)
+    comparison = load_comparison(season, tag_id, day, listed)
+    has_content = comparison.pairs and (listed.used or listed.count(Presence.SIZED))
     return ClusterHistory(
         tag_id,
         tuple(dict.fromkeys(tags)),
@@ -130,10 +136,11 @@ def load_history(
         tuple(corrections.values()),
         None if chosen is None else DisplayedCapture.load(season, chosen),
         day,
-        season.load_list(tag_id, day),
+        listed,
         season.get_scan(tag_id, day).caliper_sheet,
         load_last_photo(season, tag_id, day),
         tuple(_iter_paired_sizes_mm(season)),
+        comparison if has_content else None,
     )
 
 

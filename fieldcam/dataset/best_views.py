@@ -1,0 +1,153 @@
+"""Each fruitlet's best view on one visit and on the visit before, for checking a cluster by eye."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import date
+from functools import cache
+from statistics import median
+
+from fieldcam.report.photos import get_outline
+from fieldcam.session.state import DisplayedCapture
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.types import Detection, Ellipse, EntryId, Presence
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletView:
+    """A fruitlet in one photo."""
+
+    photo: DisplayedCapture
+    outline: Ellipse
+    """In the pixels of the rectified left image."""
+    px_per_mm: float
+    """The photo's scale at the fruitlet's distance."""
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletVisit:
+    """A fruitlet on one visit."""
+
+    day: date
+    row: ListedFruitlet
+    view: FruitletView | None
+    """Its best view or, if it is missing, the place where it should be, if that is known."""
+
+
+@dataclass(frozen=True, slots=True)
+class FruitletPair:
+    """A fruitlet on a visit, and as it was last seen before."""
+
+    before: FruitletVisit | None
+    """Its last visit with a photo, or else with a size by hand. None if it had neither."""
+    now: FruitletVisit
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """A cluster on one visit, compared fruitlet by fruitlet with its earlier visits."""
+
+    tag_id: int
+    day: date
+    listed: FruitletList
+    pairs: tuple[FruitletPair, ...]
+    """In the list's order, without the fruitlets that had already fallen by the visit before."""
+
+    @property
+    def day_before(self) -> date | None:
+        """The latest day that a fruitlet is compared with, or None on a first visit."""
+        return max((each.before.day for each in self.pairs if each.before), default=None)
+
+    @property
+    def visits(self) -> list[FruitletVisit]:
+        """Both sides of all pairs."""
+        return [each for pair in self.pairs for each in (pair.before, pair.now) if each is not None]
+
+    def find_photo(self, number: int | None) -> DisplayedCapture | None:
+        """Return the photo of this visit that shows a fruitlet best, or None if none shows it."""
+        for pair in self.pairs:
+            if pair.now.row.number == number and pair.now.row.refs and pair.now.view:
+                return pair.now.view.photo
+        return None
+
+
+def rank_view(detection: Detection) -> tuple[bool, float]:
+    """Return a key that is greatest for a fruitlet's best view.
+
+    A view that gave a size beats one that did not. Among those, the best is the least occluded,
+    weighted by the detector's score, which is low for a blurred or dark fruit.
+    """
+    return detection.diameter_mm is not None, detection.visible_fraction * detection.score
+
+
+def load_comparison(
+    season: StoredSeason, tag_id: int, day: date, listed: FruitletList
+) -> Comparison:
+    """Find the best views of the fruitlets in `listed`, which is a cluster's list on `day`.
+
+    This reads results but no images. It may track the cluster, so the UI thread must not call it.
+    """
+
+    @cache
+    def load_photo(capture: EntryId) -> DisplayedCapture | None:
+        found = season.captures.get(capture)
+        return None if found is None else DisplayedCapture.load(season, found)
+
+    lists = season.load_lists(tag_id, day).by_day
+    earlier = {on: lists[on] for on in sorted(lists) if on < day}
+    pairs = []
+    for row in listed.fruitlets:
+        if not row.is_listed:
+            continue
+        view = _choose_view(row, load_photo)
+        # The last view is not what showed that a fruitlet fell, and a leaf there would mislead.
+        is_sought = row.presence is not Presence.FALLEN and row.diameter_mm is None
+        if view is None and is_sought and row.expected is not None and listed.used:
+            photo = load_photo(listed.used[-1])
+            if photo is not None and photo.result is not None:
+                view = FruitletView(photo, row.expected, _measure_scale(photo, photo.target))
+        before = _find_last_seen(row.number, earlier, load_photo)
+        pairs.append(FruitletPair(before, FruitletVisit(day, row, view)))
+    return Comparison(tag_id, day, listed, tuple(pairs))
+
+
+_PhotoLoader = Callable[[EntryId], DisplayedCapture | None]
+
+
+def _find_last_seen(
+    number: int, earlier: dict[date, FruitletList], load_photo: _PhotoLoader
+) -> FruitletVisit | None:
+    """Return a fruitlet's last visit with a photo, which its match rests on, or with a size."""
+    by_hand = None
+    for day, listed in reversed(earlier.items()):
+        if (row := listed.find(number)) is None:
+            continue
+        if (view := _choose_view(row, load_photo)) is not None:
+            return FruitletVisit(day, row, view)
+        if by_hand is None and row.diameter_mm is not None:
+            by_hand = FruitletVisit(day, row, None)
+    return by_hand
+
+
+def _choose_view(row: ListedFruitlet, load_photo: _PhotoLoader) -> FruitletView | None:
+    candidates = []
+    for ref in row.refs:
+        photo = load_photo(ref.view)
+        if photo is not None and photo.result is not None:
+            candidates += [(photo, e) for e in photo.result.fruitlets if e.id == ref.detection]
+    if not candidates:
+        return None
+    photo, best = max(candidates, key=lambda each: rank_view(each[1]))
+    neighbors = photo.target if best.range_mm is None else [best]
+    return FruitletView(photo, get_outline(best), _measure_scale(photo, neighbors))
+
+
+def _measure_scale(photo: DisplayedCapture, detections: Sequence[Detection]) -> float:
+    """Return the pixels per mm at some detections, or else at the tag or in the working range."""
+    assert photo.result is not None
+    camera, tag = photo.result.calibration, photo.result.tag
+    if ranges_mm := [each.range_mm for each in detections if each.range_mm is not None]:
+        return camera.px_per_mm(median(ranges_mm))
+    if tag is not None and tag.range_mm is not None:
+        return camera.px_per_mm(tag.range_mm)
+    return camera.px_per_mm(camera.working_range.interpolate_mm(0.5))
