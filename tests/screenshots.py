@@ -27,6 +27,7 @@ from fieldcam.vision.model_registry import find_models
 
 RECORDED = 2
 """The clusters of the second visit that the animation shows."""
+STRIP_S = 3.0
 DISPLAY, CELLS, SCREEN_PX = ":73", "120x36", (1200, 720)
 XTERM = (
     *("xterm", "-ti", "vt340", "-tn", "xterm-256color", "-xrm", "*numColorRegisters: 256"),
@@ -99,7 +100,11 @@ def save_screens(folder: Path) -> None:
         sleep(0.5)
     sleep(1)
     frames = record(lambda: has_scanned(1, RECORDED))
-    sleep(2 * FRAME_S)  # The database says that the scan is done before the screen does.
+    # The video soon aims at the next tag, which would end the strip before anyone could read it.
+    press("p")
+    resume_s = monotonic() + STRIP_S
+    frames += record(lambda: monotonic() > resume_s)
+    press("p")
     frames.append((monotonic(), ImageGrab.grab()))
     save("walk.jpg", frames[-1][1])
     record(lambda: has_scanned(1, RECORDED + 1))

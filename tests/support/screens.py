@@ -165,6 +165,12 @@ class AppDriver:
         x, y = fruit.x, fruit.y
         await self.click(view, (int(x / view.cell_px[0]), int(y / view.cell_px[1])))
 
+    async def click_card(self, picture: str, number: int) -> None:
+        """Click the middle of a fruitlet's card in the strip with this selector."""
+        view = self.app.screen.query_one(picture, Picture)
+        x, y = view._drawn.cards[number].center
+        await self.click(view, (int(x / view.cell_px[0]), int(y / view.cell_px[1])))
+
     async def resize(self, size: tuple[int, int]) -> None:
         await self.pilot.resize_terminal(*size)
         await self.settle()

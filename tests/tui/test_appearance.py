@@ -144,9 +144,9 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
             await driven.send(
                 replace(state, shown=replace(shown, files=replace(files, left=tmp_path / name)))
             )
-            assert (driven.get_drawn("#main").pixels is None) is bool(
-                reason
-            ) and reason in driven.read("#main")
+            # The scan is done, so its photo is beside the strip.
+            assert (driven.get_drawn("#side").pixels is None) is bool(reason)
+            assert reason in driven.read("#side")
             assert "5 of 5" in driven.text
         await driven.send(state)
         await driven.send(AIM)

@@ -142,7 +142,7 @@ def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
 def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
-        await driven.click("#main", (1, 1))
+        await driven.click("#side", (1, 1))
 
     assert [
         each.method for each in drive(LARGE, script, Appearance(ImageStyle.KITTY)).walk.asked

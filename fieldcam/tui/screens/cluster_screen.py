@@ -1,4 +1,4 @@
-"""The Cluster screen, with a cluster's photos beside those of the visit before."""
+"""The Cluster screen, with a cluster's fruitlets and photos beside those of the visit before."""
 
 from datetime import date
 from functools import partial
@@ -28,13 +28,15 @@ from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text import history as text
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import format_question
-from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, titled
+from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, set_titles, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import mark_expected, sketch_photo
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Answer, EntryId, SizeSource
 
 NO_PHOTO = "This cluster has no photo yet."
+NO_EARLIER_PHOTO = "There is no earlier photo."
 MAX_NUMBER = 999
 PANES = ("list", "visits", "changes")
 
@@ -44,8 +46,8 @@ class ClusterScreen(Page):
 
     TITLE = "Cluster"
     about = (
-        "A fruitlet has the same number in both photos. To correct a match, select a\nfruitlet and"
-        " type the number that it wrongly has in the other photo."
+        "A fruitlet has the same number on both visits. To correct a match, select a\nfruitlet and"
+        " type the number that it wrongly has on the other visit."
     )
     DATA_ACTIONS = frozenset({"king", "undo", "match", "answer", "finish", "strike"})
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -66,6 +68,7 @@ class ClusterScreen(Page):
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
         Binding("x", "strike", "Strike", show=False, tooltip="It is not a fruitlet"),
         Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
+        Binding("w", "whole", "Whole", show=False, tooltip="Whole photos, or close-ups"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
         Binding("tab", "next_pane", "Next tab", show=False, tooltip="Visits and changes"),
         Binding("pageup", "scroll(-1)", "Scroll", show=False, tooltip="Scroll the changes up"),
@@ -86,9 +89,11 @@ class ClusterScreen(Page):
         self._capture: EntryId | date | None = day
         self._history = ClusterHistory()
         self._table = FruitletTable("fruitlets")
+        self._wants_whole = False
+        """Whether the earlier visit's whole photo takes the place of the strip."""
 
     def body(self) -> ComposeResult:
-        """Yield the two photos and the tabs below them."""
+        """Yield the strip or the earlier photo, this visit's photo, and the tabs below them."""
         with Horizontal(id="photos"):
             for name in ("before", "now"):
                 with titled(Container(id=f"{name}-panel"), ""):
@@ -128,10 +133,6 @@ class ClusterScreen(Page):
         self.query_one("#agreement", PlainText).update(text.format_agreement(history.paired_mm))
         changes = (text.format_correction(each, numbers) for each in reversed(history.corrections))
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
-        shown, day = history.shown, history.earlier and history.earlier.capture.day
-        caption = shown and text.format_caption(shown.capture, numbers[shown.id], len(numbers))
-        self.query_one("#now-panel").border_title = caption or format_day(history.day)
-        self.query_one("#before-panel").border_title = format_day(day) if day else "Visit before"
         if listed.ambiguity is not None:
             self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
         self._draw_photos()
@@ -139,10 +140,39 @@ class ClusterScreen(Page):
     def _draw_photos(self) -> None:
         history, chosen = self._history, self._table.picked_number
         missing = mark_expected(history.shown, history.fruitlets) if history.shown else ()
-        before = sketch_photo(history.earlier, Tone.BUSY, chosen)
-        self.query_one("#before", Picture).draw(before, "There is no earlier photo.")
         now = sketch_photo(history.shown, Tone.GOOD, chosen, missing)
         self.query_one("#now", Picture).draw(now, NO_PHOTO)
+        caption = format_day(history.day)
+        if history.shown is not None:
+            ids = [each.id for each in history.captures]
+            place = ids.index(history.shown.id) + 1
+            caption = text.format_caption(history.shown.capture, place, len(ids))
+        before = sketch_photo(history.earlier, Tone.BUSY, chosen)
+        picture, panel = self.query_one("#before", Picture), self.query_one("#before-panel")
+        if history.comparison and picture.can_show_strip and not self._wants_whole:
+            strip = StripSketch(history.comparison, chosen, before)
+            self.add_class("-strip")
+            picture.draw(strip, NO_EARLIER_PHOTO)
+            set_titles(panel, strip.title, f"{strip.units}. W shows the whole photo")
+            # The photo beside the strip is too narrow for its caption in one line.
+            set_titles(self.query_one("#now-panel"), *caption.split(", ", 1))
+        else:
+            self.remove_class("-strip")
+            picture.draw(before, NO_EARLIER_PHOTO)
+            earlier = history.earlier
+            set_titles(panel, format_day(earlier.capture.day) if earlier else "Visit before")
+            set_titles(self.query_one("#now-panel"), caption)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer to put the strip away only in a terminal that can show it."""
+        if action == "whole" and not self.appearance.image_style.has_pixels:
+            return False
+        return super().check_action(action, parameters)
+
+    def action_whole(self) -> None:
+        """Switch between the strip and the earlier visit's whole photo."""
+        self._wants_whole = not self._wants_whole
+        self._draw_photos()
 
     def action_browse(self, by: int) -> None:
         """Show the previous or next photo, or a visit that has none."""
@@ -186,6 +216,11 @@ class ClusterScreen(Page):
     def on_picture_picked(self, event: Picture.Picked) -> None:
         """Select the fruitlet whose ring was clicked."""
         self._table.pick(self._history.fruitlets.numbers.get(event.ref))
+        self._draw_photos()
+
+    def on_picture_card_picked(self, event: Picture.CardPicked) -> None:
+        """Select the fruitlet whose card was clicked."""
+        self._table.pick(event.number)
         self._draw_photos()
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:

@@ -38,4 +38,4 @@ class MonitorScreen(FullScreen):
         bar.show(place, latest.block, latest.day, latest.simulated, latest.free_bytes)
         bar.show_progress(latest)
         self.query_one(BandPanel).show(band, format_tally(latest.fruitlets))
-        self.query_one(ScanPanel).show(latest, band, frame, None)
+        self.query_one(ScanPanel).show(latest, band, frame)

@@ -24,11 +24,13 @@ from fieldcam.session.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import MENU_BINDING
 from fieldcam.tui.screens.base import Page
+from fieldcam.tui.screens.cluster_screen import NO_PHOTO
 from fieldcam.tui.text.walk import Band, build_end_band
-from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar, titled
+from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, TopBar, set_titles, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import ScanState
 
 SYMBOLS = {
@@ -109,7 +111,7 @@ class RouteScreen(Page):
             yield titled(grid, "Clusters, with sized/all fruitlets")
             with Vertical(id="preview"):
                 yield titled(FruitletTable("fruitlets"), "Fruitlets")
-                with titled(Container(), "Photo"):
+                with titled(Container(id="photo-panel"), "Photo"):
                     yield create_picture(self.appearance, "photo")
         yield titled(Table("visits"), "Visits")
         yield PlainText(id="message")
@@ -158,7 +160,7 @@ class RouteScreen(Page):
         return self._tags.get(self.query_one(Grid).cursor_coordinate)
 
     def on_data_table_cell_highlighted(self, event: DataTable.CellHighlighted) -> None:
-        """Load the selected cluster's last photo and list, if there is room for them."""
+        """Load the selected cluster's last visit, if there is room for them."""
         if self.state is not None and self._selected is not None and self.has_class("-wide"):
             load = partial(load_history, self.state, self._selected, None)
             self.load_in_background(load, self._show_cluster, group="cluster")
@@ -170,8 +172,17 @@ class RouteScreen(Page):
         )
         table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
         table.show(history.fruitlets)
-        sketch = sketch_photo(history.shown, Tone.GOOD)
-        self.query_one(Picture).draw(sketch, "This cluster has no photo yet.")
+        photo = sketch_photo(history.shown, Tone.GOOD)
+        picture, panel = self.query_one(Picture), self.query_one("#photo-panel")
+        if history.comparison is not None and picture.can_show_strip:
+            strip = StripSketch(history.comparison, fallback=photo)
+            self.add_class("-strip")
+            picture.draw(strip, NO_PHOTO)
+            set_titles(panel, f"Tag {history.tag_id}, {strip.title}", strip.units)
+        else:
+            self.remove_class("-strip")
+            picture.draw(photo, NO_PHOTO)
+            set_titles(panel, "Photo")
 
     def on_data_table_cell_selected(self, event: DataTable.CellSelected) -> None:
         """Go to the cluster that was clicked while selected."""

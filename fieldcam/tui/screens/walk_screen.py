@@ -10,6 +10,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
+from fieldcam.dataset.best_views import Comparison, load_comparison
 from fieldcam.dataset.history import load_last_photo
 from fieldcam.session.actions import captures, fruitlets, navigation, scans
 from fieldcam.session.actions.fruitlets import Pick
@@ -33,10 +34,11 @@ from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import build_band, format_tally, get_answer_labels, has_question
+from fieldcam.tui.text.walk import Band, build_band, format_tally, get_answer_labels, has_question
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
+from fieldcam.tui.widgets.strip import load_tiles
 from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import CameraState
@@ -92,7 +94,7 @@ class WalkScreen(RoutePage):
             bind_to_menu("Previous fruitlet", "choose(-1)", "Previous fruitlet"),
             bind_to_menu("Next fruitlet", "choose(1)", "Next fruitlet"),
         ),
-        Binding("escape", "choose(0)", "Deselect", show=False),
+        Binding("escape", "back", "Deselect", show=False),
     ]
 
     def __init__(self, walk: Walk, play: Callable[[Tune, str], None], ask: Listener) -> None:
@@ -103,6 +105,12 @@ class WalkScreen(RoutePage):
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
+        self._comparison: Comparison | None = None
+        """The best views that were loaded last, possibly of an earlier state."""
+        self._compared: object = None
+        """What the last request for best views depended on."""
+        self._wants_live = False
+        """Whether the operator has put this scan's strip away."""
         self._heard: object = None
         self._heard_s = -math.inf
         self._expiry_s = math.inf
@@ -134,6 +142,8 @@ class WalkScreen(RoutePage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is not None and self.state.tag_id != state.tag_id:
             self.query_one(ScanPanel).table.pick(None)
+        if self.state is not None and self.state.fruitlets.used != state.fruitlets.used:
+            self._wants_live = False
         if self.state is not None and self.state.camera is CameraState.LOST is not state.camera:
             self._heard = None  # A second loss must be heard too.
         super().show(state)
@@ -175,13 +185,48 @@ class WalkScreen(RoutePage):
         self._loaded_for, self._last = state, last
         self._redraw()
 
+    @property
+    def comparison(self) -> Comparison | None:
+        """The best views of the current scan, or None if they are not loaded or were put away."""
+        found, state = self._comparison, self.state
+        if found is None or state is None or not found.pairs or self._wants_live:
+            return None
+        is_current = found.tag_id == state.tag_id and found.listed.used == state.fruitlets.used
+        return found if is_current else None
+
+    def _request_comparison(self, state: WalkState) -> None:
+        """Load the best views in the background, unless that was done for this list."""
+        wanted = state.season, state.tag_id, state.day
+        tag_id = state.tag_id
+        if tag_id is None or not state.fruitlets.used or wanted == self._compared:
+            return
+
+        def load() -> Comparison:
+            comparison = load_comparison(state.season, tag_id, state.day, state.fruitlets)
+            load_tiles(comparison)  # If the picture read the photos, live frames would wait.
+            return comparison
+
+        self._compared = wanted
+        self.load_in_background(load, self._set_comparison, group="strip")
+
+    def _set_comparison(self, comparison: Comparison) -> None:
+        self._comparison = comparison
+        self._redraw()
+
+    def _show_scan(self, state: WalkState, band: Band) -> None:
+        panel, comparison = self.query_one(ScanPanel), None
+        if band.is_result and panel.can_show_strip:
+            self._request_comparison(state)
+            comparison = self.comparison
+        panel.show(state, band, self._frame, self.last, comparison)
+
     def _redraw(self) -> None:
         """Show the state with the latest frame, and play the band's sound if that is new."""
         if (state := self.state) is None or not self.children:
             return
         band = build_band(state, self._frame.cue if self._frame else None, self._unsaved)
         self.query_one(BandPanel).show(band, format_tally(state.fruitlets, self.size.width >= 100))
-        self.query_one(ScanPanel).show(state, band, self._frame, self.last)
+        self._show_scan(state, band)
         is_asking = has_question(state)
         labels = get_answer_labels(state.fruitlets if is_asking else FruitletList())
         offered = is_asking, labels, state.shown is None, _has_photos(state)
@@ -315,11 +360,17 @@ class WalkScreen(RoutePage):
         self.walk.do(navigation.go_to_next_tree)
 
     def action_choose(self, by: int) -> None:
-        """Select the previous or next fruitlet, or for 0 none."""
-        table = self.query_one(ScanPanel).table
-        table.choose(by) if by else table.pick(None)
+        """Select the previous or next fruitlet."""
+        self.query_one(ScanPanel).table.choose(by)
         self._is_repeat("choose")  # The next answer is about the new selection.
         self._redraw()
+
+    def action_back(self) -> None:
+        """Deselect the fruitlet or, if none is selected, put the strip away or bring it back."""
+        panel = self.query_one(ScanPanel)
+        if panel.table.picked is None:
+            self._wants_live = panel.has_class("-strip")
+        self._pick(None)
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
         """Select the fruitlet whose row was clicked."""
@@ -331,6 +382,10 @@ class WalkScreen(RoutePage):
         if self.state is not None:
             self._pick(self.state.fruitlets.numbers.get(event.ref))
 
+    def on_picture_card_picked(self, event: Picture.CardPicked) -> None:
+        """Select the fruitlet whose card was clicked."""
+        self._pick(event.number)
+
     def _pick(self, number: int | None) -> None:
         table = self.query_one(ScanPanel).table
         table.pick(None if table.picked_number == number else number)
@@ -338,15 +393,18 @@ class WalkScreen(RoutePage):
         self._redraw()
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
-        """Measure the fruit that was clicked in today's photo."""
-        if self.state is not None and self.state.shown and self.state.shown.id == event.capture:
+        """Measure the fruit that was clicked in one of today's photos."""
+        if (state := self.state) is None or state.shown is None:
+            return
+        if event.capture in (state.shown.id, *state.fruitlets.used):
             self.show_notice(Notice("Measuring …"))
             self.walk.measure_at(event.capture, event.point_px)
 
     def action_zoom(self) -> None:
-        """Open the Photo screen on today's last photo, or else on the last visit's."""
-        shown = (self.state.shown if self.state else None) or self.last
-        open_photo(self, shown, self.query_one(ScanPanel).table.picked_number)
+        """Open the Photo screen on today's photo, or else on the last visit's."""
+        panel = self.query_one(ScanPanel)
+        today = panel.choose_photo(self.state, self.comparison) if self.state else None
+        open_photo(self, today or self.last, panel.table.picked_number)
 
     def action_note(self) -> None:
         """Ask for a note on the photo or visit."""

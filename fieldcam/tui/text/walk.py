@@ -10,7 +10,13 @@ from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Action, Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity, FruitletList, NextStep
+from fieldcam.types.scans import (
+    FIRST_VISIT_VIEWS,
+    Ambiguity,
+    FruitletList,
+    ListedFruitlet,
+    NextStep,
+)
 from fieldcam.types.state import AnalysisState, CameraState
 
 AMBIGUITIES = {
@@ -37,6 +43,8 @@ class Band:
     """What the picture shows in large letters."""
     tune: Tune | None = None
     speech: str = ""
+    is_result: bool = False
+    """Whether the scan needs no more views, so that the operator can check its fruitlets."""
 
 
 def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
@@ -49,9 +57,8 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
     if state.tag_id is None and shown is None:
         return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
     if has_question(state):
-        return Band(
-            Tone.ASK, "? CONFIRM", (text := format_question(listed)), "", Tune.QUESTION, text
-        )
+        text = format_question(listed)
+        return Band(Tone.ASK, "? CONFIRM", text, "", Tune.QUESTION, text, is_result=True)
     if state.scan_state is ScanState.SKIPPED:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
     # A scan that was left unfinished resumes when the operator comes back.
@@ -70,7 +77,8 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
             f"Too few angles were usable. Is {listed.on_tree} the whole count? Walk on if it is,"
             f" or press {get_key_label('+')}."
         )
-        return Band(Tone.ASK, "? CONFIRM", sentence, "", Tune.QUESTION, "check the count")
+        speech = "check the count"
+        return Band(Tone.ASK, "? CONFIRM", sentence, "", Tune.QUESTION, speech, is_result=True)
     if listed.next_step is NextStep.CONFIRM:
         sentence = "No fruitlet was found. Walk on if the cluster has none."
         return Band(Tone.ASK, "? NO FRUIT", sentence, "", Tune.QUESTION, "no fruit")
@@ -91,6 +99,17 @@ def format_question(listed: FruitletList) -> str:
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
     return f"Is number {asked.number} still on the tree?"
+
+
+def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
+    """Say in a word or two why a row of a list has no growth rate, or return ""."""
+    if row.diameter_mm is not None:
+        if row.is_uncertain:
+            return "match?"
+        return "new" if row.before is None and listed.count_before is not None else ""
+    if not row.is_settled and row.found_as is not None:
+        return f"may be {row.found_as}"
+    return str(row.answer or PRESENCE_LABELS[row.presence])
 
 
 def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
@@ -202,7 +221,7 @@ def _announce_done(state: WalkState) -> Band:
     headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
     if not listed.used:
         return Band(tone, headline, " ".join(parts))
-    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, f"{sized}, done")
+    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, f"{sized}, done", is_result=True)
 
 
 def _format_next(state: WalkState) -> str:

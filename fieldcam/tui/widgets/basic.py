@@ -32,6 +32,12 @@ def titled(widget: Widget, title: str) -> Widget:
     return widget.add_class("panel")
 
 
+def set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
+    """Set a panel's titles unless they are unchanged, because that would repaint its picture."""
+    if (panel.border_title or "", panel.border_subtitle or "") != (title, subtitle):
+        panel.border_title, panel.border_subtitle = title, subtitle
+
+
 class PlainText(Static):
     """A `Static` without markup that is cheap to update with every state.
 

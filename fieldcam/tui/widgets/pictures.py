@@ -1,7 +1,7 @@
 """Widgets that show a sketch: in true pixels, in colored cells, or as a diagram."""
 
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from itertools import count
 from textwrap import wrap
@@ -21,7 +21,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from fieldcam.errors import ImageReadError
-from fieldcam.report.canvas import INK, Canvas, Point
+from fieldcam.report.canvas import INK, Canvas, Point, Rect, Size
 from fieldcam.report.photos import (
     Crop,
     Patch,
@@ -37,6 +37,7 @@ from fieldcam.tui.contrast import Readable
 from fieldcam.tui.pixels import encode_kitty, encode_sixel, erase_kitty
 from fieldcam.tui.terminal import LINK, PROBE
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, Sketch, format_image_error
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import DetectionRef, EntryId, ImageU8
 
 LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
@@ -62,6 +63,8 @@ class Drawn:
     """None if a click beside the rings means nothing."""
     text: str = ""
     """What to say instead of a picture."""
+    cards: Mapping[int, Rect] = field(default_factory=dict)
+    """The area of each fruitlet's card in a strip, by number."""
 
 
 class Picture(Widget):
@@ -78,6 +81,12 @@ class Picture(Widget):
         ref: DetectionRef
 
     @dataclass
+    class CardPicked(Message):
+        """The message that a fruitlet's card in a strip was clicked."""
+
+        number: int
+
+    @dataclass
     class Pointed(Message):
         """The message that a point of a photo was clicked, in order to measure the fruit there."""
 
@@ -86,12 +95,17 @@ class Picture(Widget):
 
     def __init__(self, id: str) -> None:
         super().__init__(id=id)
-        self.sketch: Sketch | None = None
+        self.sketch: Sketch | StripSketch | None = None
         self._drawn, self._placeholder = Drawn(), ""
         self._is_drawing = self._is_outdated = False
         self._cells: Cells = (0, 0)
 
-    def draw(self, sketch: Sketch | None, placeholder: str = "") -> None:
+    @property
+    def can_show_strip(self) -> bool:
+        """Whether it has the true pixels that a strip needs."""
+        return False
+
+    def draw(self, sketch: Sketch | StripSketch | None, placeholder: str = "") -> None:
         """Display a sketch, or for None the placeholder, redrawing only on a change."""
         before = self.sketch and self.sketch.key, self._placeholder
         self.sketch, self._placeholder = sketch, placeholder
@@ -101,6 +115,12 @@ class Picture(Widget):
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Draw a sketch. This runs in a worker thread."""
         raise NotImplementedError
+
+    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
+        """Draw a strip or, without true pixels, its fallback. This runs in a worker thread."""
+        if strip.fallback is None:
+            return Drawn(text=self._placeholder)
+        return self.prepare(strip.fallback, cells)
 
     def present(self, before: Drawn) -> None:
         """Show the new drawing in place of the one `before`."""
@@ -113,9 +133,17 @@ class Picture(Widget):
             self._show(Drawn())
             self._redraw()
 
+    def on_hide(self) -> None:
+        """Forget the size, so that a sketch that comes meanwhile is drawn when it is shown."""
+        self._cells = 0, 0
+
     def on_click(self, event: Click) -> None:
-        """Report the ring or the point that was clicked."""
+        """Report the card, the ring or the point that was clicked."""
         point = (event.x + 0.5) * self.cell_px[0], (event.y + 0.5) * self.cell_px[1]
+        for number, area in self._drawn.cards.items():
+            if area.contains(point):
+                self.post_message(self.CardPicked(number))
+                return
         nearest = min(self._drawn.placed, key=lambda each: each.measure_miss(point), default=None)
         target: DetectionRef | Point | None = None
         # Clicks are known only to the cell.
@@ -151,10 +179,13 @@ class Picture(Widget):
 
     # Without a description, Textual would format the whole result, including its arrays.
     @work(thread=True, group="picture", exit_on_error=False, description="picture")
-    def _draw(self, sketch: Sketch, cells: Cells) -> None:
+    def _draw(self, sketch: Sketch | StripSketch, cells: Cells) -> None:
         drawn = Drawn(text="This picture cannot be shown.")
         try:
-            drawn = self.prepare(sketch, cells)
+            if isinstance(sketch, StripSketch):
+                drawn = self.prepare_strip(sketch, cells)
+            else:
+                drawn = self.prepare(sketch, cells)
         except (OSError, ImageReadError) as error:
             drawn = Drawn(text=format_image_error(error))
         finally:
@@ -278,20 +309,23 @@ class PixelPicture(DiagramPicture):
         self._is_due = False
 
     def on_mount(self) -> None:
-        """Watch for screens that cover this one."""
+        """Watch for screens that cover this one, and for a theme that recolors a strip."""
+        self.app.theme_changed_signal.subscribe(self, lambda _: self._redraw())
         self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
         if (screen := self._appearance.framebuffer) is not None:
             (width, height), (columns, rows) = screen.size_px, self.app.size
             self._true_cell_px = max(width // columns, 1), max(height // rows, 1)
 
+    @property
+    def can_show_strip(self) -> bool:
+        """Whether the link to the terminal is fast enough for pixels."""
+        return not self._is_too_slow
+
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Render and encode the picture with all its marks."""
         if self._is_too_slow:
             return super().prepare(sketch, cells)
-        width_px, line_px = self._true_cell_px
-        size = cells[0] * width_px, cells[1] * line_px
-        if limit_px := self._appearance.max_px:
-            size = min(size[0], limit_px[0]), min(size[1], limit_px[1])
+        size, line_px = self._measure_px(cells), self._true_cell_px[1]
         image, crop = sketch.render(size)
         marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
         canvas = Canvas(image)
@@ -300,13 +334,28 @@ class PixelPicture(DiagramPicture):
         placed = place_labels(marks.rings, crop, size, 1.24 * line_px)
         draw_labels(canvas, placed)
         marks.draw_badge(canvas)
-        image = canvas.to_array()
-        pixels: str | ImageU8 = image
+        return Drawn(pixels=self._encode(canvas.to_array(), cells), placed=placed, crop=crop)
+
+    def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
+        """Render and encode a strip in the theme's colors."""
+        if self._is_too_slow:
+            return super().prepare_strip(strip, cells)
+        line_px = self._true_cell_px[1]
+        image, cards = strip.render(self._measure_px(cells), line_px, self.app.theme_variables)
+        return Drawn(pixels=self._encode(image, cells), cards=cards)
+
+    def _measure_px(self, cells: Cells) -> Size:
+        size = cells[0] * self._true_cell_px[0], cells[1] * self._true_cell_px[1]
+        if limit_px := self._appearance.max_px:
+            return min(size[0], limit_px[0]), min(size[1], limit_px[1])
+        return size
+
+    def _encode(self, image: ImageU8, cells: Cells) -> str | ImageU8:
         if self._is_kitty:
-            pixels = encode_kitty(image, self._image_id, cells)
-        elif self._appearance.framebuffer is None:
-            pixels = encode_sixel(image, self._appearance.sixel_colors)
-        return Drawn(pixels=pixels, placed=placed, crop=crop)
+            return encode_kitty(image, self._image_id, cells)
+        if self._appearance.framebuffer is None:
+            return encode_sixel(image, self._appearance.sixel_colors)
+        return image
 
     def present(self, before: Drawn) -> None:
         """Send the picture, or repaint the cells if there is or was text."""

@@ -2,18 +2,19 @@
 
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import TypeVar
 
 from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
-from textual.widget import Widget
 
+from fieldcam.dataset.best_views import Comparison
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.messages import Previewed
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.text.walk import PRESENCE_LABELS, Band, format_views, has_question
-from fieldcam.tui.widgets.basic import Cell, PlainText, Table, titled
+from fieldcam.tui.text.walk import Band, format_remark, format_views, has_question
+from fieldcam.tui.widgets.basic import Cell, PlainText, Table, set_titles, titled
 from fieldcam.tui.widgets.pictures import create_picture
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
@@ -22,10 +23,12 @@ from fieldcam.tui.widgets.sketch import (
     mark_live,
     sketch_photo,
 )
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 
+_Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
 ARC_CELLS = 21
 RANGE_CELLS, RANGE_MARGIN = 17, 0.4
@@ -83,6 +86,7 @@ class FruitletTable(Table):
 def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     """Return a fruitlet's number, size, uncertainty, growth, bar or remark, and symbol."""
     number, rate = str(row.number), row.rate_mm_per_day
+    remark = format_remark(row, listed)
     if row.diameter_mm is not None:
         sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
         if row.source is SizeSource.CALIPERS:
@@ -96,15 +100,13 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
             cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 0), BAR_CELLS)
             return [*size, f"{rate:+.2f}", ("━" * cells, "$primary"), ("✓", "$success")]
         if row.is_uncertain:
-            return [*size, "", ("match?", "$warning"), ("?", "$warning")]
-        is_new = row.before is None and listed.count_before is not None
-        return [*size, "", ("new" * is_new, "$secondary"), ("✓", "$success")]
-    remark, symbol, style = str(row.answer or PRESENCE_LABELS[row.presence]), "·", "$secondary"
+            return [*size, "", (remark, "$warning"), ("?", "$warning")]
+        return [*size, "", (remark, "$secondary"), ("✓", "$success")]
+    symbol, style = "·", "$secondary"
     if not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
         remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}"
     elif not row.is_settled:
         symbol, style = "?", "$warning"
-        remark = remark if row.found_as is None else f"may be {row.found_as}"
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
@@ -138,7 +140,7 @@ def format_range(cue: Cue | None) -> Content:
 
 
 class ScanPanel(Horizontal):
-    """The live preview or today's photo, beside the fruitlet list and a photo to compare with."""
+    """The live preview, today's photo or the strip, beside the fruitlet list and a photo."""
 
     def __init__(self, appearance: Appearance) -> None:
         super().__init__()
@@ -157,28 +159,58 @@ class ScanPanel(Horizontal):
             with titled(self._side_panel, ""):
                 yield self._side
 
+    @property
+    def can_show_strip(self) -> bool:
+        """Whether the terminal can show a strip."""
+        return self._main.can_show_strip
+
     def show(
-        self, state: WalkState, band: Band, frame: Previewed | None, last: DisplayedCapture | None
+        self,
+        state: WalkState,
+        band: Band,
+        frame: Previewed | None,
+        last: DisplayedCapture | None = None,
+        comparison: Comparison | None = None,
     ) -> None:
-        """Display a scan with the live `frame`, if any, and the photo of its `last` visit."""
-        listed, shown, cue = state.fruitlets, state.shown, frame.cue if frame else None
+        """Display a scan.
+
+        Args:
+            state: The walk.
+            band: The band, whose badge is drawn on the picture.
+            frame: The live frame, if any.
+            last: The photo of the cluster's last visit.
+            comparison: The best views of a scan that needs no more. Their strip is shown until the
+                operator selects a fruitlet or aims again.
+        """
+        listed, cue = state.fruitlets, frame.cue if frame else None
         self.table.show(listed)
         chosen = self.table.picked_number
+        shown = self.choose_photo(state, comparison)
         photo = sketch_photo(
             shown, Tone.GOOD, chosen, mark_expected(shown, listed) if shown else ()
         )
         is_leaving = cue is not None and cue.guide is not Guide.NOTHING
+        later = "Or walk on, and answer later" if has_question(state) else ""
+        set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
+        if comparison is not None and chosen is None and not is_leaving:
+            is_about_fruitlet = has_question(state) and listed.ambiguity is None
+            asked = listed.unsettled[0].number if is_about_fruitlet else None
+            strip = StripSketch(comparison, asked, photo)
+            self.add_class("-strip")
+            self._main.draw(strip)
+            set_titles(self._main_panel, strip.title, later or strip.units)
+            self._side.draw(photo and _add_badge(photo, band))
+            set_titles(self._side_panel, "Last photo")
+            return
+
+        self.remove_class("-strip")
         is_checking = photo and (chosen is not None or has_question(state)) and not is_leaving
-        main: PhotoSketch | LiveSketch | None = photo
+        main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)
         title = "Photo"
         if frame is not None and not is_checking:
-            main, title = LiveSketch(frame, mark_live(frame, state)), "Live"
-        if main is not None and band.badge:
-            main = replace(main, marks=replace(main.marks, badge=(band.badge, band.tone)))
+            main, title = _add_badge(LiveSketch(frame, mark_live(frame, state)), band), "Live"
         self._main.draw(main, "Waiting for the camera.")
-        later = "Or walk on, and answer later" if has_question(state) else ""
-        _set_titles(self._main_panel, title, later)
-        _set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
+        set_titles(self._main_panel, title, later)
         arc = format_arc(cue, listed.next_step)
         is_roomy = self._main.size.width >= 66
         self.query_one("#range", PlainText).update(
@@ -186,15 +218,24 @@ class ScanPanel(Horizontal):
         )
         if last is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
-            _set_titles(self._side_panel, f"Last visit, {format_day(last.capture.day)}")
+            set_titles(self._side_panel, f"Last visit, {format_day(last.capture.day)}")
         elif shown is None or shown.result is not None:
             is_free = title == "Live"
             hint = "A photo will appear here." if is_free else "There is no earlier visit."
             self._side.draw(photo if is_free else None, hint)
-            _set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
+            set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
+
+    def choose_photo(
+        self, state: WalkState, comparison: Comparison | None
+    ) -> DisplayedCapture | None:
+        """Return today's last photo or, if that lacks the selected fruitlet, one that shows it."""
+        chosen = self.table.picked_number
+        if comparison is None or (state.shown and chosen in state.shown.numbers.values()):
+            return state.shown
+        return comparison.find_photo(chosen) or state.shown
 
 
-def _set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
-    """Set a panel's titles unless they are unchanged, because that would repaint its picture."""
-    if (panel.border_title or "", panel.border_subtitle or "") != (title, subtitle):
-        panel.border_title, panel.border_subtitle = title, subtitle
+def _add_badge(sketch: _Badged, band: Band) -> _Badged:
+    if not band.badge:
+        return sketch
+    return replace(sketch, marks=replace(sketch.marks, badge=(band.badge, band.tone)))

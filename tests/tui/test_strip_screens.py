@@ -1,0 +1,237 @@
+"""The strip: which views it shows, and where the screens show it."""
+
+import threading
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from support.factories.clusters import later, ring
+from support.factories.results import made_fruitlet
+from support.factories.states import live_frame, with_step
+from support.requests import ask
+from support.screens import LARGE, SMALL, AppDriver, drive
+from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
+from textual.widgets import Footer
+
+from fieldcam.dataset.best_views import Comparison, load_comparison, rank_view
+from fieldcam.dataset.decoder import load_rectified_region
+from fieldcam.journal.events import Calipered, CalipersFinished, Missing
+from fieldcam.session.state import WalkState
+from fieldcam.tui.appearance import Appearance, ImageStyle
+from fieldcam.tui.terminal import LINK
+from fieldcam.tui.widgets.pictures import Picture
+from fieldcam.tui.widgets.scan import FruitletTable
+from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch
+from fieldcam.tui.widgets.strip import StripSketch, load_tiles
+from fieldcam.types import Answer, ImageU8, Region, SavedCapture
+from fieldcam.types.aiming import Guide
+from fieldcam.types.scans import Ambiguity, NextStep
+
+pytestmark = pytest.mark.integration
+PIXELS = Appearance(ImageStyle.KITTY)
+NUMBERS = [1, 2, 3, 4, 5, 6]
+MISSING = 3
+"""The number of the fruitlet that `without` removes."""
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> Iterator[Revisited]:
+    with revisited(tmp_path) as made:
+        yield made
+
+
+@pytest.fixture
+def done(cluster: Revisited) -> WalkState:
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    return with_step(cluster.state, NextStep.DONE)
+
+
+@pytest.fixture
+def asking(cluster: Revisited) -> WalkState:
+    cluster.photograph(cluster.visit, without(later(ring())), LEAF)
+    return with_step(cluster.state, NextStep.CONFIRM)
+
+
+def compare(state: WalkState) -> Comparison:
+    return load_comparison(state.season, TAG, state.day, state.fruitlets)
+
+
+def list_notes(comparison: Comparison, number: int) -> list[str]:
+    tiles = load_tiles(comparison)
+    return [tiles[each].note for each in comparison.visits if each.row.number == number]
+
+
+def get_sketch(driven: AppDriver, picture: str) -> object:
+    return driven.app.screen.query_one(picture, Picture).sketch
+
+
+def test_best_view_has_a_size_and_is_least_occluded() -> None:
+    whole = replace(made_fruitlet(0, (100.0, 100.0), 9.0), visible_fraction=0.95, score=0.9)
+    occluded = replace(whole, visible_fraction=0.6)
+    faint = replace(whole, score=0.4)
+    unsized = replace(whole, diameter_mm=None, visible_fraction=1.0, score=1.0)
+    assert rank_view(whole) > rank_view(occluded) > rank_view(faint) > rank_view(unsized)
+
+
+def test_each_fruitlet_is_shown_from_a_view_that_has_it(cluster: Revisited) -> None:
+    full = cluster.photograph(cluster.visit, later(ring()), TURNED)
+    cluster.photograph(cluster.visit, without(later(ring())), replace(LEAF, orbit_deg=30), 2)
+    comparison = compare(cluster.state)
+    photo = comparison.find_photo(MISSING)
+    assert photo is not None and photo.id == full
+    for pair in comparison.pairs:
+        assert pair.before and pair.before.view and pair.before.view.photo.id == cluster.first
+    for each in comparison.visits:
+        assert each.view is not None
+        drawn_mm = each.view.outline.minor_px / each.view.px_per_mm
+        assert drawn_mm == pytest.approx(each.row.diameter_mm, rel=0.05)
+
+
+def test_first_visit_has_nothing_to_compare_with(cluster: Revisited) -> None:
+    season = cluster.made.season
+    day = season.captures[cluster.first].day
+    comparison = load_comparison(season, TAG, day, season.load_list(TAG, day))
+    assert comparison.day_before is None and len(comparison.visits) == len(NUMBERS)
+
+
+@pytest.mark.parametrize(("answer", "has_place"), [(Answer.HIDDEN, True), (Answer.FALLEN, False)])
+def test_missing_fruitlet_is_shown_as_it_was(
+    cluster: Revisited, asking: WalkState, answer: Answer, has_place: bool
+) -> None:
+    cluster.made.store.append(Missing(cluster.visit, TAG, number=MISSING, answer=answer))
+    comparison = compare(cluster.state)
+    assert list_notes(comparison, MISSING) == ["", str(answer)]
+    assert (comparison.pairs[MISSING - 1].now.view is not None) is has_place
+    assert comparison.find_photo(MISSING) is None
+
+
+def test_caliper_visit_is_drawn_to_scale_and_hides_no_older_photo(cluster: Revisited) -> None:
+    between = cluster.made.visit(2), TAG
+    sizes = [Calipered(*between, number=n, diameter_mm=9.0) for n in (*NUMBERS, 7)]
+    cluster.made.store.append(*sizes, CalipersFinished(*between))
+    cluster.photograph(cluster.visit, later(ring()), TURNED)
+    comparison = compare(cluster.state)
+    assert list_notes(comparison, 1)[0] == "May 21"
+    by_hand = comparison.pairs[-1].before
+    assert by_hand is not None
+    tile = load_tiles(comparison)[by_hand]
+    assert tile.note == "hand" and tile.image is None
+    assert tile.ring is not None and tile.ring.outline.minor_px / tile.px_per_mm == 9.0
+
+
+def test_lost_photo_spoils_only_its_own_tiles(cluster: Revisited, done: WalkState) -> None:
+    path = done.season.locate_files(done.season.captures[cluster.first]).left
+    path.unlink()
+    assert list_notes(compare(done), 1) == ["file missing", ""]
+    path.write_bytes(b"not an image")
+    assert list_notes(compare(done), 1) == ["unreadable", ""]
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_strip_stays_from_done_until_the_next_aim(done: WalkState, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(with_step(done, NextStep.LEFT), live_frame(Guide.NOTHING, TAG))
+        assert isinstance(get_sketch(driven, "#main"), LiveSketch)
+        for guide in (Guide.SWING, Guide.OTHER_TAG):
+            await driven.send(done, live_frame(Guide.NOTHING, TAG))
+            assert list(driven.get_drawn("#main").cards) == NUMBERS
+            assert len(driven.get_drawn("#side").placed) == len(NUMBERS)
+            await driven.send(live_frame(guide))
+            assert isinstance(get_sketch(driven, "#main"), LiveSketch)
+            assert driven.app.screen.query_one(FruitletTable) in driven.visible
+        await driven.send(live_frame(Guide.NOTHING, TAG))
+        for kind in (LiveSketch, StripSketch):
+            await driven.press("escape")
+            assert isinstance(get_sketch(driven, "#main"), kind)
+        at_night = driven.get_drawn("#main").pixels
+        await driven.press("d")
+        assert driven.get_drawn("#main").pixels not in (None, at_night)
+
+    drive(size, script, PIXELS)
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_question_keeps_the_clicks_and_the_zoom(asking: WalkState, size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        ambiguous = replace(asking.fruitlets, ambiguity=Ambiguity.UNLIKE_LAST_VISIT)
+        for state, framed in ((replace(asking, fruitlets=ambiguous), None), (asking, MISSING)):
+            await driven.send(state)
+            strip = get_sketch(driven, "#main")
+            assert isinstance(strip, StripSketch) and strip.chosen == framed
+        await driven.click_ring("#side", f"{MISSING}?")
+        await driven.click_card("#main", 2)
+        assert driven.app.screen.query_one(FruitletTable).picked_number == 2
+        assert isinstance(get_sketch(driven, "#main"), PhotoSketch)
+        await driven.press("escape", "z")
+        assert driven.title == "Photo"
+
+    (missing,) = asking.fruitlets.unsettled
+    assert asking.shown is not None and missing.expected is not None
+    expected = ask("measure_at", asking.shown.id, missing.expected.center_px)
+    assert drive(size, script, PIXELS).walk.asked == [expected]
+
+
+def test_card_opens_a_photo_that_shows_its_fruitlet(cluster: Revisited) -> None:
+    full = cluster.photograph(cluster.visit, later(ring()), TURNED)
+    cluster.photograph(cluster.visit, without(later(ring())), replace(LEAF, orbit_deg=30), 2)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(with_step(cluster.state, NextStep.DONE))
+        await driven.click_card("#main", MISSING)
+        await driven.click("#main", (1, 1))
+
+    (request,) = drive(LARGE, script, PIXELS).walk.asked
+    assert (request.method, request.arguments[0]) == ("measure_at", full)
+
+
+def test_route_and_cluster_screens_show_the_strip(done: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(done)
+        await driven.press("o")
+        assert list(driven.get_drawn("#photo").cards) == NUMBERS
+        await driven.press("right")
+        assert not driven.get_drawn("#photo").cards
+        await driven.press("left", "v")
+        await driven.resize(SMALL)
+        assert driven.app.screen.query_one(Footer).max_scroll_x == 0
+        table = driven.app.screen.query_one(FruitletTable)
+        await driven.click_card("#before", 4)
+        assert table.picked_number == 4
+        await driven.press("w")
+        await driven.click_ring("#before", "5")
+        assert table.picked_number == 5
+
+    drive(LARGE, script, PIXELS)
+
+
+@pytest.mark.parametrize("look", [Appearance(ImageStyle.BLOCKS), PIXELS], ids=["text", "slow"])
+def test_table_and_diagram_stay_without_pixels(
+    done: WalkState, look: Appearance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(LINK, "is_slow", True)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(done)
+        assert len(driven.get_drawn("#main").placed) == len(NUMBERS)
+        assert driven.app.screen.query_one(FruitletTable) in driven.visible
+
+    drive(SMALL, script, look)
+
+
+def test_no_close_up_is_read_on_the_ui_thread(
+    done: WalkState, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads = set[threading.Thread]()
+
+    def load(files: SavedCapture, region: Region) -> ImageU8:
+        threads.add(threading.current_thread())
+        return load_rectified_region(files, region)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(done)
+        await driven.press("o", "v")
+
+    monkeypatch.setattr("fieldcam.tui.widgets.strip.load_rectified_region", load)
+    drive(LARGE, script, PIXELS)
+    assert threads and threading.current_thread() not in threads
