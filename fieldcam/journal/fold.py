@@ -17,7 +17,7 @@ import math
 from collections import defaultdict
 from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from datetime import date, datetime
+from datetime import date
 from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
@@ -83,11 +83,12 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         if entry.events and isinstance(taken := entry.events[0], events.Captured)
         if taken.visit in days
     }
-    withdrawn = {key: each for key, each in taken_ever.items() if each.facts.last(events.Withdrawn)}
+    withdrawn = {key: each for key, each in taken_ever.items() if each.is_withdrawn}
     captures = {key: each for key, each in taken_ever.items() if key not in withdrawn}
     void = _find_void_entries(live, captures, withdrawn)
     clusters = _fold_clusters(captures.values(), about, days, void)
-    live = [entry for entry in live if entry.id not in void]
+    if void:
+        live = [entry for entry in live if entry.id not in void]
     emptied = _find_emptied_visits(withdrawn.values(), live, catalog)
     starts = [each for each in starts if each.entry.id not in emptied]
     days = {key: day for key, day in days.items() if key not in emptied}
@@ -202,7 +203,21 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         read,
     )
     tag_id = next((each for each in tags if each is not None), None)
-    return Capture(first.entry, first.event, day, tag_id, action, result, facts, recalibrated)
+    moved_by = None
+    if correction and tag_id != first.event.tag_expected:
+        moved_by = facts.select(events.TagCorrected)[-1].entry
+    return Capture(
+        first.entry,
+        first.event,
+        day,
+        tag_id,
+        action,
+        result,
+        facts,
+        recalibrated,
+        is_withdrawn=facts.last(events.Withdrawn) is not None,
+        moved_by=moved_by,
+    )
 
 
 def _find_void_entries(
@@ -216,6 +231,8 @@ def _find_void_entries(
     author also knew that number from a capture that remains.
     """
     void = set(withdrawn)
+    if not void:
+        return void
     for entry in entries:
         first = entry.events[0] if entry.events else None
         if isinstance(first, events.Withdrawn | events.Recalibrated):
@@ -253,14 +270,6 @@ def _find_emptied_visits(
     return emptied - {each.visit for each in catalog.facts.all(events.WalkOpened)}
 
 
-def _get_joining_order(capture: Capture) -> tuple[int, datetime, EntryId]:
-    """Return when a capture joined its scan. A pass that was moved to a tag is its latest."""
-    corrections = capture.facts.select(events.TagCorrected)
-    if corrections and capture.tag_id != capture.taken.tag_expected:
-        return corrections[-1].entry.order
-    return capture.entry.order
-
-
 def _fold_clusters(
     captures: Iterable[Capture],
     about: dict[Hashable, list[Statement[Event]]],
@@ -269,7 +278,8 @@ def _fold_clusters(
 ) -> dict[int, Cluster]:
     """Build the clusters from their captures, and take their scans' statements out of `about`."""
     taken: dict[tuple[int, date], list[Capture]] = defaultdict(list)
-    for capture in sorted(captures, key=_get_joining_order):
+    # A pass that was moved to a tag is that scan's latest.
+    for capture in sorted(captures, key=lambda each: (each.moved_by or each.entry).order):
         if capture.tag_id is not None:
             taken[capture.tag_id, capture.day].append(capture)
     stated: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)

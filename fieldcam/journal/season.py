@@ -160,6 +160,9 @@ class Capture:
     facts: Facts
     correction: events.Recalibrated | None = None
     """The latest correction of its calibration."""
+    is_withdrawn: bool = False
+    moved_by: Entry | None = None
+    """The entry that assigned it to another tag than the expected one, if any did."""
 
     @property
     def id(self) -> EntryId:
