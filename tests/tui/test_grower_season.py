@@ -19,6 +19,7 @@ from textual.events import Paste
 from textual.pilot import Pilot
 from textual.widgets import Input
 
+from fieldcam._util import system
 from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import CameraUnpluggedError, InputError
@@ -244,6 +245,22 @@ def test_caliper_walk_needs_no_camera_and_appears_on_the_start_screen(data: Path
     assert load_stored_progress(data) == (BlockProgress("Hollow", today, route=(("1", 7),)),)
 
 
+def test_camera_is_refused_on_a_system_without_the_drivers(
+    data: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def run(app: FieldcamApp) -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await settled(pilot)
+            monkeypatch.setattr(system, "IS_LINUX", False)
+            await pilot.press("c")
+            await settled(pilot)
+            assert "needs a Linux laptop" in text_of(app) and not app.has_camera
+
+    with open_app(data, FIRST) as app:
+        asyncio.run(run(app))
+
+
+@pytest.mark.skipif(not system.IS_LINUX, reason="only Linux has the camera drivers")
 def test_one_app_goes_from_the_start_screen_to_the_camera_and_back(data: Path) -> None:
     async def run(app: FieldcamApp) -> None:
         async with app.run_test(size=SMALL) as pilot:
