@@ -117,15 +117,10 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
     stated += (events.Struck(*locate_detection(season, ref), row.number) for ref in row.refs)
     said = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
     if not row.refs or any(each.number == row.number for each in said):
-        stated.append(_retract(visit, pick, row))
+        stated.append(events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number))
     visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
     finish_if_done(visit)
     return "Excluded because it is not a fruitlet."
-
-
-def _retract(visit: OpenVisit, pick: Pick, row: ListedFruitlet) -> events.Retracted:
-    """Return the event that cancels what was said about a row on the pick's day."""
-    return events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
 
 
 def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> Outcome:
@@ -189,7 +184,7 @@ def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: List
     season = visit.now.season
     where = visit.get_id_on(pick.day), pick.tag_id
     about: dict[str, Any] = {"number": kept.number, "seen_at": _locate_row(season, kept)}
-    stated: list[events.Event] = [_retract(visit, pick, added)]
+    stated: list[events.Event] = [events.Retracted(*where, number=added.number)]
     if added.diameter_mm is not None:
         size_mm = added.diameter_mm
         stated.append(events.Calipered(*where, **about, diameter_mm=size_mm, overrides=True))
