@@ -207,7 +207,7 @@ class CaptureMachine:
             if self._arc is not None and self._arc.tag_id != tag_id:
                 self._end_pass()
                 self._dismissed, self._arc = self._arc.tag_id, None
-        elif (state := _get_state(route, tag_id)) is not _get_state(self._route, tag_id):
+        elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
             self._has_just_finished = state.is_at_rest
         self._route, self._tag_id, self._listed, self._analyzing = route, tag_id, listed, analyzing
 
@@ -330,7 +330,7 @@ class CaptureMachine:
 
     def _lacks_views(self, tag_id: int) -> bool:
         """Return whether a cluster is due, and has no view that counts or awaits its result."""
-        state = _get_state(self._route, tag_id)
+        state = self._route.get_state(tag_id)
         if not state.is_due or tag_id in self._closed | self._analyzing:
             return False
         return tag_id != self._tag_id or not self._listed.used
@@ -338,7 +338,7 @@ class CaptureMachine:
     def _needs_pass(self, tag_id: int) -> bool:
         if tag_id == self._retaking:
             return True
-        is_settled = _get_state(self._route, tag_id).is_settled or tag_id in self._closed
+        is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
         is_unswung = tag_id == self._false_start and not is_settled
         return (self._lacks_views(tag_id) or is_unswung) and self._passes[tag_id] < MAX_PASSES
 
@@ -370,11 +370,6 @@ class CaptureMachine:
     def _lose_sight(self) -> None:
         self._end_pass()
         self._aim, self._arc, self._is_watching = Aim(), None, False
-
-
-def _get_state(route: WalkRoute, tag_id: int | None) -> ScanState:
-    stop = None if tag_id is None else route.find_stop(tag_id)
-    return ScanState.TODO if stop is None else stop.state
 
 
 def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:

@@ -191,5 +191,4 @@ class WalkState:
     @property
     def scan_state(self) -> ScanState:
         """The state of the current cluster's scan, which is TODO if that is not on the route."""
-        stop = None if self.tag_id is None else self.route.find_stop(self.tag_id)
-        return ScanState.TODO if stop is None else stop.state
+        return self.route.get_state(self.tag_id)

@@ -149,6 +149,11 @@ class WalkRoute:
         """Return the route's entry for a tag's cluster, or None if it is not on the route."""
         return next((stop for stop in self.stops if stop.tag_id == tag_id), None)
 
+    def get_state(self, tag_id: int | None) -> ScanState:
+        """Return the state of a cluster's scan, which is TODO if it is not on the route."""
+        stop = None if tag_id is None else self.find_stop(tag_id)
+        return ScanState.TODO if stop is None else stop.state
+
     def next_tag(self, after: int | None = None) -> int | None:
         """Return the next tag that needs a capture, wrapping around, or None if all are done."""
         tags = [stop.tag_id for stop in self.stops]
