@@ -18,16 +18,23 @@ MAX_TURN_DEG = 45
 
 
 class NextStep(StrEnum):
-    """What a scan needs next. Left and right are as seen from behind the camera."""
+    """What a scan needs next. The directions are as seen from behind the camera."""
 
     LEFT = "left"
     RIGHT = "right"
+    UP = "up"
+    DOWN = "down"
     RETAKE = "retake"
     """The last view was unusable, or there is none yet."""
     CONFIRM = "confirm"
     """More views are unlikely to help, and a person should look."""
     DONE = "done"
     """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
+
+    @property
+    def is_move(self) -> bool:
+        """Whether it asks for a view from another direction."""
+        return self in (NextStep.LEFT, NextStep.RIGHT, NextStep.UP, NextStep.DOWN)
 
 
 class Ambiguity(StrEnum):
@@ -117,7 +124,7 @@ class FruitletList:
     fruitlets: tuple[ListedFruitlet, ...] = ()
     next_step: NextStep = NextStep.RETAKE
     turn_deg: int = 0
-    """How far to move around the cluster, if the next step is left or right."""
+    """How far to move around the cluster from the last view, if the next step is a move."""
     used: tuple[EntryId, ...] = ()
     """Today's views that count, in the order in which they were taken."""
     cluster_mm: tuple[float, float, float] | None = None

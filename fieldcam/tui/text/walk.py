@@ -116,7 +116,7 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
     """Format how many of the fruitlets on the tree have a size, once a view counts."""
     sized = listed.count(Presence.SIZED)
     dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
-    if 0 < sized == listed.on_tree and listed.next_step in (NextStep.LEFT, NextStep.RIGHT):
+    if 0 < sized == listed.on_tree and listed.next_step.is_move:
         return f"{dots}{sized} of {sized} so far"  # Otherwise, the scan would look finished.
     return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
 
@@ -124,7 +124,7 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
     """Format the views that count and, for single photos, how many more are probably needed."""
     taken = len(listed.used)
-    if is_live or listed.next_step not in (NextStep.LEFT, NextStep.RIGHT):
+    if is_live or not listed.next_step.is_move:
         return format_count(taken, "view") if taken else ""
     is_open = any(each.before is None for each in listed.fruitlets)
     needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
@@ -250,7 +250,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
     """Return the band that asks for a scan's first view, a retake or another angle."""
     listed, shown = state.fruitlets, state.shown
     press = " Then press Space." if cue is None else ""
-    if listed.next_step in (NextStep.LEFT, NextStep.RIGHT):
+    if listed.next_step.is_move:
         step, arrow = listed.next_step, "◀" if listed.next_step is NextStep.LEFT else "▶"
         circle = f"Circle the cluster by {listed.turn_deg}°"
         reason = f"{circle} to check for hidden fruit."
