@@ -16,7 +16,7 @@ from sqlite_utils import Database
 from fieldcam.errors import CorruptResultError, FieldcamError
 from fieldcam.io.output import round_optional
 from fieldcam.journal import events
-from fieldcam.journal.season import Capture, Visit
+from fieldcam.journal.season import Block, Capture, Visit
 from fieldcam.store.seasons import StoredSeason, compute_checksum, get_code_version
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import Action, DataKind, DetectionRef
@@ -189,16 +189,24 @@ def update_tables(
     """Bring the tables up to date, for all blocks or `only` the one with this ID.
 
     Only the clusters whose events have changed are tracked and written again. Each is one
-    transaction, so the work can be interrupted, or canceled between two clusters.
+    transaction, so the work can be interrupted, or canceled between two clusters. If the block gets
+    a new entry meanwhile, the work continues from the new season.
     """
     blocks = store.load_catalog().blocks
     store.transact(_prepare, store.database, [block.id for block in blocks])
     done = {row["name"]: row["value"] for row in store.journal.query("SELECT * FROM progress")}
     for block in blocks:
-        versions = list(map(store.journal.get_block_version, block.members))
-        stamp = _hash(block, versions, get_code_version())
-        if only in (None, *block.members) and done.get(block.id) != stamp:
-            _update_block(store, store.load_season(block.id), stamp, is_canceled)
+        if only not in (None, *block.members):
+            continue
+        tried = done.get(block.id)
+        while (stamp := _compute_stamp(store, block)) != tried and not is_canceled():
+            _update_block(store, block, stamp, is_canceled)
+            tried = stamp
+
+
+def _compute_stamp(store: Store, block: Block) -> str:
+    versions = [store.journal.get_block_version(each) for each in block.members]
+    return _hash(block, versions, get_code_version())
 
 
 def _prepare(database: Database, blocks: list[str]) -> None:
@@ -216,10 +224,19 @@ def _prepare(database: Database, blocks: list[str]) -> None:
             database.table(name).delete_where("block_id = ?", [gone])
 
 
-def _update_block(
-    store: Store, season: StoredSeason, stamp: str, is_canceled: Callable[[], bool]
-) -> None:
-    block, is_complete = season.block.id, True
+def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable[[], bool]) -> None:
+    """Write a block's changed rows, unless or until its `stamp` is outdated."""
+    season = store.load_season(listed.id)
+    block = season.block.id
+    is_complete = True
+
+    def write_cluster(tag_id: int | None, rows: Mapping[str, list[Row]]) -> bool:
+        # Another thread or process may have written newer rows since this season was loaded.
+        if _compute_stamp(store, listed) != stamp:
+            return False
+        _replace(store.database, rows, "block_id = ? AND tag IS ?", block, tag_id)
+        return True
+
     sql = "SELECT tag, rows_key FROM lists WHERE block_id = ?"
     written = {row["tag"]: row["rows_key"] for row in store.journal.query(sql, block)}
     captures: dict[int | None, list[Capture]] = {tag: [] for tag in (*written, *season.clusters)}
@@ -230,9 +247,8 @@ def _update_block(
             return
         if written.get(tag_id) != (key := _compute_rows_key(season, tag_id, own)):
             rows, is_readable = _build_cluster_rows(season, tag_id, own, key)
-            store.transact(
-                _replace, store.database, rows, "block_id = ? AND tag IS ?", block, tag_id
-            )
+            if not store.transact(write_cluster, tag_id, rows):
+                return
             is_complete &= is_readable
     # The `captures` table has the acceptances, which would otherwise be most of the corrections.
     accepted = events.Decided("", Action.ACCEPT).describe()
@@ -240,10 +256,12 @@ def _update_block(
     visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
 
     def finish() -> None:
-        _replace(
-            store.database, {"visits": visits, "corrections": corrections}, "block_id = ?", block
-        )
-        store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, stamp * is_complete])
+        if _compute_stamp(store, listed) != stamp:
+            return
+        rows = {"visits": visits, "corrections": corrections}
+        _replace(store.database, rows, "block_id = ?", block)
+        progress = stamp if is_complete else ""
+        store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
 
     store.transact(finish)
 

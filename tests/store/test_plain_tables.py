@@ -73,6 +73,28 @@ def test_only_a_finished_scan_has_fruitlets(walk: StoredWalk) -> None:
     assert len(select(walk.store, SIZES)) == len(before) + 5
 
 
+def test_slow_update_does_not_overwrite_a_newer_one(walk: StoredWalk) -> None:
+    before = select(walk.store, SIZES)
+    capture = walk.take(walk.visit(8), 21).key
+    walk.read(capture, 21)
+    overtaken = []
+    load_season = walk.store.load_season
+
+    def load_and_be_overtaken(block: str) -> StoredSeason:
+        season = load_season(block)
+        patcher.stop()
+        walk.store.append(Decided(capture, Action.ACCEPT))
+        update_tables(walk.store)
+        overtaken.append(dump(walk.store))
+        return season
+
+    patcher = patch.object(walk.store, "load_season", load_and_be_overtaken)
+    patcher.start()
+    update_tables(walk.store)
+    assert [dump(walk.store)] == overtaken
+    assert len(select(walk.store, SIZES)) == len(before) + 5
+
+
 def test_only_changed_clusters_are_tracked_again(walk: StoredWalk) -> None:
     walk.store.append(Sprayed(walk.block, FIRST_DAY, "NAA"))
     walk.store.append(KingChosen(walk.visit(), 12, number=2))
