@@ -11,23 +11,19 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from fieldcam.tracking.fusion import Survey
-from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import Answer, DisparityWindow, Floats, Presence, Sighting
+from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit
+from fieldcam.tracking.visibility import estimate_miss_probability, measure_open_fraction
+from fieldcam.types import Answer, Presence, Sighting
 
 POSITION_SAMPLES = 96
 TOUCHING = 0.8
 """The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
-VISIBLE_FRACTIONS, DETECTION_RATES = (0.15, 0.6), (0.0, 0.9)
-"""A view detects a fruitlet at these rates if these fractions of it are in the open."""
 ALWAYS_MISSED = 0.01
 """The probability that the detector misses a fruitlet in every view, however open."""
 FALL_PER_VISIT = 0.12
 """The prior probability that a fruitlet falls between two visits."""
 MIN_FALLEN_PROBABILITY = 0.65
 """The probability at which a fruitlet has clearly fallen."""
-_SUNFLOWER = np.sqrt(np.linspace(0.02, 0.98, 24)) * np.exp(2.4j * np.arange(24))
-_DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag], axis=1)
-"""(24, 2) points that are spread evenly over the unit disk."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -41,7 +37,7 @@ class Whereabouts:
     diameter_mm: float
 
 
-def estimate_miss_probability(where: Whereabouts, survey: Survey) -> float:
+def estimate_hiding_probability(where: Whereabouts, survey: Survey) -> float:
     """Return the probability that all views of a survey would miss a fruitlet that is there."""
     normal = np.random.default_rng(0).normal(size=(POSITION_SAMPLES, 3))
     centers_mm = where.center_mm + normal @ np.linalg.cholesky(where.covariance_mm2).T
@@ -50,10 +46,7 @@ def estimate_miss_probability(where: Whereabouts, survey: Survey) -> float:
         centers_mm = centers_mm[np.linalg.norm(centers_mm - spot.center_mm, axis=1) > apart_mm]
     if not len(centers_mm):
         return 1.0
-    missed = np.ones(len(centers_mm))
-    for view, pose in survey.poses:
-        visible = _find_open_samples(view, pose.apply(centers_mm), where.diameter_mm).mean(axis=1)
-        missed *= 1 - np.interp(visible, VISIBLE_FRACTIONS, DETECTION_RATES)
+    missed = estimate_miss_probability(survey.poses, centers_mm, where.diameter_mm, 0.0)
     return max(float(missed.mean()), ALWAYS_MISSED)
 
 
@@ -62,38 +55,9 @@ def estimate_open_side(where: Whereabouts, survey: Survey) -> float:
     sides = []
     for view, pose in survey.poses:
         beside_mm = pose.apply(where.center_mm) + np.outer((-1, 1), (where.diameter_mm, 0, 0))
-        left, right = _find_open_samples(view, beside_mm, where.diameter_mm).mean(axis=1)
+        left, right = measure_open_fraction(view, beside_mm, where.diameter_mm, 0.0)
         sides.append(right - left)
     return float(np.mean(sides))
-
-
-def _find_open_samples(view: View, centers_mm: F64, diameter_mm: float) -> F64:
-    """Return (K, S) whether a view sees past sample points of fruitlets at (K, 3) centers.
-
-    A pixel without a disparity counts as distant background. The surroundings of a faint detection
-    do not count as open, because that may be the fruitlet.
-    """
-    result = view.result
-    if result.window is None or (centers_mm[:, 2] <= diameter_mm).any():
-        return np.zeros((len(centers_mm), len(_DISK)))
-    points_mm = np.repeat(centers_mm[:, None], len(_DISK), axis=1)
-    points_mm[..., :2] += _DISK * diameter_mm / 2
-    points_px = result.calibration.project(points_mm)
-    seen_px = _sample_disparity(result.window, points_px)
-    is_open = ~(seen_px > result.calibration.disparity_px(points_mm[..., 2]))
-    reach_px = diameter_mm * result.calibration.px_per_mm(float(centers_mm[:, 2].mean()))
-    for faint_px in result.faint_px:
-        is_open &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
-    return np.asarray(is_open, np.float64)
-
-
-def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
-    """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
-    region = window.region
-    column, row = np.moveaxis(np.rint(positions_px).astype(int) - (region.x0, region.y0), -1, 0)
-    inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
-    found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
-    return np.where(inside, found, np.inf)
 
 
 def update_fall_probability(before: float, miss_probability: float) -> float:

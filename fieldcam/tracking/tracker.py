@@ -32,7 +32,7 @@ from fieldcam.tracking.fusion import (
 )
 from fieldcam.tracking.missing import (
     Whereabouts,
-    estimate_miss_probability,
+    estimate_hiding_probability,
     settle_absences,
     update_fall_probability,
 )
@@ -371,7 +371,7 @@ class _Tracker:
         covariance = pose.rotation @ covariance @ pose.rotation.T + BENT_SD_MM**2 * np.eye(3)
         covariance += pose.compute_error_mm2(center_mm)
         track.where = Whereabouts(pose.apply(center_mm), covariance, track.where.diameter_mm)
-        missed = estimate_miss_probability(track.where, self.survey)
+        missed = estimate_hiding_probability(track.where, self.survey)
         fallen = update_fall_probability(track.fall_probability, missed)
         track.fall_probability = fallen * max(1 - float(match_probability), 0.0)
         track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))

@@ -1,0 +1,79 @@
+"""What each view could see of a place, judging by its depth map.
+
+This one model says whether a detection that the other views lack is a stray, whether a missing
+fruitlet has fallen, and from which side a hidden one may show.
+"""
+
+from collections.abc import Iterable
+
+import numpy as np
+
+from fieldcam.tracking.alignment import Pose
+from fieldcam.tracking.tracks import F64, View
+from fieldcam.types import DisparityWindow, Floats
+
+DETECTION_RATE = 0.87
+"""The probability that a view detects a fruitlet that nothing covers.
+
+On rendered loops, it fell in proportion to the part of the fruitlet that the depth map showed to be
+covered.
+"""
+_SUNFLOWER = np.sqrt(np.linspace(0.02, 0.98, 24)) * np.exp(2.4j * np.arange(24))
+"""(24,) complex points that are spread evenly over the unit disk."""
+
+
+def estimate_miss_probability(
+    poses: Iterable[tuple[View, Pose]], centers_mm: F64, diameter_mm: float, clear_to_mm: float
+) -> F64:
+    """Return the (K,) probability that all of some views would miss a fruitlet at each place.
+
+    Args:
+        poses: The views, each with the transform from the places' frame to its own.
+        centers_mm: The (K, 3) places.
+        diameter_mm: The fruitlet's diameter.
+        clear_to_mm: As for `measure_open_fraction`.
+    """
+    missed = np.ones(len(centers_mm))
+    for view, pose in poses:
+        is_open = measure_open_fraction(view, pose.apply(centers_mm), diameter_mm, clear_to_mm)
+        missed *= 1 - DETECTION_RATE * is_open
+    return missed
+
+
+def measure_open_fraction(
+    view: View, centers_mm: F64, diameter_mm: float, clear_to_mm: float
+) -> F64:
+    """Return the (K,) fraction of a fruitlet at each place to which a view has a clear line.
+
+    A pixel without a disparity counts as distant background. Nothing is open outside the depth map,
+    or near a faint detection, which may be the fruitlet.
+
+    Args:
+        view: Any view. One without a depth map shows nothing to be open.
+        centers_mm: The (K, 3) places in its camera frame.
+        diameter_mm: The fruitlet's diameter.
+        clear_to_mm: How near to the fruitlet's center the line must be clear. With 0, the view
+            shows the place to be empty. With the diameter, it shows whatever is there.
+    """
+    result = view.result
+    camera = result.calibration
+    if result.window is None or (centers_mm[:, 2] <= diameter_mm + clear_to_mm).any():
+        return np.zeros(len(centers_mm))
+    disk = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag, np.zeros(len(_SUNFLOWER))], axis=1)
+    points_mm = centers_mm[:, None] + disk * diameter_mm / 2
+    points_px = camera.project(points_mm)
+    seen_px = _sample_disparity(result.window, points_px)
+    is_open = ~(seen_px > camera.disparity_px(points_mm[..., 2] - clear_to_mm))
+    reach_px = diameter_mm * camera.px_per_mm(float(centers_mm[:, 2].mean()))
+    for faint_px in result.faint_px:
+        is_open &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
+    return np.asarray(is_open.mean(axis=1), np.float64)
+
+
+def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
+    """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
+    region = window.region
+    column, row = np.moveaxis(np.rint(positions_px).astype(int) - (region.x0, region.y0), -1, 0)
+    inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
+    found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
+    return np.where(inside, found, np.inf)
