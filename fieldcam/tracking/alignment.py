@@ -223,12 +223,12 @@ def _extend(
     shared = jacobians @ beam.covariance[:, None]
     spread = shared @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
     spread += second.covariances_mm2[index]
-    precision = np.linalg.inv(spread)
+    precision, determinant = _invert_symmetric(spread)
     squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
-    gains = compute_t_log_density(squared, np.linalg.det(spread), 3) + log_odds
+    gains = compute_t_log_density(squared, determinant, 3) + log_odds
     gains[(beam.partners[:, None] == np.arange(count)[:, None]).any(axis=2)] = -np.inf
     # The last column is the branch without a match.
-    scores = (beam.log_weight[:, None] + np.pad(gains, ((0, 0), (0, 1)))).ravel()
+    scores = np.column_stack([beam.log_weight[:, None] + gains, beam.log_weight]).ravel()
     kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
     kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
     parent, partner = np.divmod(kept, count + 1)
@@ -247,6 +247,16 @@ def _extend(
         beam.log_scale + step[:, 6],
         beam.covariance - kalman @ shared[at],
     )
+
+
+def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
+    """Return the inverses and determinants of (..., 3, 3) matrices, much faster than LAPACK."""
+    (a, b, c), (_, d, e), (_, _, f) = np.moveaxis(matrices, (-2, -1), (0, 1))
+    xx, xy, xz = d * f - e * e, c * e - b * f, b * e - c * d
+    yy, yz, zz = a * f - c * c, b * c - a * e, a * d - b * b
+    determinants = a * xx + b * xy + c * xz
+    adjugates = np.stack([xx, xy, xz, xy, yy, yz, xz, yz, zz], axis=-1).reshape(matrices.shape)
+    return adjugates / determinants[..., None, None], determinants
 
 
 def _compute_jacobians(arms_mm: F64) -> F64:

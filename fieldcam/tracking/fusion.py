@@ -325,8 +325,14 @@ def _add_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> S
 
 def _remove_view(survey: Survey, view: View) -> Survey:
     poses = {other: pose for other, pose in survey.poses if other is not view}
-    kept = ([each for each in spot.detections if each.view is not view] for spot in survey.spots)
-    return Survey(tuple(poses.items()), tuple(_make_spot(each, poses) for each in kept if each))
+    spots = []
+    for spot in survey.spots:
+        rest = [each for each in spot.detections if each.view is not view]
+        if len(rest) == len(spot.detections):
+            spots.append(spot)  # It keeps what it has cached.
+        elif rest:
+            spots.append(_make_spot(rest, poses))
+    return Survey(tuple(poses.items()), tuple(spots))
 
 
 def _make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]) -> Spot:
@@ -336,7 +342,7 @@ def _make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]
     return Spot(tuple(detections), covariance @ weighted, covariance)
 
 
-@lru_cache(maxsize=128)
+@lru_cache(maxsize=256)
 def _place_in_survey(detection: PlacedDetection, pose: Pose) -> tuple[F64, F64]:
     """Return a detection's (3,) center and (3, 3) precision in the survey's frame."""
     center_mm = pose.invert(detection.center_mm)
