@@ -20,7 +20,7 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
-from fieldcam.tracking.fusion import Spot, Survey, compare_appearance, list_sizes_mm
+from fieldcam.tracking.surveys import Spot, Survey, compare_appearance, list_sizes_mm
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import Sighting, TagPose
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from fieldcam.tracking.fusion import Survey
+from fieldcam.tracking.surveys import Survey
 from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_open_fraction
 from fieldcam.types import Answer, Presence, Sighting

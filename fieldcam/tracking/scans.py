@@ -12,8 +12,9 @@ from itertools import takewhile
 import numpy as np
 
 from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth, is_uncertain_match
-from fieldcam.tracking.fusion import Survey, list_distinct
+from fieldcam.tracking.fusion import list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
+from fieldcam.tracking.surveys import Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import Ellipse, Presence, Sighting, SizeSource

@@ -22,19 +22,19 @@ from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
 from fieldcam.tracking.association import BENT_SD_MM, Prediction, is_same_cluster, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
-from fieldcam.tracking.fusion import (
-    TYPICAL_DIAMETER_MM,
-    Spot,
-    Survey,
-    apply_numbers,
-    fuse_views,
-    remove_struck,
-)
+from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
     Whereabouts,
     estimate_hiding_probability,
     settle_absences,
     update_fall_probability,
+)
+from fieldcam.tracking.surveys import (
+    TYPICAL_DIAMETER_MM,
+    Spot,
+    Survey,
+    apply_numbers,
+    remove_struck,
 )
 from fieldcam.tracking.tracks import (
     F64,

@@ -1,0 +1,304 @@
+"""A survey: the objects that one visit's views show, in 3D, and which are the tagged cluster's.
+
+`fusion.py` makes a survey from the views. The operator's strikes and numbers are applied here.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, lru_cache
+from itertools import product
+from statistics import median
+from typing import Protocol
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from fieldcam.tracking.alignment import (
+    Pose,
+)
+from fieldcam.tracking.membership import Cues, weigh_membership
+from fieldcam.tracking.tracks import F64, Sized, StoredNumber, View, combine_views
+from fieldcam.types import (
+    Detection,
+    DetectionRef,
+    Flag,
+    Sighting,
+    TagPose,
+)
+
+SURFACE_FRACTION = 0.7
+"""Half of a sphere's visible surface lies more than this fraction of its radius before its center.
+"""
+TYPICAL_DIAMETER_MM = 8.0
+"""The diameter that is assumed in placing a fruitlet that has no size."""
+SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.5, 1.3), (1.0, 2.0), (1.5, 20.0)
+"""The position errors of a detection across and along its line of sight."""
+SIZE_SPREAD_MM = 4.0
+"""The width of the range of sizes that unrelated fruitlets have."""
+MIN_SIZE_SD_MM = 0.2
+APPEARANCE_WEIGHT, NEUTRAL_COSINE = 6.0, 0.1
+"""The log odds per unit of cosine similarity, and the similarity that says nothing.
+
+On rendered tuning clusters the slope was 8 to 12. It is lowered because it rests on renders.
+"""
+
+
+class Described(Protocol):
+    """Anything that stands for one fruitlet and may know what it looks like."""
+
+    @property
+    def appearance(self) -> F64 | None:
+        """The (C,) features of the detector's backbone, or None if they are unknown."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class PlacedDetection:
+    """A detection, placed in that view's camera frame."""
+
+    view: View
+    fruitlet: Detection
+    center_mm: F64
+    covariance_mm2: F64
+
+    @property
+    def ref(self) -> DetectionRef:
+        """The reference to the fruitlet in its result."""
+        return DetectionRef(self.view.id, self.fruitlet.id)
+
+    @property
+    def appearance(self) -> F64 | None:
+        """The backbone's (C,) features, or None if the result has none."""
+        packed = self.fruitlet.appearance
+        return np.frombuffer(packed, "<f2").astype(np.float64) if packed else None
+
+
+@dataclass(frozen=True, eq=False)
+class Spot:
+    """The detections of one object in a visit's views, with its (3,) center in the survey."""
+
+    detections: tuple[PlacedDetection, ...]
+    center_mm: F64
+    covariance_mm2: F64
+
+    @cached_property
+    def refs(self) -> tuple[DetectionRef, ...]:
+        """The references to its detections."""
+        return tuple(each.ref for each in self.detections)
+
+    @cached_property
+    def sighting(self) -> Sighting:
+        """Its size from all views."""
+        return combine_views(each.fruitlet for each in self.detections)
+
+    @cached_property
+    def appearance(self) -> F64 | None:
+        """The mean of its detections' (C,) features, or None if they have none."""
+        known = [each.appearance for each in self.detections if each.appearance is not None]
+        return np.mean(known, axis=0) if known else None
+
+    @property
+    def is_manual(self) -> bool:
+        """Whether the operator pointed at it."""
+        return any(Flag.MANUAL in each.fruitlet.flags for each in self.detections)
+
+    @property
+    def is_fruit(self) -> bool:
+        """Whether a view or the operator is sure of it, or two views saw it faintly."""
+        found = [each.fruitlet for each in self.detections]
+        is_clear = any(each.cluster is not None or each.in_target for each in found)
+        return self.is_manual or is_clear or sum(each.diameter_mm is not None for each in found) > 1
+
+
+@dataclass(frozen=True, eq=False)
+class Survey:
+    """The spots that one visit's usable views show."""
+
+    poses: tuple[tuple[View, Pose], ...] = ()
+    """Each usable view as it was taken, with the transform from the survey's frame to its own."""
+    spots: tuple[Spot, ...] = ()
+    has_misfit: bool = False
+    """Whether a view was left out because it shows the tag beside other fruit."""
+
+    @cached_property
+    def tag(self) -> TagPose | None:
+        """The tag with its mean pose in the survey's frame, because the card swings."""
+        read = [
+            (tag, pose) for view, pose in self.poses if (tag := view.result.tag) and tag.rotation
+        ]
+        if not read:
+            return None
+        centers_mm = [pose.invert(np.array(tag.translation_mm)) for tag, pose in read]
+        turns = Rotation.from_matrix(
+            [pose.rotation.T @ np.array(tag.rotation) for tag, pose in read]
+        )
+        x, y, z = np.mean(centers_mm, axis=0).tolist()
+        rows = tuple((a, b, c) for a, b, c in turns.mean().as_matrix().tolist())
+        return replace(read[0][0], translation_mm=(x, y, z), rotation=rows)
+
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the operator chose the cluster in one of the views."""
+        return any(view.cluster is not None for view, _ in self.poses)
+
+    @property
+    def membership(self) -> dict[Spot, float]:
+        """The probability that each spot that is fruit is the cluster's, by this visit alone."""
+        return self._weighed[0]
+
+    @property
+    def chosen(self) -> list[Spot]:
+        """The spots of the cluster that the tag, the aim and the operator point to."""
+        return self._weighed[1]
+
+    def complete(self, core: Collection[Spot]) -> list[Spot]:
+        """Return the likeliest cluster that some spots are part of."""
+        return self._weigh(core)[1]
+
+    @cached_property
+    def _weighed(self) -> tuple[dict[Spot, float], list[Spot]]:
+        corrected = (view for view, _ in reversed(self.poses) if view.cluster is not None)
+        refs = next(({DetectionRef(v.id, each.id) for each in v.target} for v in corrected), set())
+        return self._weigh([spot for spot in self.spots if refs.intersection(spot.refs)])
+
+    def _weigh(self, core: Collection[Spot]) -> tuple[dict[Spot, float], list[Spot]]:
+        if not (fruit := [spot for spot in self.spots if spot.is_fruit or spot in core]):
+            return {}, []
+        cameras_mm, sights = [], []
+        for view, pose in self.poses:
+            camera = view.result.calibration
+            ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
+            cameras_mm.append(pose.invert(np.zeros(3)))
+            sights.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
+        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
+        found = weigh_membership(
+            np.array([each.center_mm for each in fruit]),
+            median(each.sighting.diameter_mm or TYPICAL_DIAMETER_MM for each in fruit),
+            Cues(tag_mm, np.array(cameras_mm), np.array(sights)),
+            np.array([each in core for each in fruit]),
+        )
+        # A fruit that the operator pointed at is a member, but says nothing about the others.
+        manual = [spot for spot in fruit if spot.is_manual]
+        members = [
+            s for s, is_in in zip(fruit, found.is_member, strict=True) if is_in or s in manual
+        ]
+        probabilities = dict(zip(fruit, found.probabilities.tolist(), strict=True))
+        return probabilities | dict.fromkeys(manual, 1.0), members
+
+
+def make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]) -> Spot:
+    """Return the spot of some detections, at their weighted mean in the survey's frame."""
+    placed = [_place_in_survey(each, poses[each.view]) for each in detections]
+    covariance = np.linalg.inv(np.sum([precision for _, precision in placed], axis=0))
+    weighted = np.sum([precision @ center_mm for center_mm, precision in placed], axis=0)
+    return Spot(tuple(detections), covariance @ weighted, covariance)
+
+
+@lru_cache(maxsize=256)
+def _place_in_survey(detection: PlacedDetection, pose: Pose) -> tuple[F64, F64]:
+    """Return a detection's (3,) center and (3, 3) precision in the survey's frame."""
+    center_mm = pose.invert(detection.center_mm)
+    covariance = detection.covariance_mm2 + pose.compute_error_mm2(center_mm)
+    precision = np.linalg.inv(pose.rotation.T @ covariance @ pose.rotation)
+    return center_mm, np.asarray(precision, np.float64)
+
+
+def remove_struck(survey: Survey, stored: Collection[DetectionRef]) -> Survey:
+    """Return a survey without the objects that the operator struck out in any view.
+
+    A strike leaves the stored numbers of the other rows. If one of those, or the operator's own
+    outline, is in the same spot, then a duplicate was struck, and only that is removed.
+    """
+    spots = []
+    for spot in survey.spots:
+        rest = [each for each in spot.detections if each.fruitlet.id not in each.view.struck_out]
+        if len(rest) == len(spot.detections):
+            spots.append(spot)
+        elif any(each.ref in stored or Flag.MANUAL in each.fruitlet.flags for each in rest):
+            spots.append(make_spot(rest, dict(survey.poses)))
+    if spots == list(survey.spots):
+        return survey  # It keeps what it has cached.
+    return replace(survey, spots=tuple(spots))
+
+
+def apply_numbers(
+    survey: Survey, stored: Mapping[DetectionRef, StoredNumber]
+) -> tuple[Survey, dict[Spot, StoredNumber]]:
+    """Return a survey in which spots with one stored number are joined, and each spot's number.
+
+    A spot whose detections differ takes the operator's number, or else the most frequent one. Two
+    spots that one view shows side by side are never joined, and the second gets no number.
+    """
+    spots, numbered = list(survey.spots), dict[int, tuple[Spot, StoredNumber]]()
+    claims = {}
+    for spot in spots:
+        if counts := Counter(stored[ref] for ref in spot.refs if ref in stored):
+            claims[spot] = max(counts, key=lambda each: (each.is_confirmed, counts[each]))
+    for spot in sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs))):
+        first, number = numbered.setdefault(claims[spot].value, (spot, claims[spot]))
+        if {ref.view for ref in first.refs}.isdisjoint(ref.view for ref in spot.refs):
+            joined = replace(first, detections=first.detections + spot.detections)
+            spots[spots.index(first)], numbered[number.value] = joined, (joined, number)
+            spots.remove(spot)
+    is_same = len(spots) == len(survey.spots)
+    return survey if is_same else replace(survey, spots=tuple(spots)), dict(numbered.values())
+
+
+def locate_detections(view: View) -> list[PlacedDetection]:
+    """Place a view's detections in 3D. One without depth is put at the depth of the target.
+
+    Those that were struck out are included, so that the same object is recognized in other views.
+    """
+    camera, tag = view.result.calibration, view.result.tag
+    ranges_mm = [each.range_mm for each in view.target if each.range_mm is not None]
+    usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
+    found = []
+    for each in view.result.fruitlets:
+        if (range_mm := each.range_mm or usual_mm) is None:
+            continue
+        radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
+        center_mm = camera.back_project(np.array(each.center_px), depth_mm)
+        sds_mm = SIZED_SD_MM if each.diameter_mm else UNSIZED_SD_MM
+        across_mm, along_mm = sds_mm if each.range_mm else NO_DEPTH_SD_MM
+        sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
+        covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
+        found.append(PlacedDetection(view, each, np.asarray(center_mm, np.float64), covariance))
+    return found
+
+
+def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
+    """Return (N,) diameters, with NaN if unknown, and the (N,) standard deviations to match by."""
+    diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
+    return diameters_mm, np.array(
+        [max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64
+    )
+
+
+def compare_appearance(
+    first: Sequence[Described],
+    first_cluster: Sequence[Described],
+    second: Sequence[Described],
+    second_cluster: Sequence[Described],
+) -> F64:
+    """Return the (N, M) log odds of a match by appearance, which are 0 where that is unknown.
+
+    Light and viewpoint change all fruitlets alike, so each is described by how it differs from the
+    average of its cluster.
+    """
+    log_odds = np.zeros((len(first), len(second)))
+    one, other = _find_traits(first, first_cluster), _find_traits(second, second_cluster)
+    for (row, a), (column, b) in product(one.items(), other.items()):
+        log_odds[row, column] = APPEARANCE_WEIGHT * (a @ b - NEUTRAL_COSINE)
+    return log_odds
+
+
+def _find_traits(items: Sequence[Described], cluster: Sequence[Described]) -> dict[int, F64]:
+    """Return by index the unit vector from a cluster's mean features to each item's."""
+    known = [each.appearance for each in cluster if each.appearance is not None]
+    if len(known) < 2:
+        return {}
+    mean = np.mean(known, axis=0)
+    offsets = {k: e.appearance - mean for k, e in enumerate(items) if e.appearance is not None}
+    return {k: offset / np.linalg.norm(offset) for k, offset in offsets.items() if offset.any()}
