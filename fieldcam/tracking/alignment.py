@@ -49,6 +49,8 @@ class PointSet:
     covariances_mm2: F64
     """(N, 3, 3)"""
     tag: TagPose | None
+    focus_mm: F64 | None = None
+    """The (3,) place of the cluster among its neighbors. By default, it is the middle of all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,8 +141,10 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
             density of unrelated points per cubic millimeter. Minus infinity forbids a match.
         motion: The prior on the pose.
     """
-    weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
-    origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
+    origin_mm = first.focus_mm
+    if origin_mm is None:
+        weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
+        origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
     beam = _make_priors(first, second, origin_mm, motion)
     for index in np.argsort(-log_odds.max(axis=0), kind="stable"):
         beam = _extend(beam, first, origin_mm, second, index, log_odds[:, index])
@@ -172,7 +176,9 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
         centers_mm, sd_mm = arms_mm + other.translation_mm, motion.swing_sd_mm
     else:
         arms_mm, sd_mm = np.zeros((len(weights), 3)), NO_TAG_SD_MM
-        seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
+        seen_mm = second.focus_mm
+        if seen_mm is None:
+            seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
         centers_mm = arms_mm + seen_mm
     variances = np.tile([0, 0, 0, sd_mm, sd_mm, sd_mm, motion.log_scale_sd], (len(sds), 1)) ** 2
     variances[:, :3] = sds[:, None] ** 2

@@ -13,6 +13,7 @@ from functools import lru_cache
 import numpy as np
 from scipy.spatial.transform import Rotation
 
+from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import (
     IDENTITY,
     UNMATCHED,
@@ -33,7 +34,7 @@ from fieldcam.tracking.surveys import (
     locate_detections,
     make_spot,
 )
-from fieldcam.tracking.tracks import View
+from fieldcam.tracking.tracks import F64, View
 from fieldcam.types import (
     Flag,
     Status,
@@ -43,19 +44,22 @@ from fieldcam.types.results import HARMLESS_FLAWS
 
 RANGE_SLACK = 1.35
 """The factor by which a usable view may be nearer or farther than the working range."""
-SWAY_MM = 2.0
-"""The movement of a fruitlet relative to the others between two views, along each axis."""
-BETWEEN_VIEWS = Motion((0, 30, 60), 0.3, 0.9, 0.25, 6.0)
+SWAY_MM, SWAY_RAD = 0.7, 0.06
+"""The movement of a fruitlet relative to the cluster between two views, along each axis.
+
+A spur sways as a whole, so the fruit of other spurs moves more, in proportion to its distance.
+"""
+BETWEEN_VIEWS = Motion((0, 30, 60, 90), 0.3, 0.9, 0.25, 6.0)
 SEEN_AGAIN = 0.75
-"""The probability that a view shows a fruitlet that another view showed."""
+"""The probability that a view shows a fruitlet that all others showed."""
 NEW_PER_MM3 = 6e-6
 """The density of the fruitlets that a further view reveals."""
-MIN_FIT_LOG_ODDS = 6.0
-"""The evidence that a view without a tag needs. No other cluster reached it in 160 trials."""
+WRONG_SIZES = 0.05
+"""The fraction of sizes that are far off, mostly because a partly hidden fruitlet looks small."""
+MIN_FIT_LOG_ODDS = 4.0
+"""The fit that a view without a tag needs. Under 1% of other clusters' views reached it."""
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
-MIN_FUSED_PROBABILITY = 0.7
-"""A detection whose best explanation is less probable is left out rather than misplaced."""
 ON_SIGHT_MM, MAX_DEPTH_ERROR_MM, SAME_WIDTH = 3.0, 70.0, 0.15
 """A detection with a wrong depth is this near its fruitlet across and along its line of sight, and
 its width in the image is right to this fraction.
@@ -115,11 +119,13 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
 
 
 def _fuse(views: Sequence[View]) -> Survey:
-    found, survey = {view: locate_detections(view) for view in _sort_from_center(views)}, Survey()
-    for view, detections in found.items():
-        survey = _add_view(survey, view, detections)
-    for view, detections in found.items() if len(found) > 2 else ():
-        survey = _add_view(_remove_view(survey, view), view, detections)
+    ordered = _sort_from_center(views)
+    survey = Survey()
+    for view in ordered:
+        survey = _add_view(survey, view)
+    if len(ordered) > 2:
+        for view in ordered:
+            survey = _add_view(_remove_view(survey, view), view)
     return _center_frame(Survey(survey.poses, _repair_depths(survey.spots, dict(survey.poses))))
 
 
@@ -141,29 +147,36 @@ def _sort_from_center(views: Sequence[View]) -> list[View]:
     return sorted(views, key=rank)
 
 
-def _add_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> Survey:
+def _add_view(survey: Survey, view: View) -> Survey:
     """Return a survey with one more view, or unchanged if the view shows another cluster."""
+    found = locate_detections(view)
     is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
     if not survey.spots:
         poses = {**dict(survey.poses), view: _align_tags(survey.tag, view.result.tag)}
         first = tuple(make_spot([each], poses) for each in found)
         return Survey(tuple(poses.items()), first) if is_identified else survey
-    matching = _match_view(survey, view, found)
-    clear = sum(each.fruitlet.cluster is not None for each in found)
-    comparable = min(clear, sum(spot.is_fruit for spot in survey.spots))
-    fit = matching.log_evidence + comparable * math.log(1 - SEEN_AGAIN)
-    if (fit < 0 and comparable >= MIN_COMPARABLE) if is_identified else fit < MIN_FIT_LOG_ODDS:
-        return survey
-    spots, poses = list(survey.spots), {**dict(survey.poses), view: matching.pose}
-    for detection, partner, chances in zip(
-        found, matching.partners, matching.probabilities.T, strict=True
-    ):
-        probability = 1 - chances.sum() if partner == UNMATCHED else chances[partner]
-        if probability < MIN_FUSED_PROBABILITY and Flag.MANUAL not in detection.fruitlet.flags:
-            continue
+    matching = _match_view(survey, view)
+    comparable = min(sum(each.support >= 1 for each in side) for side in (found, survey.spots))
+    # Each fruitlet more doubles the chance of a fit by coincidence.
+    fit = matching.log_evidence - comparable * math.log(2)
+    if is_identified:
+        is_taken = fit >= 0 or comparable < MIN_COMPARABLE
+    else:
+        is_taken = fit >= MIN_FIT_LOG_ODDS
+    return _add_matches(survey, view, matching) if is_taken else survey
+
+
+def _add_matches(survey: Survey, view: View, matching: Matching) -> Survey:
+    """Add a view's detections, leaving out any that might be put with the wrong fruitlet."""
+    spots = list(survey.spots)
+    poses = {**dict(survey.poses), view: matching.pose}
+    for column, detection in enumerate(locate_detections(view)):
+        partner = matching.partners[column]
         if partner == UNMATCHED:
             spots.append(make_spot([detection], poses))
-        else:
+            continue
+        is_certain = matching.probabilities[partner, column] >= MIN_MATCH_CONFIDENCE
+        if is_certain or Flag.MANUAL in detection.fruitlet.flags:
             spots[partner] = make_spot([*spots[partner].detections, detection], poses)
     return Survey(tuple(poses.items()), tuple(spots))
 
@@ -196,27 +209,53 @@ def _center_frame(survey: Survey) -> Survey:
     return Survey(tuple(poses), tuple(spots))
 
 
-def _match_view(survey: Survey, view: View, found: Sequence[PlacedDetection]) -> Matching:
+def _match_view(survey: Survey, view: View) -> Matching:
     """Match a view's detections to a survey's spots, by arrangement, size and look."""
     spots = survey.spots
+    found = locate_detections(view)
+    centers_mm = np.array([spot.center_mm for spot in spots])
+    focuses_mm = [pose.invert(at) for v, pose in survey.poses if (at := _find_focus(v)) is not None]
+    focus_mm = np.median(focuses_mm, axis=0)
+    sway_mm2 = SWAY_MM**2 + SWAY_RAD**2 * ((centers_mm - focus_mm) ** 2).sum(axis=1)
     known = PointSet(
-        np.array([spot.center_mm for spot in spots]),
-        np.array([spot.covariance_mm2 for spot in spots]) + SWAY_MM**2 * np.eye(3),
+        centers_mm,
+        np.array([spot.covariance_mm2 for spot in spots]) + sway_mm2[:, None, None] * np.eye(3),
         survey.tag,
+        focus_mm,
     )
     seen = PointSet(
         np.reshape([each.center_mm for each in found], (-1, 3)),
         np.reshape([each.covariance_mm2 for each in found], (-1, 3, 3)),
         view.result.tag,
+        _find_focus(view),
     )
     before, before_sd = list_sizes_mm([spot.sighting for spot in spots])
     now, now_sd = list_sizes_mm([each.fruitlet for each in found])
     variance = np.add.outer(before_sd**2, now_sd**2)
     by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
-    log_odds = np.nan_to_num(by_size + math.log(SIZE_SPREAD_MM))
-    log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / NEW_PER_MM3)
+    log_odds = np.nan_to_num(np.log(np.exp(by_size) * SIZE_SPREAD_MM + WRONG_SIZES))
+    # A spot that few views showed is hard to see or is no fruit, so it attracts matches less.
+    support = np.array([spot.support for spot in spots])
+    seen_again = SEEN_AGAIN * 2 * support / (support + len(survey.poses))
+    log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
     log_odds += compare_appearance(spots, spots, found, found)
     return match_points(known, seen, log_odds, BETWEEN_VIEWS)
+
+
+@lru_cache(maxsize=64)
+def _find_focus(view: View) -> F64 | None:
+    """Return the (3,) place of the cluster in a view's frame, or None if it shows no fruit."""
+    found = locate_detections(view)
+    if own_mm := [each.center_mm for each in found if each.fruitlet.in_target]:
+        return np.asarray(np.mean(own_mm, axis=0))
+    if not found:
+        return None
+    # Without a tag, the cluster is where the camera points, at the range of the fruit there.
+    camera = view.result.calibration
+    middle_px = np.array(camera.size_px) / 2
+    central = sorted(found, key=lambda each: math.dist(each.fruitlet.center_px, middle_px))[:3]
+    range_mm = np.array(np.median([each.center_mm[2] for each in central]))
+    return np.asarray(camera.back_project(middle_px, range_mm), np.float64)
 
 
 def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[Spot, ...]:

@@ -33,8 +33,10 @@ SURFACE_FRACTION = 0.7
 """
 TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
-SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.5, 1.3), (1.0, 2.0), (1.5, 20.0)
+SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
 """The position errors of a detection across and along its line of sight."""
+FAINT_SUPPORT = 0.2
+"""The worth of a detection that is too faint or lacks the depth to join a cluster in its view."""
 SIZE_SPREAD_MM = 4.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
@@ -68,6 +70,12 @@ class PlacedDetection:
         return DetectionRef(self.view.id, self.fruitlet.id)
 
     @property
+    def support(self) -> float:
+        """The worth of this detection as evidence of a fruitlet, which is 1 for a clear one."""
+        is_clear = self.fruitlet.cluster is not None or self.fruitlet.in_target
+        return 1.0 if is_clear else FAINT_SUPPORT
+
+    @property
     def appearance(self) -> F64 | None:
         """The backbone's (C,) features, or None if the result has none."""
         packed = self.fruitlet.appearance
@@ -97,6 +105,11 @@ class Spot:
         """The mean of its detections' (C,) features, or None if they have none."""
         known = [each.appearance for each in self.detections if each.appearance is not None]
         return np.mean(known, axis=0) if known else None
+
+    @cached_property
+    def support(self) -> float:
+        """The worth of its detections, in clear detections."""
+        return sum(each.support for each in self.detections)
 
     @property
     def is_manual(self) -> bool:
@@ -245,13 +258,14 @@ def apply_numbers(
     return survey if is_same else replace(survey, spots=tuple(spots)), dict(numbered.values())
 
 
-def locate_detections(view: View) -> list[PlacedDetection]:
+@lru_cache(maxsize=64)
+def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
     """Place a view's detections in 3D. One without depth is put at the depth of the target.
 
     Those that were struck out are included, so that the same object is recognized in other views.
     """
     camera, tag = view.result.calibration, view.result.tag
-    ranges_mm = [each.range_mm for each in view.target if each.range_mm is not None]
+    ranges_mm = [each.range_mm for each in view.target or view.fruitlets if each.range_mm]
     usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
     found = []
     for each in view.result.fruitlets:
@@ -265,7 +279,7 @@ def locate_detections(view: View) -> list[PlacedDetection]:
         sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
         covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
         found.append(PlacedDetection(view, each, np.asarray(center_mm, np.float64), covariance))
-    return found
+    return tuple(found)
 
 
 def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
