@@ -26,7 +26,7 @@ from fieldcam.tracking.alignment import (
 )
 from fieldcam.tracking.surveys import (
     SIZE_SPREAD_MM,
-    PlacedDetection,
+    TOUCHING,
     Spot,
     Survey,
     compare_appearance,
@@ -60,10 +60,12 @@ MIN_FIT_LOG_ODDS = 4.0
 """The fit that a view without a tag needs. Under 1% of other clusters' views reached it."""
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
-ON_SIGHT_MM, MAX_DEPTH_ERROR_MM, SAME_WIDTH = 3.0, 70.0, 0.15
-"""A detection with a wrong depth is this near its fruitlet across and along its line of sight, and
-its width in the image is right to this fraction.
-"""
+DEPTH_ERROR_SD_MM, GROSS_DEPTH_ERROR_SD_MM = 7.0, 25.0
+"""The error of a depth that is wrong. The width in the image must confirm a gross one."""
+SAME_WIDTH = 0.15
+"""The fraction by which a fruitlet's width in two views may differ."""
+MAX_DUPLICATE_SD = 2.8
+"""Spots that are nearer, in standard deviations, are joined if no view shows both."""
 
 
 def is_sound(view: View) -> bool:
@@ -126,7 +128,7 @@ def _fuse(views: Sequence[View]) -> Survey:
     if len(ordered) > 2:
         for view in ordered:
             survey = _add_view(_remove_view(survey, view), view)
-    return _center_frame(Survey(survey.poses, _repair_depths(survey.spots, dict(survey.poses))))
+    return _center_frame(Survey(survey.poses, _join_duplicates(survey)))
 
 
 def _sort_from_center(views: Sequence[View]) -> list[View]:
@@ -258,38 +260,61 @@ def _find_focus(view: View) -> F64 | None:
     return np.asarray(camera.back_project(middle_px, range_mm), np.float64)
 
 
-def _repair_depths(spots: Sequence[Spot], poses: Mapping[View, Pose]) -> tuple[Spot, ...]:
-    """Merge each lone detection into a spot of other views that lies on its line of sight.
+def _join_duplicates(survey: Survey) -> tuple[Spot, ...]:
+    """Merge each spot into a stronger one that may be the same fruitlet, and that no view shares.
 
     Stereo matching sometimes gives a fruitlet the depth of the leaf beside it, which would split
-    its track. Its size is off by the same factor as its depth, and is dropped.
+    its track. If that is far off, the size is wrong by the same factor, and is dropped.
     """
-    repaired = list(spots)
-    for lone in spots:
-        if len(lone.detections) > 1 or lone not in repaired or lone.is_manual:
+    poses = dict(survey.poses)
+    kept: list[Spot] = []
+    for spot in sorted(survey.spots, key=lambda each: -each.support):
+        views = {each.view for each in spot.detections}
+        others = (each for each in kept if views.isdisjoint(d.view for d in each.detections))
+        gaps_sd = {each: _measure_gap_sd(spot, each, poses) for each in others}
+        best = min(gaps_sd, key=gaps_sd.__getitem__, default=None)
+        if best is None or gaps_sd[best] > MAX_DUPLICATE_SD or spot.is_manual:
+            kept.append(spot)
             continue
-        (seen,) = lone.detections
-        others = (
-            each for each in repaired if all(d.view is not seen.view for d in each.detections)
-        )
-        misses_mm = {each: _measure_miss_mm(seen, each, poses[seen.view]) for each in others}
-        best = min(misses_mm, key=misses_mm.__getitem__, default=None)
-        if best is not None and misses_mm[best] < ON_SIGHT_MM:
-            unsized = replace(seen, fruitlet=replace(seen.fruitlet, diameter_mm=None, sd_mm=None))
-            repaired[repaired.index(best)] = replace(best, detections=(*best.detections, unsized))
-            repaired.remove(lone)
-    return tuple(repaired)
+        joining = spot.detections
+        if math.dist(spot.center_mm, best.center_mm) > 2 * DEPTH_ERROR_SD_MM:
+            joining = tuple(
+                replace(each, fruitlet=replace(each.fruitlet, diameter_mm=None, sd_mm=None))
+                for each in joining
+            )
+        kept[kept.index(best)] = replace(best, detections=best.detections + joining)
+    return tuple(kept)
 
 
-def _measure_miss_mm(seen: PlacedDetection, spot: Spot, pose: Pose) -> float:
-    """Return a spot's distance from a detection's line of sight, or infinity if they differ."""
-    center_mm = pose.apply(spot.center_mm)
-    ratio = float(center_mm[2] / seen.center_mm[2])
-    own_mm, other_mm = seen.fruitlet.diameter_mm, spot.sighting.diameter_mm
-    is_other_size = own_mm and other_mm and abs(ratio * own_mm / other_mm - 1) > SAME_WIDTH
-    if is_other_size or abs(center_mm[2] - seen.center_mm[2]) > MAX_DEPTH_ERROR_MM:
-        return math.inf
-    return math.dist(ratio * seen.center_mm, center_mm)
+def _measure_gap_sd(weak: Spot, strong: Spot, poses: Mapping[View, Pose]) -> float:
+    """Return the distance between two spots in standard deviations, allowing for wrong depths.
+
+    Only the depth of a spot that one view shows can be wrong. Spots that overlap have no gap.
+    """
+    gap_mm = weak.center_mm - strong.center_mm
+    if np.linalg.norm(gap_mm) < TOUCHING * (weak.diameter_mm + strong.diameter_mm) / 2:
+        return 0.0
+    covariance = weak.covariance_mm2 + strong.covariance_mm2 + SWAY_MM**2 * np.eye(3)
+    if len(strong.detections) == 1:
+        covariance += DEPTH_ERROR_SD_MM**2 * _project_on_sight(strong, poses)
+    if len(weak.detections) == 1:
+        (seen,) = weak.detections
+        ratio = 1.0
+        if seen.fruitlet.diameter_mm and strong.sighting.diameter_mm:
+            scale = poses[seen.view].apply(strong.center_mm)[2] / seen.center_mm[2]
+            ratio = scale * seen.fruitlet.diameter_mm / strong.sighting.diameter_mm
+        if ratio > 1 + SAME_WIDTH:
+            return math.inf  # A leaf can make a fruitlet look smaller, but not larger.
+        sd_mm = GROSS_DEPTH_ERROR_SD_MM if ratio > 1 - SAME_WIDTH else DEPTH_ERROR_SD_MM
+        covariance += sd_mm**2 * _project_on_sight(weak, poses)
+    return math.sqrt(gap_mm @ np.linalg.solve(covariance, gap_mm))
+
+
+def _project_on_sight(spot: Spot, poses: Mapping[View, Pose]) -> F64:
+    """Return the (3, 3) projection on the line of sight of a spot's first detection."""
+    seen = spot.detections[0]
+    sight_mm = seen.center_mm @ poses[seen.view].rotation
+    return np.asarray(np.outer(sight_mm, sight_mm) / (sight_mm @ sight_mm))
 
 
 def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:

@@ -10,14 +10,12 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from fieldcam.tracking.surveys import Survey
+from fieldcam.tracking.surveys import TOUCHING, Survey
 from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_open_fraction
 from fieldcam.types import Answer, Presence, Sighting
 
 POSITION_SAMPLES = 96
-TOUCHING = 0.8
-"""The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
 ALWAYS_MISSED = 0.01
 """The probability that the detector misses a fruitlet in every view, however open."""
 FALL_PER_VISIT = 0.12

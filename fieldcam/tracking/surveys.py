@@ -33,6 +33,8 @@ SURFACE_FRACTION = 0.7
 """
 TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
+TOUCHING = 0.8
+"""The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
 SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
 """The position errors of a detection across and along its line of sight."""
 FAINT_SUPPORT = 0.2
@@ -99,6 +101,11 @@ class Spot:
     def sighting(self) -> Sighting:
         """Its size from all views."""
         return combine_views(each.fruitlet for each in self.detections)
+
+    @property
+    def diameter_mm(self) -> float:
+        """Its size, or a typical one. This is for geometry, and is never reported."""
+        return self.sighting.diameter_mm or TYPICAL_DIAMETER_MM
 
     @cached_property
     def appearance(self) -> F64 | None:
@@ -187,7 +194,7 @@ class Survey:
         tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
         found = weigh_membership(
             np.array([each.center_mm for each in fruit]),
-            median(each.sighting.diameter_mm or TYPICAL_DIAMETER_MM for each in fruit),
+            median(each.diameter_mm for each in fruit),
             Cues(tag_mm, np.array(cameras_mm), np.array(sights)),
             np.array([each in core for each in fruit]),
         )

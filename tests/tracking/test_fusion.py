@@ -181,3 +181,19 @@ def test_two_clusters_under_one_tag_keep_the_first_that_is_seen_twice(
     listed = list_fruitlets(track_fruitlets([made_visit(0, *views)]), FIRST_DAY)
     assert ("".join(listed.used), listed.ambiguity) == (used, Ambiguity.MIXED_VIEWS)
     assert listed.conclude().next_step is NextStep.CONFIRM
+
+
+@pytest.mark.parametrize(("nearer_mm", "shrunk"), [(5.0, 0.6), (12.0, 0.7)])
+def test_partly_hidden_fruitlet_with_a_wrong_depth_gets_no_second_row(
+    nearer_mm: float, shrunk: float
+) -> None:
+    hidden, *others = FRONT.result.fruitlets
+    assert hidden.range_mm and hidden.diameter_mm
+    wrong = replace(
+        hidden, range_mm=hidden.range_mm - nearer_mm, diameter_mm=shrunk * hidden.diameter_mm
+    )
+    front = replace(FRONT, result=replace(FRONT.result, fruitlets=(wrong, *others)))
+    tracks = track(made_visit(0, front, *made_scan(0, ring(), -30, 30).views))
+    assert sorted(list_track_ids(tracks)) == [(k, k, k) for k in range(6)]
+    sizes_mm = {each.refs[0].detection: each.visits[FIRST_DAY].camera_mm for each in tracks}
+    assert sizes_mm[hidden.id] == pytest.approx(hidden.diameter_mm)
