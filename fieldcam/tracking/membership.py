@@ -2,7 +2,8 @@
 
 Fruitlets hang in groups, one to a spur. Every way to divide them into the tagged cluster and its
 neighbors is weighed by how compact the groups are, and by how near the tagged one is to the tag and
-to the point that the camera circled. No direction is special: the tag may hang on any side.
+to the point that the camera circled. No direction is special: the tag may hang on any side. A spot
+may also be a stray, such as a round leaf, which is likelier the more views should have seen it.
 
 A set of fruitlets is written as an integer whose bits are its members.
 """
@@ -32,7 +33,8 @@ UNAIMED = 0.2
 AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
 """The errors of the aim which all views share, and which each one adds."""
 OPEN_RANGE_MM = 1000.0
-KNOWN_LOG_ODDS = 100.0
+STRAY_PER_MM3 = 3e-5
+"""The density of fruitlets in a typical part of a cluster, to which a stray's odds refer."""
 NONE_LOG_ODDS = -3.0
 """The odds that no view shows any fruitlet of the tagged cluster."""
 
@@ -85,7 +87,7 @@ class Membership:
 
 
 def weigh_membership(
-    centers_mm: F64, diameter_mm: float, cues: Cues, is_known: npt.NDArray[np.bool_]
+    centers_mm: F64, diameter_mm: float, cues: Cues, log_odds: F64, stray_log_odds: F64
 ) -> Membership:
     """Weigh every division of some fruitlets into the tagged cluster and its neighbors.
 
@@ -93,12 +95,13 @@ def weigh_membership(
         centers_mm: The (N, 3) centers of at least one fruitlet.
         diameter_mm: Their typical diameter.
         cues: Where the tagged cluster should be.
-        is_known: (N,) Which of them are the cluster's wherever they are.
+        log_odds: (N,) The evidence, apart from its position, that each is the cluster's.
+        stray_log_odds: (N,) The evidence, apart from its position, that each is no fruitlet.
     """
-    log_odds = KNOWN_LOG_ODDS * is_known
     variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
     alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
-    chosen = np.argsort(-(alone + log_odds), kind="stable")[:MAX_CANDIDATES]
+    promise = alone + log_odds - np.logaddexp(0, stray_log_odds)
+    chosen = np.argsort(-promise, kind="stable")[:MAX_CANDIDATES]
     members = _list_members(len(chosen))[1:]
     counts, points_mm = members.sum(axis=1), centers_mm[chosen]
     means_mm = members @ points_mm / counts[:, None]
@@ -113,8 +116,10 @@ def weigh_membership(
     as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / counts)
     as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[chosen])
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
+    # A single spot is a stray, or all that the views show of a neighbor.
+    as_single = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen]) + NEIGHBORS_PER_MM3
     # The sets are in order, so the reverse order has the complement of each.
-    others = _sum_divisions(as_neighbor)[::-1]
+    others = _sum_divisions(as_neighbor, as_single)[::-1]
     log_weights = as_tagged + np.log(others.clip(min=np.finfo(float).tiny))
     weights = np.exp(log_weights - log_weights.max())
     probabilities, is_member = np.zeros(len(centers_mm)), np.zeros(len(centers_mm), np.bool_)
@@ -122,16 +127,24 @@ def weigh_membership(
     # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
     with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
     is_member[chosen] = with_best @ members > max(with_best.sum(), weights[0]) / 2
-    return Membership(probabilities.clip(max=1), is_member | is_known)
+    return Membership(probabilities.clip(max=1), is_member)
 
 
-def _sum_divisions(as_group: F64) -> F64:
-    """Return for each set the sum, over its divisions into groups, of their weights' product."""
-    part, rest = _list_splits(len(as_group).bit_length() - 1)
+def _sum_divisions(as_group: F64, as_single: F64) -> F64:
+    """Return for each set the sum, over its divisions, of the product of their parts' weights.
+
+    Args:
+        as_group: (2^N,) The weight of each set as one group.
+        as_single: (N,) The weight of each member outside any group.
+    """
+    part, rest = _list_splits(len(as_single))
     total = into_k = np.eye(1, len(as_group))[0]
     for _ in range(MAX_NEIGHBORS):
         into_k = np.bincount(part | rest, as_group[part] * into_k[rest], len(as_group))
         total = total + into_k
+    for k, weight in enumerate(as_single):
+        by_bit = total.reshape(-1, 2, 2**k)  # This is a view, whose middle axis is bit k.
+        by_bit[:, 1] += weight * by_bit[:, 0]
     return np.asarray(total, np.float64)
 
 

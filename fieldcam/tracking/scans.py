@@ -220,7 +220,7 @@ def _has_uncertainty(
     return any(
         math.dist(spot.center_mm, center_mm) < REACH_MM
         for spot in survey.spots
-        if not spot.is_fruit and listed.isdisjoint(spot.refs)
+        if spot.support < 1 and listed.isdisjoint(spot.refs)
     )
 
 

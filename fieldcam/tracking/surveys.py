@@ -16,10 +16,12 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.alignment import (
+    MANUAL_LOG_ODDS,
     Pose,
 )
 from fieldcam.tracking.membership import Cues, weigh_membership
 from fieldcam.tracking.tracks import F64, Sized, StoredNumber, View, combine_views
+from fieldcam.tracking.visibility import estimate_miss_probability
 from fieldcam.types import (
     Detection,
     DetectionRef,
@@ -39,6 +41,12 @@ SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
 """The position errors of a detection across and along its line of sight."""
 FAINT_SUPPORT = 0.2
 """The worth of a detection that is too faint or lacks the depth to join a cluster in its view."""
+STRAY_LOG_ODDS, LOG_ODDS_PER_SUPPORT = 5.0, 11.0
+"""The odds that a spot is a stray before its detections count, and what a clear one takes off.
+
+One clear detection is then outweighed by three views that had an open line to the spot and found
+nothing. On rendered loops, that separated nearly all strays from well-hidden fruitlets.
+"""
 SIZE_SPREAD_MM = 4.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
@@ -123,13 +131,6 @@ class Spot:
         """Whether the operator pointed at it."""
         return any(Flag.MANUAL in each.fruitlet.flags for each in self.detections)
 
-    @property
-    def is_fruit(self) -> bool:
-        """Whether a view or the operator is sure of it, or two views saw it faintly."""
-        found = [each.fruitlet for each in self.detections]
-        is_clear = any(each.cluster is not None or each.in_target for each in found)
-        return self.is_manual or is_clear or sum(each.diameter_mm is not None for each in found) > 1
-
 
 @dataclass(frozen=True, eq=False)
 class Survey:
@@ -164,7 +165,7 @@ class Survey:
 
     @property
     def membership(self) -> dict[Spot, float]:
-        """The probability that each spot that is fruit is the cluster's, by this visit alone."""
+        """The probability that each spot is a fruitlet of the cluster, by this visit alone."""
         return self._weighed[0]
 
     @property
@@ -172,9 +173,26 @@ class Survey:
         """The spots of the cluster that the tag, the aim and the operator point to."""
         return self._weighed[1]
 
-    def complete(self, core: Collection[Spot]) -> list[Spot]:
-        """Return the likeliest cluster that some spots are part of."""
-        return self._weigh(core)[1]
+    def complete(self, core: Collection[Spot], log_odds: float = 0.0) -> list[Spot]:
+        """Return the likeliest cluster that some spots are part of.
+
+        `log_odds` is what else is known about whether any other spot is the cluster's.
+        """
+        return self._weigh(core, log_odds)[1]
+
+    @cached_property
+    def _stray_log_odds(self) -> F64:
+        """The (N,) odds that each spot is no fruitlet, by the views that show it and miss it."""
+        log_odds = []
+        for spot in self.spots:
+            showing = {each.view for each in spot.detections}
+            missing = ((view, pose) for view, pose in self.poses if view not in showing)
+            size_mm = spot.diameter_mm
+            (missed,) = estimate_miss_probability(
+                missing, spot.center_mm[None], size_mm, 0.75 * size_mm
+            )
+            log_odds.append(STRAY_LOG_ODDS - LOG_ODDS_PER_SUPPORT * spot.support - math.log(missed))
+        return np.array(log_odds)
 
     @cached_property
     def _weighed(self) -> tuple[dict[Spot, float], list[Spot]]:
@@ -182,8 +200,10 @@ class Survey:
         refs = next(({DetectionRef(v.id, each.id) for each in v.target} for v in corrected), set())
         return self._weigh([spot for spot in self.spots if refs.intersection(spot.refs)])
 
-    def _weigh(self, core: Collection[Spot]) -> tuple[dict[Spot, float], list[Spot]]:
-        if not (fruit := [spot for spot in self.spots if spot.is_fruit or spot in core]):
+    def _weigh(
+        self, core: Collection[Spot], log_odds: float = 0.0
+    ) -> tuple[dict[Spot, float], list[Spot]]:
+        if not (spots := self.spots):
             return {}, []
         cameras_mm, sights = [], []
         for view, pose in self.poses:
@@ -193,18 +213,21 @@ class Survey:
             sights.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
         tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
         found = weigh_membership(
-            np.array([each.center_mm for each in fruit]),
-            median(each.diameter_mm for each in fruit),
+            np.array([each.center_mm for each in spots]),
+            median(each.diameter_mm for each in spots),
             Cues(tag_mm, np.array(cameras_mm), np.array(sights)),
-            np.array([each in core for each in fruit]),
+            np.array([MANUAL_LOG_ODDS if each in core else log_odds for each in spots]),
+            self._stray_log_odds,
         )
-        # A fruit that the operator pointed at is a member, but says nothing about the others.
-        manual = [spot for spot in fruit if spot.is_manual]
-        members = [
-            s for s, is_in in zip(fruit, found.is_member, strict=True) if is_in or s in manual
-        ]
-        probabilities = dict(zip(fruit, found.probabilities.tolist(), strict=True))
-        return probabilities | dict.fromkeys(manual, 1.0), members
+        probabilities = dict(zip(spots, found.probabilities.tolist(), strict=True))
+        members = []
+        for spot, is_member in zip(spots, found.is_member, strict=True):
+            # A fruit that the operator pointed at is a member, but says nothing about the others.
+            if spot.is_manual:
+                probabilities[spot] = 1.0
+            if is_member or spot.is_manual or spot in core:
+                members.append(spot)
+        return probabilities, members
 
 
 def make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]) -> Spot:

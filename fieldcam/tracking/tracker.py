@@ -56,6 +56,8 @@ UNCERTAIN_FALL = 0.5
 """The highest probability of a fall while the cluster may have been matched wrongly."""
 MAX_VISIT_LOG_ODDS = 5.0
 """The most that one visit can say about whether a fruitlet is the cluster's."""
+OVERLOOKED_LOG_ODDS = -0.17
+"""The evidence, per view of the last visit, against a new fruitlet that all of them overlooked."""
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 SAME_SIZE_FRACTION = 0.2
@@ -251,12 +253,19 @@ class _Tracker:
 
     def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
         """Extend the tracks by today's survey, and return whether it fits the earlier ones."""
-        survey, located = self.survey, [track for track in self.tracks if track.where]
-        matched, fits = (
-            self._follow(located, day, *self.placed) if located and self.placed else ([], True)
-        )
+        survey = self.survey
+        located = [track for track in self.tracks if track.where]
+        matched: list[Spot] = []
+        fits = True
+        overlooked = 0.0
+        if located and self.placed:
+            since, last = self.placed
+            matched, fits = self._follow(located, day, since, last)
+            overlooked = OVERLOOKED_LOG_ODDS * len(last.poses)
         core = [*matched, *self.numbers]
-        cluster = survey.complete(core) if core and not survey.is_corrected else survey.chosen
+        cluster = survey.chosen
+        if core and not survey.is_corrected:
+            cluster = survey.complete(core, overlooked)
         new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
         if new or not fits:
             self._limit_falls(located, day)

@@ -53,7 +53,7 @@ def measure_open_fraction(
         centers_mm: The (K, 3) places in its camera frame.
         diameter_mm: The fruitlet's diameter.
         clear_to_mm: How near to the fruitlet's center the line must be clear. With 0, the view
-            shows the place to be empty. With the diameter, it shows whatever is there.
+            shows the place to be empty. Beyond the radius, it shows whatever is there.
     """
     result = view.result
     camera = result.calibration

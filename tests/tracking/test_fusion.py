@@ -137,8 +137,8 @@ def test_detection_with_a_grossly_wrong_depth_joins_its_fruitlet_without_a_size(
     assert tracks[0].visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(sound.diameter_mm)
 
 
-@pytest.mark.parametrize(("x_mm", "listed"), [(-38.0, 3), (-46.0, 2)])
-def test_neighbor_that_one_view_merges_with_the_cluster_must_be_within_two_stalks(
+@pytest.mark.parametrize(("x_mm", "listed"), [(-30.0, 3), (-38.0, 2), (-46.0, 2)])
+def test_fruitlet_that_one_of_two_open_views_shows_must_be_near_the_others(
     x_mm: float, listed: int
 ) -> None:
     spheres = [Sphere(k, np.array([x, 6.0 * k, 0])) for k, x in enumerate((18.0, -2.0, x_mm))]

@@ -5,7 +5,16 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
-from support.factories.clusters import Pose, Sphere, later, made_scan, made_view, made_visit, ring
+from support.factories.clusters import (
+    Pose,
+    Sphere,
+    later,
+    list_loop_poses,
+    made_scan,
+    made_view,
+    made_visit,
+    ring,
+)
 
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
@@ -93,3 +102,30 @@ def test_middle_of_a_pass_is_searched_in_full() -> None:
     orbits_deg = (-40, -20, 0, 20)
     known = (list_last(made_scan(0, ring(), *orbits_deg[:n])).cluster_mm for n in range(1, 5))
     assert [each is None for each in known] == [False, True, False, False]
+
+
+def circle(day: int, spheres: list[Sphere], extra: Sphere, pose: Pose | None = None) -> ScanInput:
+    """Build a loop in which only the first view shows `extra`, and the others have `pose`."""
+    first, *others = list_loop_poses()
+    leaf_mm = (pose or Pose()).leaf_mm
+    views = (
+        made_view(f"{day}/{k}", spheres, replace(p, leaf_mm=leaf_mm)) for k, p in enumerate(others)
+    )
+    return made_visit(day, made_view(f"{day}/front", [*spheres, extra], first), *views)
+
+
+@pytest.mark.parametrize("diameter_mm", [7.0, None])
+def test_row_of_one_view_is_a_stray_unless_the_others_could_not_see_it(
+    diameter_mm: float | None,
+) -> None:
+    extra = Sphere(9, np.array([0.0, 24.0, -6.0]), diameter_mm)
+    in_the_open = list_last(circle(0, ring(), extra))
+    assert (len(in_the_open.fruitlets), in_the_open.next_step) == (6, NextStep.DONE)
+    behind_a_leaf = list_last(circle(0, ring(), extra, Pose(leaf_mm={"from": -14, "to": 14})))
+    assert len(behind_a_leaf.fruitlets) == 7
+
+
+def test_known_fruitlet_needs_only_one_view() -> None:
+    *others, shown_once = later(ring())
+    listed = list_last(made_scan(0, ring()), circle(2, others, shown_once))
+    assert listed.count(Presence.SIZED) == 6

@@ -64,10 +64,13 @@ class Pose:
     """A leaf that occludes x from `from` to `to`, in mm at the cluster's center."""
     orbit_deg: float = 0.0
     """How far the camera has moved to the right around the cluster and its tag."""
+    rise_deg: float = 0.0
+    """How far it has moved up."""
 
     @property
     def orbit(self) -> F64:
-        return np.asarray(Rotation.from_euler("y", self.orbit_deg, degrees=True).as_matrix())
+        turn = Rotation.from_euler("yx", (self.orbit_deg, self.rise_deg), degrees=True)
+        return np.asarray(turn.as_matrix())
 
 
 def ring(
@@ -108,6 +111,12 @@ def made_scan(day: int, spheres: Sequence[Sphere], *orbits_deg: float) -> ScanIn
     """Build a visit with a view from each angle, or from three. Views are named like `4/35`."""
     poses = (Pose(orbit_deg=each) for each in orbits_deg or (0, 35, -35))
     return made_visit(day, *(made_view(f"{day}/{p.orbit_deg}", spheres, p) for p in poses))
+
+
+def list_loop_poses() -> list[Pose]:
+    """Return the nine poses of a loop: one in front, and eight on an oval."""
+    turns = np.exp(1j * np.linspace(0, 2 * np.pi, 8, endpoint=False))
+    return [Pose(), *(Pose(orbit_deg=-55 * e.real, rise_deg=30 * e.imag) for e in turns)]
 
 
 def made_visit(day: int, *views: View) -> ScanInput:
