@@ -60,6 +60,8 @@ MIN_FIT_LOG_ODDS = 4.0
 """The fit that a view without a tag needs. Under 1% of other clusters' views reached it."""
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
+VIEWS_PER_MISFIT = 4
+"""This many views that agree outweigh one that shows the tag beside other fruit."""
 DEPTH_ERROR_SD_MM, GROSS_DEPTH_ERROR_SD_MM = 7.0, 25.0
 """The error of a depth that is wrong. The width in the image must confirm a gross one."""
 SAME_WIDTH = 0.15
@@ -116,7 +118,8 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
     for spot in survey.spots:
         as_taken = sorted(spot.detections, key=lambda each: views.index(each.view))
         spots.append(replace(spot, detections=tuple(as_taken)))
-    has_misfit = any(view.result.tag and view not in poses for view in views)
+    misfits = [view for view in views if view not in poses and view.result.tag]
+    has_misfit = len(misfits) * VIEWS_PER_MISFIT > len(poses)
     return Survey(tuple((v, poses[v]) for v in views if v in poses), tuple(spots), has_misfit)
 
 

@@ -29,7 +29,7 @@ MAX_NEIGHBORS = 4
 TAG_SD_MM = 35.0
 """The offset of a cluster's center from its tag, along each axis."""
 UNAIMED = 0.2
-"""The probability that the camera was not aimed at the cluster, as in the paper's photos."""
+"""The probability that a single photo was not aimed at the cluster, like those of the paper."""
 AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
 """The errors of the aim which all views share, and which each one adds."""
 OPEN_RANGE_MM = 1000.0
@@ -66,7 +66,9 @@ class Cues:
         mean_mm = self.tag_mm + gain @ (mean_mm - self.tag_mm)
         aimed = _compute_log_density(centers_mm - mean_mm, gain @ covariance, variances_mm2)
         unaimed = _compute_log_density(centers_mm - self.tag_mm, by_tag, variances_mm2)
-        return np.logaddexp(aimed + math.log(1 - UNAIMED), unaimed + math.log(UNAIMED))
+        # Nobody circles a cluster by accident.
+        chance = UNAIMED ** math.sqrt(len(self.sights))
+        return np.logaddexp(aimed + math.log(1 - chance), unaimed + math.log(chance))
 
 
 def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F64) -> F64:

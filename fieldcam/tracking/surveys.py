@@ -140,7 +140,7 @@ class Survey:
     """Each usable view as it was taken, with the transform from the survey's frame to its own."""
     spots: tuple[Spot, ...] = ()
     has_misfit: bool = False
-    """Whether a view was left out because it shows the tag beside other fruit."""
+    """Whether too many views were left out because they show the tag beside other fruit."""
 
     @cached_property
     def tag(self) -> TagPose | None:

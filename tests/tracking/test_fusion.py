@@ -8,6 +8,7 @@ from support.factories.clusters import (
     FIRST_DAY,
     Pose,
     Sphere,
+    list_loop_poses,
     list_track_ids,
     made_scan,
     made_view,
@@ -197,3 +198,13 @@ def test_partly_hidden_fruitlet_with_a_wrong_depth_gets_no_second_row(
     assert sorted(list_track_ids(tracks)) == [(k, k, k) for k in range(6)]
     sizes_mm = {each.refs[0].detection: each.visits[FIRST_DAY].camera_mm for each in tracks}
     assert sizes_mm[hidden.id] == pytest.approx(hidden.diameter_mm)
+
+
+@pytest.mark.parametrize(("others", "ambiguity"), [(1, None), (3, Ambiguity.MIXED_VIEWS)])
+def test_loop_outweighs_one_view_that_does_not_fit(
+    others: int, ambiguity: Ambiguity | None
+) -> None:
+    loop = [made_view(str(k), ring(), pose) for k, pose in enumerate(list_loop_poses())]
+    misfits = made_scan(0, OTHER_CLUSTER, *range(1, 1 + others)).views
+    listed = list_fruitlets(track_fruitlets([made_visit(0, *loop, *misfits)]), FIRST_DAY)
+    assert (len(listed.used), listed.ambiguity) == (len(loop), ambiguity)

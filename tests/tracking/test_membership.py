@@ -129,3 +129,11 @@ def test_known_fruitlet_needs_only_one_view() -> None:
     *others, shown_once = later(ring())
     listed = list_last(made_scan(0, ring()), circle(2, others, shown_once))
     assert listed.count(Presence.SIZED) == 6
+
+
+def test_loop_shows_which_cluster_is_meant_even_if_a_neighbor_is_nearer_to_the_tag() -> None:
+    spheres = [*ring()[:4], *shift(ring(), (66, 20, 0), 10)]
+    poses = (replace(each, tag_from_center_mm=(62, -12, 0)) for each in list_loop_poses())
+    listed = list_last(made_visit(0, *(made_view(str(k), spheres, p) for k, p in enumerate(poses))))
+    assert sorted(each.refs[0].detection for each in listed.fruitlets) == list(range(4))
+    assert (listed.ambiguity, listed.next_step) == (None, NextStep.DONE)
