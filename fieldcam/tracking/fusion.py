@@ -56,8 +56,11 @@ NEW_PER_MM3 = 6e-6
 """The density of the fruitlets that a further view reveals."""
 WRONG_SIZES = 0.05
 """The fraction of sizes that are far off, mostly because a partly hidden fruitlet looks small."""
-MIN_FIT_LOG_ODDS = 4.0
-"""The fit that a view without a tag needs. Under 1% of other clusters' views reached it."""
+MIN_FIT_LOG_ODDS = 2.0
+"""The fit that a view without a tag needs against many views. One view demands three times this.
+
+Either way, under 1% of the views of other clusters reached it.
+"""
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
 VIEWS_PER_MISFIT = 4
@@ -159,15 +162,17 @@ def _add_view(survey: Survey, view: View) -> Survey:
     if not survey.spots:
         poses = {**dict(survey.poses), view: _align_tags(survey.tag, view.result.tag)}
         first = tuple(make_spot([each], poses) for each in found)
-        return Survey(tuple(poses.items()), first) if is_identified else survey
+        return Survey(tuple(poses.items()), first) if is_identified or view.is_followed else survey
     matching = _match_view(survey, view)
     comparable = min(sum(each.support >= 1 for each in side) for side in (found, survey.spots))
     # Each fruitlet more doubles the chance of a fit by coincidence.
     fit = matching.log_evidence - comparable * math.log(2)
     if is_identified:
         is_taken = fit >= 0 or comparable < MIN_COMPARABLE
+    elif view.is_followed:
+        is_taken = fit > 0  # It is of this cluster, but only its fruit can say where it was taken.
     else:
-        is_taken = fit >= MIN_FIT_LOG_ODDS
+        is_taken = fit >= MIN_FIT_LOG_ODDS * (1 + 2 / len(survey.poses))
     return _add_matches(survey, view, matching) if is_taken else survey
 
 

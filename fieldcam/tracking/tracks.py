@@ -121,6 +121,11 @@ class View:
     """The map from the pixels that the journal names to those of `result`."""
 
     @property
+    def is_followed(self) -> bool:
+        """Whether a pass had followed the cluster without a break since it read the tag."""
+        return self.result.expectation.is_followed
+
+    @property
     def fruitlets(self) -> list[Detection]:
         """All detections except those that were struck out."""
         return [each for each in self.result.fruitlets if each.id not in self.struck_out]

@@ -21,7 +21,7 @@ from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, SizeRule, View, combine_views
-from fieldcam.types import Presence, Reason, ReasonCode, Sighting, Status, Verdict
+from fieldcam.types import Expectation, Presence, Reason, ReasonCode, Sighting, Status, Verdict
 from fieldcam.types.scans import Ambiguity, NextStep
 
 FRONT = made_view("front", ring())
@@ -208,3 +208,16 @@ def test_loop_outweighs_one_view_that_does_not_fit(
     misfits = made_scan(0, OTHER_CLUSTER, *range(1, 1 + others)).views
     listed = list_fruitlets(track_fruitlets([made_visit(0, *loop, *misfits)]), FIRST_DAY)
     assert (len(listed.used), listed.ambiguity) == (len(loop), ambiguity)
+
+
+@pytest.mark.parametrize("is_followed", [False, True])
+def test_followed_view_need_not_prove_that_it_is_of_the_cluster(is_followed: bool) -> None:
+    """One fruitlet in common would be too few."""
+    result = made_view("", ring()[:1], Pose(orbit_deg=55, tagged=False)).result
+    unclaimed = tuple(replace(each, in_target=False) for each in result.fruitlets)
+    expectation = Expectation(17, is_followed=is_followed)
+    side = View("side", replace(result, fruitlets=unclaimed, expectation=expectation))
+    side = with_flaw(side, ReasonCode.NO_TAG)
+    king, *_ = list_track_ids(track(made_visit(0, FRONT, side)))
+    assert king == ((0, 0) if is_followed else (0,))
+    assert list_used(side) == (["side"] if is_followed else [])
