@@ -32,10 +32,15 @@ from fieldcam.types.warps import PixelWarp
 F64 = npt.NDArray[np.float64]
 VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
-OUTVOTED_SD = 3.0
-"""Among three or more views, a size this many standard deviations from the median is dropped."""
+AGREEING_SD = 2.5
+"""Two sizes agree if they differ by at most this many standard deviations."""
+SMALLER_VOTE = 0.4
+"""The support that a size gets from a smaller one, against 1 from one that agrees with it.
+
+Nearly all gross errors are outlines of only the visible part of a fruitlet.
+"""
 AGREEMENT, DISAGREEMENT = 0.015, 0.055
-"""If most sizes are within the first fraction of the median, one beyond the second is dropped too.
+"""If most sizes are within the first fraction of the median, one beyond the second is dropped.
 
 A frame that is torn by 3 or 4 px changes a size by about 7%, which its ± does not show.
 """
@@ -77,18 +82,28 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     sizes, sds = np.array([(size, sd or math.nan) for size, sd in sized]).T
     if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
-    off = np.abs(sizes - (median_mm := np.median(sizes)))
-    agree = off <= OUTVOTED_SD * np.hypot(sds, np.median(sds))
-    if 2 * (off <= AGREEMENT * median_mm).sum() > len(sizes):
-        agree &= off <= DISAGREEMENT * median_mm
-    if 2 * agree.sum() > len(sizes):
-        sizes, sds = sizes[agree], sds[agree]
-    weights = sds**-2 / (sds**-2).sum()
+    agree = _find_credible(sizes, sds)
+    precisions = np.where(agree, sds**-2, 0.0)
+    weights = precisions / precisions.sum()
     mean_mm = float(weights @ sizes)
-    own, shared = 1 / (sds**-2).sum(), (weights @ sds) ** 2
-    scatter = (((sizes - mean_mm) / sds) ** 2).sum() / (len(sizes) - 1)
-    variance = own * max(1 - VIEW_CORRELATION, scatter) + VIEW_CORRELATION * shared
+    # Sizes that were dropped without a majority against them may yet be the right ones.
+    heard = agree if 2 * agree.sum() > len(sizes) else np.ones_like(agree)
+    scatter = (((sizes - mean_mm) / sds)[heard] ** 2).sum() / (heard.sum() - 1)
+    own = max(1 - VIEW_CORRELATION, scatter) / precisions.sum()
+    variance = own + VIEW_CORRELATION * (weights @ sds) ** 2
     return Sighting(Presence.SIZED, mean_mm, sd_mm=math.sqrt(variance))
+
+
+def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
+    """Return which of (N,) sizes agree with the one that has the most support."""
+    median_mm = np.median(sizes_mm)
+    off = np.abs(sizes_mm / median_mm - 1)
+    if 2 * (off <= AGREEMENT).sum() > len(sizes_mm):
+        return np.asarray(off <= DISAGREEMENT)
+    larger_sd = np.subtract.outer(sizes_mm, sizes_mm) / np.hypot.outer(sds_mm, sds_mm)
+    agree = np.abs(larger_sd) <= AGREEING_SD
+    support = agree.sum(axis=1) + SMALLER_VOTE * (larger_sd > AGREEING_SD).sum(axis=1)
+    return np.asarray(agree[np.lexsort((-sds_mm, sizes_mm, support))[-1]])
 
 
 class Association(StrEnum):

@@ -95,10 +95,11 @@ def combine(*sizes: tuple[float | None, float | None]) -> Sighting:
         ([(8.0, 0.1), (None, None)], 8.0),
         ([(8.0, None), (8.2, 0.1)], 8.1),
         ([(8.0, 0.1), (8.1, 0.1), (11.0, 0.1)], 8.05),
-        ([(8.0, 0.1), (11.0, 0.1)], 9.5),
+        ([(8.0, 0.1), (11.0, 0.1)], 11.0),
+        ([(8.5, 0.2), (8.4, 0.2), (7.2, 0.2), (6.5, 0.2)], 8.45),
         ([(7.0, 0.2), (7.1, 0.2), (7.55, 0.2)], 7.05),
     ],
-    ids=["weighted", "unsized", "unknown error", "outvoted", "no majority", "torn"],
+    ids=["weighted", "unsized", "unknown error", "outvoted", "no majority", "half hidden", "torn"],
 )
 def test_size_is_the_weighted_mean(sizes: list[tuple[float, float]], mean_mm: float) -> None:
     assert combine(*sizes).diameter_mm == pytest.approx(mean_mm)
@@ -188,13 +189,14 @@ def test_two_clusters_under_one_tag_keep_the_first_that_is_seen_twice(
 def test_partly_hidden_fruitlet_with_a_wrong_depth_gets_no_second_row(
     nearer_mm: float, shrunk: float
 ) -> None:
-    hidden, *others = FRONT.result.fruitlets
+    spheres = [replace(each, sd_mm=0.1) for each in ring()]
+    hidden, *others = made_view("", spheres).result.fruitlets
     assert hidden.range_mm and hidden.diameter_mm
     wrong = replace(
         hidden, range_mm=hidden.range_mm - nearer_mm, diameter_mm=shrunk * hidden.diameter_mm
     )
     front = replace(FRONT, result=replace(FRONT.result, fruitlets=(wrong, *others)))
-    tracks = track(made_visit(0, front, *made_scan(0, ring(), -30, 30).views))
+    tracks = track(made_visit(0, front, *made_scan(0, spheres, -30, 30).views))
     assert sorted(list_track_ids(tracks)) == [(k, k, k) for k in range(6)]
     sizes_mm = {each.refs[0].detection: each.visits[FIRST_DAY].camera_mm for each in tracks}
     assert sizes_mm[hidden.id] == pytest.approx(hidden.diameter_mm)
