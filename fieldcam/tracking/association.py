@@ -20,8 +20,16 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
-from fieldcam.tracking.surveys import Spot, Survey, compare_appearance, list_sizes_mm
+from fieldcam.tracking.missing import FALL_PER_VISIT
+from fieldcam.tracking.surveys import (
+    SIZE_SPREAD_MM,
+    Spot,
+    Survey,
+    compare_appearance,
+    list_sizes_mm,
+)
 from fieldcam.tracking.tracks import F64
+from fieldcam.tracking.visibility import DETECTION_RATE
 from fieldcam.types import Sighting, TagPose
 
 BENT_SD_MM = 3.8
@@ -31,10 +39,6 @@ SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.034, 0.017
 """The relative daily growth of the distances between fruitlet centers."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
 """The weight, mean and standard deviation of the rates of stalled and of growing fruitlets."""
-SIZE_SPREAD_MM = 5.0
-"""The width of the range of sizes that unrelated fruitlets have."""
-SEEN_AGAIN, SEEN_AGAIN_IN_ONE_VIEW = 0.87, 0.7
-"""The probability that a scan, or a single view, shows a fruitlet that had not fallen before."""
 NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 1.2e-6, 6e-5, 1e-7
 """The density of unknown fruitlets in the cluster, around it, and where the operator points."""
 APPEARANCE_KEPT = 0.5
@@ -86,7 +90,7 @@ def match_visit(
         np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
         survey.tag,
     )
-    seen_again = SEEN_AGAIN if len(survey.poses) > 1 else SEEN_AGAIN_IN_ONE_VIEW
+    seen_again = (1 - FALL_PER_VISIT) * (1 - (1 - DETECTION_RATE) ** len(survey.poses))
     seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted])
     densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(

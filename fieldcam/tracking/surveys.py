@@ -47,7 +47,7 @@ STRAY_LOG_ODDS, LOG_ODDS_PER_SUPPORT = 5.0, 11.0
 One clear detection is then outweighed by three views that had an open line to the spot and found
 nothing. On rendered loops, that separated nearly all strays from well-hidden fruitlets.
 """
-SIZE_SPREAD_MM = 4.0
+SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
 APPEARANCE_WEIGHT, NEUTRAL_COSINE = 6.0, 0.1
