@@ -292,7 +292,7 @@ class Scan:
         >>> first = fieldcam.Scan(calibration="camera.yml", day="2026-05-25")
         >>> print(first.add("left.png", "right.png").verdict.status)
         accept
-        >>> first.next_step in ("left", "right")
+        >>> first.next_step in ("left", "right", "up", "down")
         True
         >>> list(first.to_records()[0])
         ['number', 'state', 'diameter_mm', 'sd_mm', 'rate_mm_per_day', 'centers_px']
@@ -379,9 +379,9 @@ class Scan:
 
     @property
     def next_step(self) -> NextStep:
-        """What to do next: "left", "right", "retake", "confirm" or "done".
+        """What to do next: "left", "right", "up", "down", "retake", "confirm" or "done".
 
-        Left and right are moves around the cluster, as seen from behind the camera. "retake" means
+        The directions are moves around the cluster, as seen from behind the camera. "retake" means
         that the last view was unusable or that there is none yet, and "confirm" that a person
         should look.
         """

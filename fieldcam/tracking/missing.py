@@ -48,13 +48,15 @@ def estimate_hiding_probability(where: Whereabouts, survey: Survey) -> float:
     return max(float(missed.mean()), ALWAYS_MISSED)
 
 
-def estimate_open_side(where: Whereabouts, survey: Survey) -> float:
-    """Return how much more open a position's right side is than its left, from -1 to 1."""
+def estimate_open_side(where: Whereabouts, survey: Survey, direction: F64) -> float:
+    """Return how much more open a place is in a (3,) unit direction than opposite, from -1 to 1."""
+    beside_mm = where.center_mm + np.outer((1, -1), where.diameter_mm * direction)
     sides = []
     for view, pose in survey.poses:
-        beside_mm = pose.apply(where.center_mm) + np.outer((-1, 1), (where.diameter_mm, 0, 0))
-        left, right = measure_open_fraction(view, beside_mm, where.diameter_mm, 0.0)
-        sides.append(right - left)
+        toward, opposite = measure_open_fraction(
+            view, pose.apply(beside_mm), where.diameter_mm, 0.0
+        )
+        sides.append(toward - opposite)
     return float(np.mean(sides))
 
 

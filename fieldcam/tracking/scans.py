@@ -14,10 +14,11 @@ import numpy as np
 from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth, is_uncertain_match
 from fieldcam.tracking.fusion import list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
-from fieldcam.tracking.surveys import Survey
+from fieldcam.tracking.surveys import TYPICAL_DIAMETER_MM, Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import Ellipse, Presence, Sighting, SizeSource
+from fieldcam.types.aiming import measure_angle_deg
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
@@ -27,27 +28,25 @@ from fieldcam.types.scans import (
     NextStep,
 )
 
+DIRECTIONS = {
+    NextStep.RIGHT: (1.0, 0.0, 0.0),
+    NextStep.LEFT: (-1.0, 0.0, 0.0),
+    NextStep.UP: (0.0, -1.0, 0.0),
+    NextStep.DOWN: (0.0, 1.0, 0.0),
+}
+"""Each move in the camera's frame."""
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""
-WIDE_STEP_DEG = 40.0
-TURNS_DEG = (-MAX_TURN_DEG, -30, -20, 20, 30, MAX_TURN_DEG)
-"""The moves to choose from, to the right of the last view."""
-MAX_ARC_DEG = 90.0
-"""Beyond this arc, the branch is soon in the way."""
+TURNS_DEG = (20, 30, MAX_TURN_DEG)
+"""The moves to choose from, in each direction from the last view."""
+REACH_DEG = (55.0, 40.0)
+"""The usual reach of a camera among the branches, sideways and vertically from the mean view."""
 MAX_UNUSED_VIEWS = 5
 """After this many unusable views, as in wind, another one is unlikely to be better."""
-MAX_CARD_DEG = 60.0
-"""A tag that is seen more obliquely is often unreadable."""
-OPEN_SIDE_DEG = 15.0
-"""The separation that is worth giving up to look from the open side of a missing fruitlet."""
-MAX_UNCERTAIN_VIEWS = 4
-"""An uncertain spot or match prolongs a scan up to this many views, but leads to no question."""
-REACH_MM = 30.0
-"""An uncertain detection this near the cluster's center may be one of its fruitlets."""
+REACH_MM = 28.0
+"""A faint detection this near the cluster's center may be one of its fruitlets."""
 WIDE_VIEW = 3
-"""This view, in the middle of a pass, is searched in full in case the first ones misled."""
-GLIMPSE_MM, SAME_SPOT_MM = 25.0, 7.0
-"""A faint detection this near the cluster's center, but not near a spot, is often hidden fruit."""
+"""This view of a pass is searched in full, in case the first ones misled."""
 ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
 
@@ -80,13 +79,10 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     turn_deg = 0
     if step is None:
         wanted = [places[row.number] for row in rows if not row.is_settled and row.number in places]
-        turn_deg = _choose_turn_deg(survey, used[-1], list(places.values()), wanted)
-        step = NextStep.RIGHT if turn_deg > 0 else NextStep.LEFT
+        step, turn_deg = _choose_move(survey, used[-1], list(places.values()), wanted)
     ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
     cluster_mm = None if ambiguity or len(used) + 1 == WIDE_VIEW else cluster_mm
-    return FruitletList(
-        rows, step, abs(turn_deg), ids, cluster_mm, final_step, scan.source, ambiguity
-    )
+    return FruitletList(rows, step, turn_deg, ids, cluster_mm, final_step, scan.source, ambiguity)
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
@@ -200,40 +196,38 @@ def _choose_step(
     used = len(survey.poses)
     if not used or used >= MAX_VIEWS or len(list_distinct(views)) - used >= MAX_UNUSED_VIEWS:
         return final_step
-    is_uncertain = used < MAX_UNCERTAIN_VIEWS and _has_uncertainty(rows, survey, places)
-    if any(row.before is None for row in rows) and used < MAX_UNCERTAIN_VIEWS and places:
-        is_uncertain = is_uncertain or _has_glimpse(survey, list(places.values()))
+    # A doubt is worth one view more than a first visit takes, but leads to no question.
+    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_doubt(rows, survey, list(places.values()))
     is_rough = used < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
     if final_step is NextStep.DONE and not (is_uncertain or is_rough):
         return NextStep.DONE
     return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
 
 
-def _has_uncertainty(
-    rows: Sequence[ListedFruitlet], survey: Survey, places: Mapping[int, Whereabouts]
+def _has_doubt(
+    rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
 ) -> bool:
-    """Return whether another view could settle a match, or a spot that may be fruit."""
+    """Return whether another view could settle a match, or reveal a fruitlet."""
     if any(row.is_uncertain for row in rows):
         return True
     listed = {ref for row in rows for ref in row.refs}
-    center_mm = _find_center_mm(survey, list(places.values()))
-    return any(
-        math.dist(spot.center_mm, center_mm) < REACH_MM
-        for spot in survey.spots
-        if spot.support < 1 and listed.isdisjoint(spot.refs)
-    )
+    center_mm = _find_center_mm(survey, places)
+    for spot in survey.spots:
+        if listed.isdisjoint(spot.refs) and math.dist(spot.center_mm, center_mm) < REACH_MM:
+            return True
+    return any(row.before is None for row in rows) and _has_glimpse(survey, center_mm)
 
 
-def _has_glimpse(survey: Survey, places: Sequence[Whereabouts]) -> bool:
+def _has_glimpse(survey: Survey, center_mm: F64) -> bool:
     """Return whether a view has a faint detection in the cluster that no spot accounts for."""
-    center_mm = np.mean([each.center_mm for each in places], axis=0)
     points_mm = np.array([center_mm, *(spot.center_mm for spot in survey.spots)])
     for view, pose in survey.poses:
         camera, seen_mm = view.result.calibration, pose.apply(points_mm)
         for faint_px in view.result.faint_px:
             apart_px = np.linalg.norm(camera.project(seen_mm) - faint_px, axis=1)
             from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(seen_mm[0, 2]))
-            if from_center_mm < GLIMPSE_MM and min(from_spots_mm, default=math.inf) > SAME_SPOT_MM:
+            is_apart = all(each > TYPICAL_DIAMETER_MM for each in from_spots_mm)
+            if from_center_mm < REACH_MM and is_apart:
                 return True
     return False
 
@@ -261,33 +255,31 @@ def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
     return len(separate)
 
 
-def _choose_turn_deg(
+def _choose_move(
     survey: Survey, last: View, places: Sequence[Whereabouts], wanted: Sequence[Whereabouts]
-) -> int:
-    """Return how far to move to the right of the last view, or to the left if negative.
+) -> tuple[NextStep, int]:
+    """Return the direction and the angle by which to move from the last view.
 
-    The best angle is far from those taken, on the open side of the `wanted` fruitlets, and leaves
-    the card readable.
+    The best place is far from the views that were taken, within reach, and on the open side of the
+    `wanted` fruitlets.
     """
     bearings = _compute_bearings(survey, places)
-    taken_deg = {view: math.degrees(math.atan2(x, -z)) for view, (x, _, z) in bearings.items()}
-    open_side = np.mean([estimate_open_side(each, survey) for each in wanted]) if wanted else 0.0
-    card_deg = 0.0
-    if survey.tag is not None and survey.tag.rotation is not None:
-        x, _, z = np.array(survey.tag.rotation)[:, 2]
-        card_deg = math.degrees(math.atan2(-x, z))
-
-    def score(turn_deg: int) -> float:
-        angle_deg = taken_deg[last] + turn_deg
-        gaps_deg = [abs(angle_deg - each) for each in taken_deg.values()]
-        oblique_deg = max(abs(angle_deg - card_deg) - MAX_CARD_DEG, 0)
-        reach_deg = max(max(gaps_deg) - MAX_ARC_DEG, 0)
-        preference_deg = (
-            OPEN_SIDE_DEG * open_side * np.sign(turn_deg) - abs(angle_deg - card_deg) / 20
-        )
-        return float(min(WIDE_STEP_DEG, *gaps_deg) - oblique_deg - reach_deg / 2 + preference_deg)
-
-    return max(TURNS_DEG, key=score)
+    to_last = dict(survey.poses)[last].rotation
+    scores_deg = {}
+    for step, in_camera in DIRECTIONS.items():
+        direction = np.array(in_camera) @ to_last
+        sides = [estimate_open_side(each, survey, direction) for each in wanted]
+        preference_deg = SEPARATE_DEG * float(np.mean(sides)) if sides else 0.0
+        for turn_deg in TURNS_DEG:
+            turn_rad = math.radians(turn_deg)
+            bearing = math.cos(turn_rad) * bearings[last] + math.sin(turn_rad) * direction
+            bearing /= np.linalg.norm(bearing)
+            gap_deg = min(measure_angle_deg(bearing, each) for each in bearings.values())
+            # The survey's frame is that of the average camera, which looks along z.
+            off_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
+            beyond_deg = np.linalg.norm(np.maximum(np.abs(off_deg) - REACH_DEG, 0))
+            scores_deg[step, turn_deg] = gap_deg - beyond_deg + preference_deg
+    return max(scores_deg, key=scores_deg.__getitem__)
 
 
 def _locate_by_tag(

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from math import dist
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -24,7 +25,7 @@ from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, FruitletList, NextStep
 
 FIRST = made_scan(0, ring())
-MOVES = (NextStep.LEFT, NextStep.RIGHT)
+MOVES = [each for each in NextStep if each.is_move]
 HIDDEN, HIDDEN_NUMBER = 1, 3
 
 
@@ -43,8 +44,8 @@ def scan_past_leaf(*orbits_deg: float, leaf_to_mm: float = 60.0) -> ScanInput:
     ("orbits_deg", "steps"),
     [
         ((0,), MOVES),
-        ((0, 40), [NextStep.LEFT]),
-        ((0, -40), [NextStep.RIGHT]),
+        ((0, 40), MOVES),
+        ((0, -40), MOVES),
         ((0, 2, 4), MOVES),
         ((0, 40, -40), [NextStep.DONE]),
     ],
@@ -166,3 +167,13 @@ def test_full_pass_that_misses_a_fruitlet_asks_for_one_nearby_look(direction: in
     listed = list_last(FIRST, made_visit(2, *blind))
     assert listed.next_step in MOVES and 0 < listed.turn_deg <= MAX_TURN_DEG
     assert listed.conclude().next_step is NextStep.CONFIRM
+
+
+@pytest.mark.parametrize(("rise_deg", "step"), [(30, NextStep.DOWN), (-30, NextStep.UP)])
+def test_look_comes_from_the_half_that_a_loop_left_out(rise_deg: float, step: NextStep) -> None:
+    unsized = ring((9.0, None, 7.5, 8.5))
+    path_deg = [(-50, 0), (-35, rise_deg), (0, rise_deg), (35, rise_deg), (50, 0), (0, 0)]
+    poses = (Pose(orbit_deg=orbit, rise_deg=rise) for orbit, rise in path_deg)
+    visit = made_visit(0, *(made_view(str(k), unsized, each) for k, each in enumerate(poses)))
+    with patch("fieldcam.tracking.scans.MAX_VIEWS", 10):
+        assert list_last(visit).next_step is step
