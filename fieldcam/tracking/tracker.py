@@ -8,7 +8,6 @@ tracks take the lowest numbers that were never used, in order of appearance and 
 Caliper sizes are entered under the same numbers.
 """
 
-import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -16,7 +15,6 @@ from itertools import count, product
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
-from scipy.special import expit, logit
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
@@ -54,8 +52,8 @@ MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
 UNCERTAIN_FALL = 0.5
 """The highest probability of a fall while the cluster may have been matched wrongly."""
-MAX_VISIT_LOG_ODDS = 5.0
-"""The most that one visit can say about whether a fruitlet is the cluster's."""
+SURE_MEMBERSHIP = 0.95
+"""A membership this likely counts as certain, because a single photo rarely gives more."""
 OVERLOOKED_LOG_ODDS = -0.17
 """The evidence, per view of the last visit, against a new fruitlet that all of them overlooked."""
 SIZE_RANK_CONFIDENCE = 0.5
@@ -134,8 +132,11 @@ class _OpenTrack:
     """Its position in the latest survey, or None if no view has shown it."""
     fall_probability: float = 0.0
     appearance: F64 | None = None
-    membership_log_odds: float = 0.0
-    """The evidence of all visits so far that it is the cluster's, and not a neighbor's."""
+    membership: float = 0.0
+    """The probability that it is the cluster's, and not a neighbor's, by its clearest visit.
+
+    The visits do not add up, because the same tag and neighbors would mislead each of them.
+    """
 
     @property
     def refs(self) -> list[DetectionRef]:
@@ -207,8 +208,8 @@ class _Tracker:
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
         if self.is_confirmed:
             return None
-        odds = [track.membership_log_odds for track in self.tracks if track.visits[day].refs]
-        if odds and expit(odds).mean() < MIN_MATCH_CONFIDENCE:
+        shown = [track.membership for track in self.tracks if track.visits[day].refs]
+        if shown and np.mean(shown) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
         return Ambiguity.MIXED_VIEWS if self.survey.has_misfit else None
 
@@ -356,12 +357,11 @@ class _Tracker:
         sighting = combine_views((each.fruitlet for each in spot.detections), self.rule)
         size_mm = sighting.diameter_mm or (track.where and track.where.diameter_mm)
         number, by_hand = self.numbers.get(spot, (track.number, False))
-        own = logit(self.survey.membership.get(spot, 0.5))
-        track.membership_log_odds += float(np.clip(own, -MAX_VISIT_LOG_ODDS, MAX_VISIT_LOG_ODDS))
+        track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))
         if by_hand or self.is_confirmed:
-            track.membership_log_odds = math.inf
+            track.membership = 1.0
         if track.refs:  # The rate of a neighbor's fruitlet would be wrong, however well it matches.
-            confidence = min(confidence, float(expit(track.membership_log_odds)))
+            confidence *= min(track.membership / SURE_MEMBERSHIP, 1.0)
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
             spot.refs,
