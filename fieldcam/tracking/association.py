@@ -34,7 +34,7 @@ from fieldcam.types import Sighting, TagPose
 
 BENT_SD_MM = 3.8
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
-BETWEEN_VISITS = Motion((0,), 0.4, 0.3, 0.42, 15.0)
+BETWEEN_VISITS = Motion((0,), 0.48, 0.3, 0.48, 18.0)
 SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.034, 0.017
 """The relative daily growth of the distances between fruitlet centers."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
