@@ -16,7 +16,7 @@ from enum import StrEnum
 import numpy as np
 
 from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import Floats, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import Floats, FruitletRecord, Sighting, SizeSource
 
 _DIGITS = 9
 Measured = tuple[date, Sighting]
@@ -85,7 +85,7 @@ def find_endpoints(
 
 def is_present(seen: Measured | None) -> bool:
     """Return whether a fruitlet was seen on the tree, with or without a size."""
-    return seen is not None and seen[1].presence in (Presence.SIZED, Presence.SEEN)
+    return seen is not None and seen[1].is_present
 
 
 def sd_of_difference(one_mm: float | None, other_mm: float | None) -> float | None:

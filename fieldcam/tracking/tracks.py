@@ -258,7 +258,8 @@ def build_block_record(
         for day, listed in lists.items():
             sources[tag_id, day] = listed.source
             for each in listed.fruitlets:
-                sightings.setdefault(each.number, {})[day] = each.sighting
+                sighting = replace(each.sighting, source=each.source or listed.source)
+                sightings.setdefault(each.number, {})[day] = sighting
         last = lists[max(lists)].fruitlets if lists else ()
         # A fruitlet that was found again may have been lost again, so the earliest come first.
         for lost in sorted(last, key=lambda each: min(sightings[each.number])):

@@ -104,7 +104,12 @@ class ListedFruitlet:
     @property
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
-        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source)
+        is_added = self.presence is Presence.SEEN and not self.refs
+        is_stated = self.is_confirmed or self.answer is not None or is_added
+        is_confirmed = is_stated and self.presence is not Presence.NOT_SEEN
+        return Sighting(
+            self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source, is_confirmed
+        )
 
     @property
     def is_listed(self) -> bool:
