@@ -29,6 +29,7 @@ _FLOOR = np.float32(1e-30)
 F32 = npt.NDArray[np.float32]
 """float32 is twice as fast, and its rounding is negligible next to the sampling error."""
 IMPUTATIONS, RESAMPLES_PER_IMPUTATION = 50, 40
+RESAMPLES = IMPUTATIONS * RESAMPLES_PER_IMPUTATION
 SEED = 20
 Interval = tuple[float, float]
 

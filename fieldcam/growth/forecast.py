@@ -2,8 +2,9 @@
 
 As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet persists if it grows
 faster than half the mean rate of the block's 20 fastest fruitlets. A fruitlet without a growth rate
-persists as often as others of its size, whatever the reason for the gap. The same rule gives the
-estimate from the measured rates and, applied to each bootstrap resample, its confidence interval.
+persists as often as others of its size, and each row of a camera's lists is weighted for its misses
+and strays (`fieldcam.growth.recapture`). The same rule gives the estimate from the measured rates
+and, applied to each bootstrap resample, its confidence interval.
 """
 
 from collections import Counter
@@ -32,6 +33,7 @@ from fieldcam.growth.rates import (
     Growth,
     GrowthFlag,
 )
+from fieldcam.growth.recapture import CameraErrors, Recapture, RowWeights
 from fieldcam.growth.reference import (
     LEADERS,
     SLOW_MM_PER_DAY,
@@ -50,8 +52,10 @@ UNSEEN_FACTORS = {
 }
 """The range of how often unseen fruitlets persist, relative to others of their size.
 
-A camera cannot confirm a drop behind a leaf. In the study of version 0.2.0, the ratio was 0.5.
+This is for calipers. What became of a fruitlet that a camera lost is estimated from the block.
 """
+MAX_LOST_FRACTION = 0.1
+"""The interval allows for the rows that a camera lost. If there are more, the user may be asked."""
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
 
@@ -85,6 +89,10 @@ class FruitletForecast:
     state: FruitletState
     persistence: float | None
     """The probability that it persists: 0 or 1 if it has a rate, and None without a reference."""
+    weight: float
+    """The initial fruitlets that it stands for, which is 1 unless a camera has made errors."""
+    fruit: float | None
+    """The persisting fruitlets that it stands for, or None without a reference."""
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -113,6 +121,34 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
+@dataclass(frozen=True, slots=True)
+class Completeness:
+    """How complete a camera's lists are, in the baseline's clusters that the later visit measured.
+
+    All but `rated` are estimates.
+    """
+
+    rated: int
+    """The fruitlets with a usable growth rate."""
+    on_tree: float
+    """The fruitlets on the tree, whether or not they are listed."""
+    missed: float
+    """Those of them that the later visit did not find."""
+    strays: float
+    """The rows of the later visit that are not fruitlets of their cluster."""
+
+    @property
+    def rated_pct(self) -> float:
+        """The percentage of the fruitlets on the tree that have a rate."""
+        return 100 * self.rated / self.on_tree
+
+
+def sum_fruit(fruitlets: Sequence[FruitletForecast]) -> tuple[float, float]:
+    """Return the expected numbers of persisting and of initial fruitlets, excluding new ones."""
+    counted = [each for each in fruitlets if each.state is not FruitletState.NEW]
+    return sum(filter(None, (each.fruit for each in counted))), sum(e.weight for e in counted)
+
+
 class _Sample:
     """A block's fruitlets as arrays, in an order that depends only on their measurements.
 
@@ -120,7 +156,11 @@ class _Sample:
     """
 
     def __init__(
-        self, fruitlets: Sequence[FruitletInterval], baseline: BlockVisit, source: SizeSource
+        self,
+        fruitlets: Sequence[FruitletInterval],
+        baseline: BlockVisit,
+        source: SizeSource,
+        assumptions: Assumptions,
     ) -> None:
         clusters: dict[int, list[FruitletInterval]] = {tag: [] for tag in baseline.clusters}
         for each in sorted(fruitlets, key=lambda each: each.rank):
@@ -133,6 +173,12 @@ class _Sample:
         self.is_baseline = np.array([tag in baseline.clusters for tag in tags])
         self.is_rated = np.array([each.growth is not None for each in ordered])
         self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
+        is_lost = np.array([each.history.recapture.is_lost for each in ordered])
+        self._is_unseen_by_hand = (self.missed_visits > 0) & ~is_lost
+        self._is_unsized = np.array([_is_unsized_by_camera(each) for each in ordered])
+        histories = [f.history if f.growth is None else f.history.as_match() for f in ordered]
+        self.errors = CameraErrors(histories, _is_on_tree(assumptions))
+        self.mean_rows = self.errors.weigh_rows_on_average()
         self.growth = [each.growth for each in ordered if each.growth is not None]
         self.rates = np.array([each.rate_mm_per_day for each in self.growth])
         self.source, rng = source, np.random.default_rng(bootstrap.SEED)
@@ -168,30 +214,37 @@ class _Sample:
         used = corrected if is_corrected else float(measured)
         return Reference(int(count), used, float(measured), corrected)
 
-    def estimate_persistence(self, persists: BoolMask, weights: Floats, unseen: Floats) -> Floats:
+    def estimate_persistence(
+        self, persists: BoolMask, weights: Floats, unseen: Floats, rows: RowWeights
+    ) -> Floats:
         """Return each fruitlet's probability of persisting in R samples, as (R, N).
+
+        For a camera's row, it assumes that the row is a real fruitlet and was not lost by falling.
 
         Args:
             persists: (R, rated) whether each fruitlet with a rate grows faster than the cutoff.
             weights: (R, N) sampling weights.
             unseen: (R, 1) how often unseen fruitlets persist, relative to others of their size.
+            rows: The camera's errors in each sample.
         """
         probabilities = np.zeros(weights.shape)
         probabilities[:, self.is_rated] = persists
         for recipients, groups, donors in self._imputations:
             means = (weights * probabilities) @ donors / (weights @ donors)
             probabilities[:, recipients] = means[:, groups]
-        probabilities[:, self.missed_visits > 0] *= unseen
+        probabilities[:, self._is_unseen_by_hand] *= unseen
+        usual = probabilities[:, self._is_unsized]
+        weakened = usual * rows.odds_ratio
+        probabilities[:, self._is_unsized] = weakened / (weakened + 1 - usual)
         return probabilities
 
     def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
         """Return (R,) bootstrap values of the fruit set (%) and of the fruit per cluster."""
         rng, sets_pct, per_cluster = np.random.default_rng(bootstrap.SEED + 1), [], []
         errors = bootstrap.draw_shared_errors(rng, self.growth, NOISE[self.source])
-        for rates in self.true_rates + errors:
-            clusters = bootstrap.draw_cluster_weights(
-                rng, len(self.is_baseline), bootstrap.RESAMPLES_PER_IMPUTATION
-            )
+        count = bootstrap.RESAMPLES_PER_IMPUTATION
+        for index, rates in enumerate(self.true_rates + errors):
+            clusters = bootstrap.draw_cluster_weights(rng, len(self.is_baseline), count)
             weights = clusters[:, self.cluster]
             in_reference = weights[:, self.is_rated][:, self.in_reference] * self.reference_weight
             references, _ = compute_reference_rates(
@@ -199,12 +252,28 @@ class _Sample:
             )
             persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
-            probabilities = self.estimate_persistence(persists, weights, factors)
+            rows = self.errors.weigh_rows(slice(index * count, (index + 1) * count))
+            probabilities = self.estimate_persistence(persists, weights, factors, rows)
+            probabilities *= rows.on_tree
             weights *= self.is_baseline[self.cluster]
             fruit = (weights * probabilities).sum(axis=1)
+            weights *= rows.initial
             sets_pct.append(100 * fruit / weights.sum(axis=1))
             per_cluster.append(fruit / (clusters @ self.is_baseline))
         return np.concatenate(sets_pct), np.concatenate(per_cluster)
+
+
+def _is_unsized_by_camera(fruitlet: FruitletInterval) -> bool:
+    """Return whether the camera looked for a fruitlet on the later visit, and gave it no size."""
+    is_cameras = fruitlet.history.recapture not in (Recapture.NO_EVIDENCE, Recapture.ANSWERED)
+    return is_cameras and fruitlet.missed_visits != 0 and not fruitlet.sizes_mm[-1]
+
+
+def _is_on_tree(assumptions: Assumptions) -> bool | None:
+    """Return whether the fruitlets that were not found are on the tree, if the user has said so."""
+    if Assumption.UNSEEN_AVERAGE in assumptions.answers:
+        return True
+    return False if Assumption.UNSEEN_FALLEN in assumptions.answers else None
 
 
 def _match_donors(
@@ -213,9 +282,10 @@ def _match_donors(
     """Match the fruitlets without a rate with donors, whose mean outcome they get.
 
     Both were in the same size class when the former were last sized. Fruitlets that are still on
-    the tree are compared with the rated ones. The rest may have fallen since, so they come second
-    and are compared with all fruitlets of known status. A skipped cluster has no donors: only its
-    losses are known, and counting them without its survivors would lower the fruit set.
+    the tree are compared with the rated ones, as are those that a camera lost, whose weights allow
+    for a fall. The rest may have fallen since, so they come second and are compared with all
+    fruitlets of known status. A skipped cluster has no donors: only its losses are known, and
+    counting them without its survivors would lower the fruit set.
 
     Yields:
         The (N,) mask of M recipients, their (M,) groups, and the (N, groups) mask of donors.
@@ -227,7 +297,9 @@ def _match_donors(
     tags = np.array([each.fruitlet.tag_id for each in fruitlets])
     is_skipped = np.isin(tags, tags[[each.missed_visits == 0 for each in fruitlets]])
     is_known = is_rated | ~(is_unknown | is_skipped)
-    stages = (~(is_rated | has_fallen | is_unknown), is_rated), (is_unknown, is_known)
+    is_lost = np.array([each.history.recapture.is_lost for each in fruitlets])
+    is_on_tree = ~(is_rated | has_fallen | is_unknown) | is_lost
+    stages = (is_on_tree, is_rated), (is_unknown & ~is_lost, is_known)
     for recipients, known in stages:
         is_shared = (sizes_mm > 0) & (sizes_mm[known] > 0).any(axis=0)
         last_visit = sizes_mm.shape[1] - 1 - is_shared[:, ::-1].argmax(axis=1)
@@ -313,13 +385,33 @@ class Forecast:
         rated = (each.fruitlet for each in self.fruitlets if each.growth is not None)
         if self.reference is None or not any(map(self.baseline.sighting, rated)):
             return None
-        initial = (each for each in self.fruitlets if each.state is not FruitletState.NEW)
-        return round(sum(filter(None, (each.persistence for each in initial))), 9)
+        return round(sum_fruit(self.fruitlets)[0], 9)
+
+    @cached_property
+    def initial(self) -> float:
+        """The expected number of initial fruitlets, allowing for a camera's misses and strays."""
+        return sum_fruit(self.fruitlets)[1]
+
+    @cached_property
+    def completeness(self) -> Completeness | None:
+        """How complete the lists are, or None unless most of the later sizes are a camera's."""
+        sample, tags = self._sample, self.baseline.clusters & self.end.clusters
+        is_counted = np.array([f.fruitlet.tag_id in tags for f in sample.fruitlets])
+        is_counted &= [not each.has_fallen for each in sample.fruitlets]
+        is_scanned = [f.history.recapture is not Recapture.NO_EVIDENCE for f in sample.fruitlets]
+        is_listed = is_counted & (sample.missed_visits == 0)
+        if 2 * (is_listed & is_scanned).sum() <= is_listed.sum():
+            return None
+        rows, rated = sample.mean_rows, int((sample.is_rated & is_counted).sum())
+        on_tree = float(rows.on_tree[0, is_counted].sum())
+        found = float(np.minimum(rows.presence, rows.on_tree)[0, is_listed].sum())
+        strays = int(is_listed.sum()) - found
+        return Completeness(rated, max(on_tree, rated), on_tree - found, strays)
 
     @property
     def set_pct(self) -> float | None:
         """The predicted percentage of the initial fruitlets that persist, or None if unknown."""
-        return None if self.persisting is None else 100 * self.persisting / self.counts.initial
+        return None if self.persisting is None else 100 * self.persisting / self.initial
 
     @cached_property
     def _resampled(self) -> tuple[Floats, Floats]:
@@ -356,7 +448,7 @@ class Forecast:
             return None
         if self.judged_clusters < 2:
             return CropForecast(self.plan, fruit, None)
-        full = self.plan.bloom_clusters * self.counts.initial / len(self.baseline.clusters)
+        full = self.plan.bloom_clusters * self.initial / len(self.baseline.clusters)
         interval = interval90(self.plan.bloom_clusters * self._resampled[1], fruit)
         widened = widen_to_one_cluster(interval, fruit, full, self.judged_clusters)
         return CropForecast.round_outward(self.plan, fruit, widened)
@@ -390,7 +482,7 @@ def compute_forecast(
     if not any(each.growth for each in summary):
         raise InputError(_explain_no_growth(block, summary, before, after))
     summary, matches = _exclude_uncertain_matches(summary, assumptions)
-    sample = _Sample(summary, baseline, block.source)
+    sample = _Sample(summary, baseline, block.source, assumptions)
     unseen = _choose_unseen(sample, choices, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
     rules = list_plausible_rules(np.sort(sample.true_rates[:, sample.in_reference]).mean(axis=0))
@@ -452,7 +544,8 @@ def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assum
     count = int(np.count_nonzero(sample.missed_visits))
     plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
     if sample.source is SizeSource.CAMERA:
-        plausible.insert(0, Assumption.UNSEEN_WEAK)
+        is_unusual = count > MAX_LOST_FRACTION * len(sample.fruitlets)
+        plausible = [Assumption.UNSEEN_WEAK, *plausible] if is_unusual else [Assumption.UNSEEN_WEAK]
     elif any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks):
         count = 0  # That would repeat the question about blank cells.
     return assumptions.choose(plausible, count)
@@ -466,17 +559,23 @@ def _predict_fruitlets(
     unseen: Assumption,
 ) -> tuple[FruitletForecast, ...]:
     """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
+    rows, keys = sample.mean_rows, [id(each) for each in sample.fruitlets]
+    weights = dict(zip(keys, rows.initial[0].tolist(), strict=True))
     persistence: dict[int, float] = {}
+    fruit: dict[int, float] = {}
     if reference is not None:
-        (probabilities,) = sample.estimate_persistence(
+        probabilities = sample.estimate_persistence(
             sample.rates[None] > reference.cutoff_mm_per_day,
             np.ones((1, len(summary))),
             np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
+            rows,
         )
-        persistence = dict(zip(map(id, sample.fruitlets), probabilities.tolist(), strict=True))
+        persistence = dict(zip(keys, (probabilities * rows.presence)[0].tolist(), strict=True))
+        fruit = dict(zip(keys, (probabilities * rows.on_tree)[0].tolist(), strict=True))
     fruitlets = []
     for each in summary:
-        probability = persistence.get(id(each))
+        key = id(each)
+        probability = persistence.get(key)
         if each.fruitlet.tag_id not in baseline.clusters:
             state = FruitletState.NEW
         elif each.growth is not None and probability is not None:
@@ -484,7 +583,15 @@ def _predict_fruitlets(
         else:
             state = FruitletState.FALLEN if each.has_fallen else FruitletState.NOT_SEEN
         fruitlets.append(
-            FruitletForecast(each.fruitlet, each.growth, each.flags, state, probability)
+            FruitletForecast(
+                each.fruitlet,
+                each.growth,
+                each.flags,
+                state,
+                probability,
+                weights[key],
+                fruit.get(key),
+            )
         )
     return tuple(fruitlets)
 

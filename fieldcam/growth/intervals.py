@@ -13,6 +13,7 @@ from fieldcam.growth.rates import (
     is_present,
     is_uncertain_match,
 )
+from fieldcam.growth.recapture import History, summarize_history
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
 
@@ -34,6 +35,7 @@ class FruitletInterval:
     """
     sizes_mm: tuple[float, ...]
     """Its diameter on each of the block's visits up to the later one, or 0 if it has none."""
+    history: History
 
     @property
     def rank(self) -> tuple[float, ...]:
@@ -42,7 +44,7 @@ class FruitletInterval:
         known = () if growth is None else (growth.rate_mm_per_day, growth.days, growth.sd_mm or 0)
         missed = -1 if self.missed_visits is None else self.missed_visits
         is_uncertain = GrowthFlag.MATCH in self.flags
-        return *self.sizes_mm, self.has_fallen, missed, is_uncertain, *known
+        return *self.sizes_mm, self.has_fallen, missed, is_uncertain, *self.history, *known
 
 
 def summarize_interval(
@@ -64,6 +66,11 @@ def summarize_interval(
             since = (seen[1] for seen in sightings if seen and seen[0] > first[0])
             flags += [GrowthFlag.MATCH] if any(map(is_uncertain_match, since)) else []
             flags += filter(None, [flag_growth(growth, NOISE[block.source])])
+        scans = [
+            None if seen is None else seen[1]
+            for visit, seen in zip(visits, sightings, strict=True)
+            if fruitlet.tag_id in visit.clusters
+        ]
         summary.append(
             FruitletInterval(
                 fruitlet,
@@ -72,6 +79,7 @@ def summarize_interval(
                 has_fallen,
                 None if has_fallen or last == len(visits) - 1 else missed,
                 tuple((seen and seen[1].diameter_mm) or 0.0 for seen in sightings),
+                summarize_history(scans, has_fallen, block.source),
             )
         )
     return summary

@@ -7,7 +7,7 @@ from scipy.special import gammaincinv
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.forecast import Counts, Forecast, count_states
+from fieldcam.growth.forecast import Counts, Forecast, count_states, sum_fruit
 from fieldcam.types import TreeLocation
 
 DISPERSION = 0.75
@@ -55,7 +55,7 @@ def compute_tree_forecasts(
     for label, tags in tags_of.items():
         fruitlets = [each for tag in tags for each in forecast.by_tag[tag]]
         counts = count_states(fruitlets)
-        persisting = sum(filter(None, (each.persistence for each in fruitlets)))
+        persisting, initial = sum_fruit(fruitlets)
         is_judged = forecast.set_pct is not None and counts.not_seen < max(counts.initial, 1)
         crop = set_pct = interval_pct = None
         if is_judged:
@@ -65,8 +65,8 @@ def compute_tree_forecasts(
                 crop = CropForecast.round_outward(
                     plan, scale * persisting, (scale * low, scale * high)
                 )
-            if counts.initial:
-                set_pct, scale = 100 * persisting / counts.initial, 100 / counts.initial
+            if initial:
+                set_pct, scale = 100 * persisting / initial, 100 / initial
                 interval_pct = scale * low, min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))

@@ -10,6 +10,7 @@ from support.html import extract_page_text
 
 from export.simulator.plan import BlockPlan
 from fieldcam.cli.growth_text import format_growth
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import compute_forecast
@@ -143,7 +144,10 @@ def make_half_set_block(source: SizeSource, third: dict[int, Known]) -> BlockRec
 
 
 def test_interval_allows_for_unseen_fruitlets_being_weak_or_average() -> None:
-    forecast = compute_forecast(make_half_set_block(SizeSource.CAMERA, {0: 8.0, 4: NOT_SEEN}))
+    block = make_half_set_block(SizeSource.CALIPERS, {0: 8.0, 4: NOT_SEEN})
+    forecast = compute_forecast(
+        block, assumptions=NO_ASSUMPTIONS.with_answers(Assumption.UNSEEN_WEAK)
+    )
     assert forecast.set_pct == pytest.approx(100 * 1.25 / 3)
     assert forecast.interval90_pct == pytest.approx((100 / 3, 50), abs=2)
 

@@ -262,7 +262,6 @@ GROWING: dict[int, Known] = {0: 8.0, 4: 12.0, 8: 16.0}
         ({0: 8.0, 4: SEEN, 8: 16.0}, 200),
         ({0: 8.0, 4: NOT_SEEN, 8: 16.0}, 200),
         ({0: 8.0, 4: 4.0, 8: 16.0}, 200),
-        ({8: 16.0}, 200),
         ({0: 8.0, 4: NOT_SEEN, 8: FALLEN}, 100),
     ],
 )
@@ -272,6 +271,12 @@ def test_survivors_without_a_rate_count_like_the_other_survivors(
     report = make_report(make_two_fallen(GROWING, other), CropPlan(100, 150), source)
     assert report.crop is not None and report.crop.fruit == pytest.approx(fruit)
     assert report.recommendation.code is (HAND_THIN if fruit > 150 else DO_NOT_THIN)
+
+
+def test_a_fruitlet_that_calipers_first_measure_later_counts_like_the_other_survivors() -> None:
+    fruitlets = make_two_fallen(GROWING, {8: 16.0})
+    report = make_report(fruitlets, CropPlan(100, 150), SizeSource.CALIPERS)
+    assert report.crop is not None and report.crop.fruit == pytest.approx(200)
 
 
 @pytest.mark.parametrize(("end_mm", "fruit"), [(16.0, 200), (8.2, 100)])

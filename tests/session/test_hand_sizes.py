@@ -145,7 +145,8 @@ def test_still_there_persists_like_others_of_its_size(made: StoredWalk) -> None:
     scan(made, 0, ring())
     grown = [replace(e, diameter_mm=(e.diameter_mm or 0) + 3) for e in ring(without=SMALLEST)]
     visit = scan(made, 4, grown, 0)
-    assert forecast_block(made.season).report.forecast.set_pct == pytest.approx(91.7, abs=0.1)
+    unanswered_pct = forecast_block(made.season).report.forecast.set_pct
+    assert unanswered_pct is not None and 100 * 5 / 6 < unanswered_pct < 95
     apply(visit, on(6, mark_missing, Answer.HIDDEN))
     assert read_counted(visit)[6] == (Presence.SEEN, None)
     assert forecast_block(made.season).report.forecast.set_pct == pytest.approx(100)

@@ -10,12 +10,19 @@ from export.simulator.plan import BlockPlan, FruitletPlan
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.rates import NOISE, sample_reported_sds_mm
 from fieldcam.growth.reference import Reference
-from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import (
+    BlockRecord,
+    BoolMask,
+    Floats,
+    FruitletRecord,
+    Presence,
+    Sighting,
+    SizeSource,
+)
+from support.factories.list_errors import ListErrors, add_list_errors
 
 FIRST_DAY = date(2026, 5, 10)
 NOT_SEEN_BY_CAMERA = 0.1
-NOT_SEEN_PERSISTING, NOT_SEEN_ABSCISING, NOT_SEEN_FALLEN = 0.04, 0.1, 0.28
-"""The rates in the study with one photo per cluster. A drop behind a leaf goes unconfirmed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,8 +42,8 @@ class Measuring:
     noisy: bool = True
     own_sds: bool = False
     """Whether each size has its true standard deviation; otherwise errors follow the fit."""
-    misses_weak: bool = False
-    """Whether a camera misses weak fruitlets more often than others, instead of at random."""
+    errors: ListErrors | None = None
+    """A camera's misses and strays. By default, a noisy camera misses a tenth at random."""
 
 
 def day_date(day: int) -> date:
@@ -56,7 +63,9 @@ def measured_block(block: BlockPlan, measuring: Measuring, seed: int) -> BlockRe
     """Simulate a crew's measurements of a planned block."""
     rng = np.random.default_rng([seed, 7])
     fruitlets = hanging(block, measuring.days[0])
-    seen = np.stack([_seen(rng, fruitlets, measuring, day) for day in measuring.days])
+    misses_at_random = measuring.source is SizeSource.CAMERA and measuring.errors is None
+    miss_rate = NOT_SEEN_BY_CAMERA if misses_at_random and measuring.noisy else 0.0
+    seen = np.stack([rng.random(len(fruitlets)) >= miss_rate for _ in measuring.days])
     sds = np.stack([_sds(rng, len(fruitlets), measuring) for _ in measuring.days])
     sizes = np.stack(
         [
@@ -74,13 +83,14 @@ def measured_block(block: BlockPlan, measuring: Measuring, seed: int) -> BlockRe
         for i, each in enumerate(fruitlets)
     )
     visits = tuple(day_date(day) for day in measuring.days)
-    return BlockRecord(
+    record = BlockRecord(
         "planned",
         measuring.source,
         visits,
         dict.fromkeys(visits, clusters),
         tuple(record for record in records if record.sightings),
     )
+    return record if measuring.errors is None else add_list_errors(record, measuring.errors, seed)
 
 
 def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
@@ -92,23 +102,6 @@ def true_set_pct(block: BlockPlan, start: int, end: int) -> float:
     hangs = np.array([f.plan.is_present(end) for f in fruitlets])
     reference = np.sort(rates[hangs])[-20:].mean()
     return float(100.0 * (hangs & (rates > reference / 2)).mean())
-
-
-def _seen(
-    rng: np.random.Generator, fruitlets: Sequence[PlannedFruitlet], measuring: Measuring, day: int
-) -> Floats:
-    miss_rates = [_get_miss_rate(each.plan, measuring, day) for each in fruitlets]
-    return np.asarray(rng.random(len(fruitlets)) >= miss_rates)
-
-
-def _get_miss_rate(fruitlet: FruitletPlan, measuring: Measuring, day: int) -> float:
-    if measuring.source is not SizeSource.CAMERA or not measuring.noisy:
-        return 0.0
-    if not measuring.misses_weak:
-        return NOT_SEEN_BY_CAMERA
-    if not fruitlet.is_present(day):
-        return NOT_SEEN_FALLEN
-    return NOT_SEEN_PERSISTING if fruitlet.persists else NOT_SEEN_ABSCISING
 
 
 def _sds(rng: np.random.Generator, count: int, measuring: Measuring) -> Floats:
@@ -134,7 +127,7 @@ def _sizes(
 
 
 def _sightings(
-    fruitlet: PlannedFruitlet, measuring: Measuring, seen: Floats, sizes: Floats, sds: Floats
+    fruitlet: PlannedFruitlet, measuring: Measuring, seen: BoolMask, sizes: Floats, sds: Floats
 ) -> dict[date, Sighting]:
     found: dict[date, Sighting] = {}
     for day, visible, size, sd in zip(measuring.days, seen, sizes, sds, strict=True):

@@ -12,6 +12,7 @@ from export.simulator.plan import BlockPlan, FruitletPlan, Variety
 from fieldcam.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 from support.factories.blocks import Measuring, measured_block
+from support.factories.list_errors import DAYLIGHT
 
 BLOOM_CLUSTERS = 100
 PER_TREE = 7
@@ -53,7 +54,9 @@ def simulate_block(
         replace(each, fruitlets=tuple(map(change, each.fruitlets)) if has_fruit else ())
         for each, has_fruit in zip(plan.clusters, rng.random(clusters) < bearing, strict=True)
     )
-    measuring = Measuring(source, days, own_sds=source is SizeSource.CAMERA, misses_weak=True)
+    measuring = Measuring(source, days)
+    if source is SizeSource.CAMERA:
+        measuring = replace(measuring, own_sds=True, errors=DAYLIGHT)
     block = measured_block(replace(plan, clusters=tuple(changed)), measuring, seed)
     tags = sorted(block.visited[block.visits[0]])
     block = replace(block, tree_of={tag: str(k // PER_TREE + 1) for k, tag in enumerate(tags)})
@@ -62,9 +65,16 @@ def simulate_block(
         path = folder / f"{seed}.csv"
         path.write_text(format_table(block, is_numbered=problem is not Problem.UNNUMBERED))
         block = read_calipers(path).observed
+    return MessyBlock(
+        block, compute_true_crop(variety, clusters, spared.get(problem, 1.0) * bearing)
+    )
+
+
+def compute_true_crop(variety: Variety, clusters: int, kept: float = 1.0) -> float:
+    """Return the fruit/tree by exact sizes, if a fraction of the growing fruitlets is `kept`."""
     # A cluster has five fruitlets on average, and its king persists more often.
-    growers = (5 * variety.persist_fraction + 0.04) * spared.get(problem, 1.0) * bearing
-    return MessyBlock(block, BLOOM_CLUSTERS * growers * _find_fast_fraction(growers * clusters))
+    growers = (5 * variety.persist_fraction + 0.04) * kept
+    return BLOOM_CLUSTERS * growers * _find_fast_fraction(growers * clusters)
 
 
 def _find_fast_fraction(growers: float) -> float:
