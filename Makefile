@@ -101,6 +101,9 @@ run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (6
 measure-advice: $(VENV)/.test-ready ## Count wrong advice on messy simulated blocks
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
 
+measure-misses: $(VENV)/.test-ready ## Test the crop load against a camera's misses and strays
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.list_errors $(MISSES_ARGS)
+
 record-demo: $(VENV)/.render-ready ## Render the demo's videos again (25 minutes; needs ffmpeg)
 	$(BIN)/python -m export record-walk fieldcam/demo/recording --seed 1 --clusters 21,0,26
 

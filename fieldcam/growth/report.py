@@ -38,6 +38,8 @@ from fieldcam.types import BlockRecord, SprayRecord
 
 MIN_JUDGED_CLUSTERS = 20
 """Of the baseline's `MIN_CLUSTERS` or more, at least this many must be measured on both visits."""
+MIN_RATED_PCT = 40
+"""If a camera gives fewer of the fruitlets a rate, the crop load is mostly a guess from sizes."""
 Between = tuple[date | None, date | None]
 """A day of each of the two visits to compare, or None for the default."""
 
@@ -154,6 +156,8 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
     elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
+    elif (lists := forecast.completeness) and round(lists.rated_pct) < MIN_RATED_PCT:
+        yield ForecastWarning(WarningCode.TOO_FEW_RATES, (), lists.rated_pct, MIN_RATED_PCT)
     start_mm = fmean(each.start_mm for each in rated)
     yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
 

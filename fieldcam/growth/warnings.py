@@ -58,6 +58,7 @@ class WarningCode(StrEnum):
     NO_FORECAST = "no_forecast"
     TOO_FEW_CLUSTERS = "too_few_clusters"
     TOO_FEW_FRUITLETS = "too_few_fruitlets"
+    TOO_FEW_RATES = "too_few_rates"
     DATES_OUT_OF_ORDER = "dates_out_of_order"
     SHORT_INTERVAL = "short_interval"
     SMALL_FRUITLETS = "small_fruitlets"

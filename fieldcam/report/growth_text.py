@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from fieldcam._util.text import format_count, format_interval, format_sd
 from fieldcam.growth.crop import CropForecast
-from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.forecast import Completeness, Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.rates import (
     CUTOFF_FRACTION,
     MIN_MATCH_CONFIDENCE,
@@ -131,13 +131,23 @@ def _format_set(forecast: Forecast) -> str:
 
 
 def key_figures(report: GrowthReport) -> dict[str, str]:
-    """Return the crop load, the fruit set and the thinning window, by their labels."""
+    """Return by label the crop load, fruit set, thinning window and a camera's growth rates."""
     provisional = " (provisional)" if report.recommendation.evidence.is_provisional else ""
-    return {
+    figures = {
         f"Crop load{provisional}": _format_crop_load(report.crop),
         f"Predicted fruit set{provisional}": _format_set(report.forecast),
         "Thinning window": _format_window(report.recommendation.evidence),
     }
+    if report.forecast.completeness is not None:
+        figures["Growth rates"] = _format_completeness(report.forecast.completeness)
+    return figures
+
+
+def _format_completeness(lists: Completeness) -> str:
+    on_tree, missed, strays = round(lists.on_tree), round(lists.missed), round(lists.strays)
+    about = "about " if missed or strays else ""
+    rated = f"{lists.rated} of {about}{format_count(on_tree, 'fruitlet')} ({lists.rated_pct:.0f}%)"
+    return f"{rated}; {missed} missed, {format_count(strays, 'stray')}" if about else rated
 
 
 def _format_crop_load(crop: CropForecast | None) -> str:
@@ -300,6 +310,12 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of clusters."
     )
+    if forecast.completeness is not None:
+        yield (
+            "The camera misses some fruitlets, and lists some strays, such as a neighbor's fruit."
+            " Both are estimated from the fruitlets that only one of two visits lists. The forecast"
+            " and its interval allow for them."
+        )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
             f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"

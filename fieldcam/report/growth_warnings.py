@@ -96,6 +96,11 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Too few fruitlets were measured on both visits ({value:g}; the model needs {limit:g}).",
         "Measure more clusters.",
     ),
+    Code.TOO_FEW_RATES: (
+        "Only {value:.0f}% of the fruitlets have a growth rate; advice needs {limit:g}%.",
+        "Check the uncertain matches. On the next visits, circle each cluster fully, hold leaves"
+        " aside, and size with calipers what the camera misses.",
+    ),
     Code.DATES_OUT_OF_ORDER: (
         "The fruitlets were smaller on {days[1]} than on {days[0]}.",
         "Check both dates.",

@@ -19,6 +19,7 @@ from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import (
+    Completeness,
     Counts,
     Forecast,
     FruitletForecast,
@@ -221,10 +222,12 @@ class ForecastSummary:
     time_to_thin: TimeToThin | None
     """None if no fruitlet will set."""
     figures: Mapping[str, str]
-    """The crop load, the fruit set and the thinning window in words, by their labels."""
+    """The crop load, fruit set, thinning window and a camera's rates in words, by their labels."""
     warnings: tuple[WarningSummary, ...]
 
     counts: Counts
+    completeness: Completeness | None
+    """None unless a camera scanned most of the fruit on the later visit."""
     rates: GrowthRates | None
     """None if the reference rate is unknown."""
     basis_lines: tuple[str, ...]
@@ -301,6 +304,7 @@ def summarize_forecast(
         figures=growth_text.key_figures(report),
         warnings=tuple(_summarize_warnings(report)),
         counts=forecast.counts,
+        completeness=forecast.completeness,
         rates=_collect_rates(forecast),
         basis_lines=tuple(growth_text.basis_lines(report)),
         assumptions=tuple(_summarize_assumptions(report.recommendation)),

@@ -89,6 +89,7 @@ def growth_document(summary: ForecastSummary) -> Json:
         "cutoff_mm_per_day": reference and reference.cutoff_mm_per_day,
         **asdict(summary.counts),
         **_fruit_set(prediction),
+        "completeness": summary.completeness and asdict(summary.completeness),
         "warnings": [{"code": each.code, "text": each.text} for each in summary.warnings],
         "assumptions": [_assumption(each) for each in summary.assumptions],
         "notes": list(summary.notes),
