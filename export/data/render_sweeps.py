@@ -1,11 +1,13 @@
 """Render passes around clusters of young fruit on two days, as a person would take them.
 
-Each view is `CLUSTER_dayDAY_YAW` with the endings `_left.png`, `_right.png` and `.json`, which is
+Each view is `CLUSTER_dayDAY_viewN` with the endings `_left.png`, `_right.png` and `.json`, which is
 its ground truth. The operator's height, approach and roll vary, and every other cluster is crowded.
 Between views, the spur sways, leaves move and the card swings.
 """
 
+import math
 from dataclasses import replace
+from enum import StrEnum
 from itertools import product
 from pathlib import Path
 
@@ -23,6 +25,36 @@ MAX_CLUSTERS = 100
 YOUNG_FRUIT = Variety(7.2, 0.4, 1.08)
 SHARP_MM = 105.0
 """A distance from the aiming point that includes the close neighbors."""
+OVAL_YAW_DEG, OVAL_RISE_DEG, OVAL_VIEWS = 55, 30, 8
+
+
+class PassShape(StrEnum):
+    """The camera's path around a cluster."""
+
+    LOOP = "loop"
+    """One view from the front, and eight on an oval around it."""
+    ARC = "arc"
+    """Five views from one side to the other."""
+
+    @property
+    def directions_deg(self) -> list[tuple[float, float]]:
+        """The yaw and the rise of each view, relative to the operator's stance."""
+        if self is PassShape.ARC:
+            return [(yaw_deg, 0) for yaw_deg in PASS_YAWS_DEG]
+        turns = (2 * math.pi * k / OVAL_VIEWS for k in range(OVAL_VIEWS))
+        oval = [(-OVAL_YAW_DEG * math.cos(each), OVAL_RISE_DEG * math.sin(each)) for each in turns]
+        return [(0, 0), *oval]
+
+    def order_views(self, cluster: int, day: int) -> list[int]:
+        """Return the views' indices in the order in which they are taken.
+
+        Both directions occur, and half of the clusters are passed the other way later.
+        """
+        views = range(len(self.directions_deg))
+        is_turned = bool(cluster & (2 if day else 4))
+        if self is PassShape.ARC:
+            return sorted(views, reverse=not is_turned)
+        return [0, *sorted(views[1:], reverse=is_turned)]
 
 
 class ShownFruitlet(msgspec.Struct, frozen=True):
@@ -47,17 +79,18 @@ def plan_block(seed: int, camera: CameraPreset) -> BlockPlan:
     return replace(BlockPlan.plan(seed, MAX_CLUSTERS, YOUNG_FRUIT).crowd(every=2), camera=camera)
 
 
-def get_stem(folder: Path, cluster: int, day: int, yaw_deg: int) -> Path:
+def get_stem(folder: Path, cluster: int, day: int, view: int) -> Path:
     """Return the path of a view's files without their endings."""
-    return folder / f"{cluster:02d}_day{day}_{yaw_deg:+03d}"
+    return folder / f"{cluster:02d}_day{day}_view{view}"
 
 
-def render_cluster(folder: Path, block: BlockPlan, cluster: int) -> None:
+def render_cluster(folder: Path, block: BlockPlan, shape: PassShape, cluster: int) -> None:
     """Write the views of a cluster that the folder does not have yet, each before its truth."""
-    for day, (view, yaw_deg) in product(DAYS, enumerate(PASS_YAWS_DEG)):
-        if (stem := get_stem(folder, cluster, day, yaw_deg)).with_suffix(".json").exists():
+    for day, (view, (yaw_deg, rise_deg)) in product(DAYS, enumerate(shape.directions_deg)):
+        if (stem := get_stem(folder, cluster, day, view)).with_suffix(".json").exists():
             continue
         stance = Stance.draw(block, cluster, day)
+        stance = replace(stance, pitch_deg=stance.pitch_deg + rise_deg)
         shot = render_capture(
             block, cluster, day, view, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
         )

@@ -12,6 +12,7 @@ import numpy as np
 from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
 from export.evaluate.study_captures import to_study_date
 from export.simulator import ClusterPlan
+from export.simulator.cameras import PASS_YAWS_DEG
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
@@ -52,6 +53,12 @@ class PassedCluster:
             scan.day: list_fruitlets(track_fruitlets(self.scans[:k]), scan.day)
             for k, scan in enumerate(self.scans, 1)
         }
+
+    @property
+    def front_view(self) -> View:
+        """The first day's view from the front, which starts a loop and is the middle of an arc."""
+        views = self.scans[0].views
+        return views[len(views) // 2 if len(views) == len(PASS_YAWS_DEG) else 0]
 
     def identify(self, view: View, found: Detection) -> ShownFruitlet | None:
         """Return the cluster's fruitlet that a detection lies on, if any."""
@@ -165,7 +172,7 @@ def _explain_loss(cluster: PassedCluster, fruitlet: int) -> str:
 
 def takes_stray(cluster: PassedCluster, other: PassedCluster) -> bool:
     """Return whether a view of another cluster, without its tag, changes a one-view list."""
-    own, stray = (each.scans[0].views[len(each.scans[0].views) // 2] for each in (cluster, other))
+    own, stray = (each.front_view for each in (cluster, other))
     unclaimed = tuple(replace(each, in_target=False) for each in stray.result.fruitlets)
     stray = View("stray", replace(stray.result, tag=None, fruitlets=unclaimed))
     scan = replace(cluster.scans[0], views=(own, stray))
@@ -177,11 +184,17 @@ def takes_stray(cluster: PassedCluster, other: PassedCluster) -> bool:
 
 def compute_figures(counts: Sequence[Counts]) -> dict[str, tuple[float, float, float]]:
     """Return each of `FIGURES` with its 90% interval, from a bootstrap over the clusters."""
-    draws = np.random.default_rng(0).integers(len(counts), size=(2000, len(counts)))
     figures = {}
     for name, (part, whole, factor) in FIGURES.items():
-        parts, wholes = (np.array([each.get(key, 0) for each in counts]) for key in (part, whole))
-        resampled = parts[draws].sum(axis=1) / wholes[draws].sum(axis=1).clip(min=1)
-        low, high = factor * np.percentile(resampled, (5, 95))
-        figures[name] = factor * parts.sum() / wholes.sum() if wholes.any() else math.nan, low, high
+        parts, wholes = ([each.get(key, 0) for each in counts] for key in (part, whole))
+        value, low, high = estimate_ratio(parts, wholes)
+        figures[name] = factor * value, factor * low, factor * high
     return figures
+
+
+def estimate_ratio(parts: Sequence[float], wholes: Sequence[float]) -> tuple[float, float, float]:
+    """Return the ratio of two sums over clusters, and its 90% interval from a bootstrap of them."""
+    draws = np.random.default_rng(0).integers(len(parts), size=(2000, len(parts)))
+    resampled = np.take(parts, draws).sum(axis=1) / np.take(wholes, draws).sum(axis=1).clip(min=1)
+    low, high = np.percentile(resampled, (5, 95))
+    return sum(parts) / sum(wholes) if any(wholes) else math.nan, low, high

@@ -14,19 +14,27 @@ import numpy as np
 from export.data.render_sweeps import (
     DAYS,
     MAX_CLUSTERS,
+    PassShape,
     ViewTruth,
     get_stem,
     plan_block,
     render_cluster,
 )
-from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster, takes_stray
+from export.evaluate.list_errors import format_list_errors
+from export.evaluate.pass_scores import (
+    PassedCluster,
+    compute_figures,
+    estimate_ratio,
+    score_cluster,
+    takes_stray,
+)
 from export.evaluate.study_captures import expect_view, get_cache_name, load_pipeline, to_study_date
 from export.simulator import BlockPlan, get_calibration
-from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
+from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Count, PositiveCount, Switch
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.forecast import compute_forecast, sum_fruit
 from fieldcam.io.images import read_pair
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -55,19 +63,20 @@ class CachedView:
     truth: ViewTruth
 
 
-def analyze_cluster(folder: Path, block: BlockPlan, is_walked: bool, index: int) -> Path:
+def analyze_cluster(
+    folder: Path, block: BlockPlan, shape: PassShape, is_walked: bool, index: int
+) -> Path:
     """Render and analyze a cluster unless that is cached, and return the file of its results."""
     path = folder / ("walked" if is_walked else get_cache_name()) / f"{index:02d}.json.gz"
     if path.exists() and not is_walked:
         return path
-    render_cluster(folder, block, index)
+    render_cluster(folder, block, shape, index)
     scans: list[ScanInput] = []
     cached, tag_id = [], block.clusters[index].tag_id
     for day in DAYS:
         scans.append(ScanInput(to_study_date(day), ()))
-        # Both directions occur, and half of the clusters are passed the other way later.
-        for yaw_deg in sorted(PASS_YAWS_DEG, reverse=not index & (2 if day else 4)):
-            stem = get_stem(folder, index, day, yaw_deg)
+        for view in shape.order_views(index, day):
+            stem = get_stem(folder, index, day, view)
             pair = StereoPair(*read_pair(Path(f"{stem}_left.png"), Path(f"{stem}_right.png")))
             expected = expect_view(tag_id, scans) if is_walked else Expectation(tag_id)
             result = load_pipeline().analyze(pair, get_calibration(block), expected)
@@ -103,7 +112,10 @@ def load_cluster(path: Path, block: BlockPlan) -> PassedCluster:
 
 
 def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
-    """Describe the predicted fruit set and crop load, against those from the exact sizes."""
+    """Describe the predicted fruit set and crop load, against those from the exact sizes.
+
+    The interval resamples the clusters' predicted fruit, and so holds the reference rate fixed.
+    """
     days, lists, exact = (to_study_date(DAYS[0]), to_study_date(DAYS[1])), {}, []
     for tag_id, cluster in enumerate(clusters):
         lists[tag_id] = list_visits(
@@ -125,14 +137,19 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
         return f"No forecast: {error}"
     if found.persisting is None or not true.persisting:
         return "No forecast: too few fruitlets have a rate."
+    found_fruit, true_fruit = (
+        [sum_fruit(each.by_tag[tag])[0] for tag in lists] for each in (found, true)
+    )
+    ratio, low, high = estimate_ratio(found_fruit, true_fruit)
     return (
         f"Predicted fruit set: {found.set_pct:.1f}%, and {true.set_pct:.1f}% from the exact sizes."
-        f" Error of the crop load: {found.persisting / true.persisting - 1:+.1%}."
+        f" Error of the crop load: {ratio - 1:+.1%}"
+        f" (90% interval {low - 1:+.1%} to {high - 1:+.1%})."
     )
 
 
 def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
-    """Yield the lines of a Markdown table of the figures, and then the losses and the forecast."""
+    """Yield the lines of a Markdown report of the figures, the errors and the forecast."""
     counts = list(map(score_cluster, clusters))
     totals = {key: sum(each.get(key, 0) for each in counts) for key in sorted(set().union(*counts))}
     yield f"{len(clusters)} clusters, in which {totals['stayed']:.0f} fruitlets stay on the tree.\n"
@@ -147,6 +164,8 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
         yield from (
             [f"- cluster {index} has wrong rates: {each['wrong']:.0f}"] if each["wrong"] else []
         )
+    yield ""
+    yield from format_list_errors(clusters)
     yield f"\n{compare_forecasts(clusters)}"
 
 
@@ -155,14 +174,16 @@ def evaluate_passes(
     seed: Count,
     clusters: PositiveCount = 40,
     camera: CameraPreset = CameraPreset.FLASH_RIG,
+    shape: PassShape = PassShape.LOOP,
     uncached: Switch = False,
     processes: PositiveCount = 2,
 ) -> None:
     """Count the right and wrong growth rates of rendered passes.
 
-    `python -m export evaluate-passes --seed N` renders one pass of five views around each cluster
-    on two days, analyzes each view, and scores the tracker. Images and results are cached, so that
-    a change to the tracker is judged in seconds. An interrupted run resumes where it stopped.
+    `python -m export evaluate-passes --seed N` renders one loop of nine views around each cluster
+    on two days, analyzes each view, and scores the tracker and the crop load. It also prints the
+    rates of misses and strays on which the forecast's priors rest. Images and results are cached,
+    so that a change to the tracker is judged in seconds. An interrupted run resumes.
 
     Each cached view was searched in full. A walk searches most views only around the cluster, so
     confirm a figure with `--uncached`, which analyzes the views as a walk does.
@@ -171,22 +192,23 @@ def evaluate_passes(
         seed: The seed of the block. The tracker was tuned on 101.
         clusters: The number of clusters.
         camera: The simulated camera.
+        shape: The camera's path. The arc has five views over 80°, and is for comparison.
         uncached: Analyze the views as a walk does.
         processes: The number of processes.
     """
     if clusters > MAX_CLUSTERS:
         raise InputError(f"--clusters can be at most {MAX_CLUSTERS}.")
     block = plan_block(seed, camera)
-    folder = FOLDER / f"{camera}-{seed}"
+    folder = FOLDER / f"{camera}-{shape}-{seed}"
     with ProcessPoolExecutor(processes) as pool:
-        paths = pool.map(partial(analyze_cluster, folder, block, uncached), range(clusters))
+        paths = pool.map(partial(analyze_cluster, folder, block, shape, uncached), range(clusters))
         loaded = []
         for done, path in enumerate(paths, start=1):
             loaded.append(load_cluster(path, block))
             print(f"Analyzed cluster {done} of {clusters}.", file=sys.stderr)
     analysis = "uncached" if uncached else "cached"
     print(
-        f"Seed {seed}, {camera}, {analysis}:",
+        f"Seed {seed}, {camera}, {shape}, {analysis}:",
         *format_report(loaded),
         sep="\n",
     )

@@ -1,19 +1,23 @@
 """The tracker on the cached results of rendered passes, which were made by the real networks.
 
-The files are the first clusters of `python -m export evaluate-passes --seed 101`. The tracker was
-tuned on that seed, so these limits catch regressions and say nothing about accuracy.
+The files are the first clusters of `python -m export evaluate-passes --seed 101 --shape arc`. The
+tracker was tuned on that seed, so these limits catch regressions and say nothing about accuracy.
 """
 
+from collections import Counter
 from dataclasses import replace
 from pathlib import Path
 from random import Random
 
+import numpy as np
 import pytest
 
-from export.data.render_sweeps import plan_block
+from export.data.render_sweeps import DAYS, PassShape, plan_block
+from export.evaluate.list_errors import SIZE_CLASSES, list_events
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster, takes_stray
 from export.evaluate.passes import format_report, load_cluster
 from export.simulator.cameras import CameraPreset
+from fieldcam.types import Presence
 
 FILES = sorted((Path(__file__).parents[1] / "samples/passes").glob("*.json.gz"))
 
@@ -49,3 +53,20 @@ def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> N
     lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))
     assert lost == sum(each["stayed"] - each["right"] for each in counts) > 0
     assert "from the exact sizes" in lines[-1]
+
+
+def test_list_errors_account_for_every_row(clusters: list[PassedCluster]) -> None:
+    events = Counter(event for cluster in clusters for event in list_events(cluster))
+    lists = (listed for cluster in clusters for listed in cluster.lists.values())
+    rows = sum(each.count(Presence.SIZED, Presence.SEEN) for each in lists)
+    on_tree = sum(len(cluster.get_sizes_mm(day)) for cluster in clusters for day in DAYS)
+    unlisted = sum(events[f"unlisted, {size}", True] for size in SIZE_CLASSES)
+    assert unlisted > 0 and rows == on_tree - unlisted + events["strays", True]
+
+
+def test_a_loop_starts_in_front_and_runs_both_ways() -> None:
+    orders = {tuple(PassShape.LOOP.order_views(k, day)) for k in range(8) for day in DAYS}
+    assert orders == {tuple(range(9)), (0, *range(8, 0, -1))}
+    front, *oval = PassShape.LOOP.directions_deg
+    assert np.abs(oval).max(axis=0) == pytest.approx((55, 30))
+    assert not any(front)
