@@ -39,13 +39,13 @@ class Prior(NamedTuple):
 # The medians follow those that `python -m export evaluate-passes` prints for flash and daylight.
 # The first five are rates per fruitlet that both scans list. The misses and strays are so uncertain
 # that the interval reaches almost from "all were missed" to "all are strays".
-MISSED_BEFORE = Prior(0.045, 2.5)
-MISSED_AFTER = Prior(0.04, 2.5)
-STRAYS = Prior(0.07, 2.5)
+MISSED_BEFORE = Prior(0.03, 2.5)
+MISSED_AFTER = Prior(0.02, 2.5)
+STRAYS = Prior(0.025, 2.5)
 """Those that only one scan lists, per scan."""
-RENUMBERED = Prior(0.015, 0.7)
+RENUMBERED = Prior(0.018, 0.7)
 """The fruitlets that the last scan lists under a new number."""
-FALLS = Prior(0.12, 1.0)
+FALLS = Prior(0.13, 1.0)
 # The next five are odds.
 MISSED_TWICE = Prior(0.25, 0.7)
 """That a fruitlet which one scan missed was missed by the other too."""

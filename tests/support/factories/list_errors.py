@@ -45,25 +45,20 @@ class ListErrors:
 
 
 FLASH = ListErrors(
-    unlisted=(0.10, 0.05, 0.03),
-    unsized=(0.05, 0.02, 0.01),
-    unlisted_again=0.2,
-    miss_called_fallen=0.15,
-    fall_called_not_seen=0.35,
-    renumbered=0.015,
-    uncertain=0.04,
-    strays=0.06,
-    stray_unsized=0.3,
-    stray_again=0.13,
-    stray_called_not_seen=0.35,
+    unlisted=(0.03, 0.015, 0.01),
+    unsized=(0.02, 0.02, 0.02),
+    unlisted_again=0.33,
+    miss_called_fallen=0.5,
+    fall_called_not_seen=0.32,
+    renumbered=0.018,
+    uncertain=0.024,
+    strays=0.016,
+    stray_unsized=0.6,
+    stray_again=0.17,
+    stray_called_not_seen=0.33,
 )
 DAYLIGHT = replace(
-    FLASH,
-    unlisted=(0.12, 0.05, 0.03),
-    unsized=(0.08, 0.03, 0.03),
-    renumbered=0.02,
-    uncertain=0.10,
-    strays=0.10,
+    FLASH, unlisted=(0.11, 0.04, 0.04), renumbered=0.036, uncertain=0.063, strays=0.036
 )
 """The rates with few cases behind them are those of both cameras together."""
 
