@@ -77,7 +77,7 @@ def test_slow_update_does_not_overwrite_a_newer_one(walk: StoredWalk) -> None:
     before = select(walk.store, SIZES)
     capture = walk.take(walk.visit(8), 21).key
     walk.read(capture, 21)
-    overtaken = []
+    overtaken: list[dict[str, list[str]]] = []
     load_season = walk.store.load_season
 
     def load_and_be_overtaken(block: str) -> StoredSeason:
