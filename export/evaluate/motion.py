@@ -20,7 +20,7 @@ from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.demo.truth import SAME_FRUITLET_PX
 
 EXPOSURES_MS = (0, 8, 30)
-VIEW_TIMES_S = (0.75, 2.5, 3.25, 4.0, 4.875)
+VIEW_TIMES_S = (0.75, 2.0, 2.75, 3.625, 4.375, 5.125, 5.875, 6.625, 7.375)
 """The times at which the app takes the views of a simulated pass."""
 
 
@@ -75,9 +75,9 @@ def evaluate_motion(
 ) -> None:
     """Compare sizes from a moving camera with still ones.
 
-    `python -m export evaluate-motion [--clusters N] [--camera NAME]` renders the five views of a
-    pass once, and develops them as still photos and with the blur of each exposure time. The swing
-    is 80° in four seconds, with an unsteady aim. A rolling shutter is not modeled.
+    `python -m export evaluate-motion [--clusters N] [--camera NAME]` renders the nine views of a
+    pass once, and develops them as still photos and with the blur of each exposure time. The loop
+    is a full oval in seven seconds, with an unsteady aim. A rolling shutter is not modeled.
 
     Args:
         seed: The seed of the block.

@@ -1,7 +1,7 @@
 """A pass around a cluster, as the video frames of a hand-held stereo camera.
 
-The camera pans onto the cluster, rests, swings around it, rests again and pans away. The light and
-the leaves stay as they are throughout. The shutter is global: a rolling shutter is not modeled.
+The camera pans onto the cluster, rests, circles it, rests again and pans away. The light and the
+leaves stay as they are throughout. The shutter is global: a rolling shutter is not modeled.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from scipy.spatial.transform import Rotation
 from export.simulator.capture import (
     AIM_FRACTION,
     RandomExposure,
+    Stance,
     clear_tag_occluders,
     expose,
     frame_cluster,
@@ -25,21 +26,47 @@ from export.simulator.meshes import F32
 from export.simulator.plan import BlockPlan, Faults
 from export.simulator.render import CameraPose, CameraView, Renderer, SceneLight
 from export.simulator.scene import Scene
-from fieldcam.types import Calibration, ImageU8, Region
+from fieldcam.types import Calibration, Floats, ImageU8, Region
 
-PAN_S, AIM_S, SWING_S, WAIT_S = 0.5, 0.875, 4.0, 2.375
-"""The time to pan onto or off a cluster, to aim, to swing, and to wait for the verdict."""
-PASS_S = 2 * PAN_S + AIM_S + SWING_S + WAIT_S
-ARC_DEG, PAN_DEG = 80.0, 50.0
-EASING = 0.1
-"""The fraction of the swing in which the hand speeds up, and in which it slows down."""
+PAN_S, AIM_S, LOOP_S, WAIT_S = 0.5, 0.875, 7.0, 0.625
+"""The time to pan onto or off a cluster, to aim, to circle, and to wait for the verdict."""
+PASS_S = 2 * PAN_S + AIM_S + LOOP_S + WAIT_S
+PAN_DEG = 50.0
+EASING = 0.06
+"""The fraction of the loop in which the hand speeds up, and in which it slows down."""
 WANDER = ((0.6, 0.3), (0.25, 0.9), (0.04, 3.1))
 """The amplitude in degrees and the frequency in Hz of each component of the aiming error."""
 SHARP_MM, FEATHER_PX = 105.0, 48
 """How far from the cluster frames are rendered in full, and the width of the soft edge there."""
 PAN_EXPOSURE_S = 0.02
 """The blur of a pan, which hides that its frames are rendered coarsely."""
+TAG_SHARP_MM = 24.0
+"""How far from the tag a preview is rendered in full."""
 BLUR_SAMPLES, SKY_MM = 9, 5000.0
+
+
+def draw_oval_deg(side_deg: float = 55.0, rise_deg: float = 30.0) -> Floats:
+    """Return the (N, 2) angles to the right and up of a path from the front around an oval.
+
+    It curves up and outward, and then goes around once, clockwise as the operator sees it.
+    """
+    turned_deg = np.arange(421)
+    radius = np.sin(np.radians(np.minimum(1.5 * turned_deg, 90)))
+    clock_rad = np.radians(turned_deg - 30)
+    return np.column_stack(
+        [side_deg * radius * np.sin(clock_rad), rise_deg * radius * np.cos(clock_rad)]
+    )
+
+
+def follow_path_deg(path_deg: Floats, elapsed: float) -> Floats:
+    """Return the (2,) point of an (N, 2) path that a hand reaches in a fraction of its time."""
+    elapsed = min(max(elapsed, 0.0), 1.0)
+    starting = min(elapsed, EASING)
+    stopping = max(elapsed - 1 + EASING, 0.0)
+    covered = (elapsed - starting + (starting**2 - stopping**2) / (2 * EASING)) / (1 - EASING)
+    steps_deg = np.linalg.norm(np.diff(path_deg, axis=0, prepend=path_deg[:1]), axis=1)
+    fractions = steps_deg.cumsum() / steps_deg.sum()
+    return np.array([np.interp(covered, fractions, axis_deg) for axis_deg in path_deg.T])
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -49,36 +76,36 @@ class SimulatedPass:
     scene: Scene
     calibration: Calibration
     shot: RandomExposure
-    """The pose, light and sensor in the middle of the arc."""
-    direction: int
-    """1 to swing from left to right, and -1 for the reverse."""
+    """The pose, light and sensor in front of the cluster."""
+    path_deg: Floats
+    """The (N, 2) angles to the right of that pose and above it, through which the camera goes."""
     phases_rad: F32
     """The (len(WANDER), 3) phases of the aiming error about each axis."""
 
     @classmethod
-    def plan(cls, block: BlockPlan, cluster_index: int, day: float) -> SimulatedPass:
-        """Set up a cluster's pass. Its direction is the same on every day."""
+    def plan(
+        cls, block: BlockPlan, cluster_index: int, day: float, path_deg: Floats | None = None
+    ) -> SimulatedPass:
+        """Set up a cluster's pass. The default path is the full oval, the same way on every day."""
         framed = frame_cluster(block, cluster_index, day, 0, Faults())
         scene, calibration = framed.renderer.scene, framed.renderer.calibration
-        direction = 1 if framed.plan.seed % 2 else -1
+        if path_deg is None:
+            path_deg = draw_oval_deg() * (1 if framed.plan.seed % 2 else -1, 1)
         # The operator holds the leaves aside to read the tag, and keeps holding them.
-        start = orbit(framed.shot.pose, scene.tag_center_mm, -direction * ARC_DEG / 2)
+        start = _orbit(framed.shot.pose, scene, path_deg[0])
         scene = clear_tag_occluders(scene, replace(framed.shot, pose=start), calibration)
         rng = np.random.default_rng([framed.plan.seed, 10, round(day * 24)])
         phases_rad = rng.uniform(0, 2 * np.pi, (len(WANDER), 3)).astype(np.float32)
         shot = replace(framed.shot, sensor=replace(framed.shot.sensor, shake_px=0.0))
-        return cls(scene, calibration, shot, direction, phases_rad)
+        return cls(scene, calibration, shot, path_deg, phases_rad)
 
-    def compute_yaw_deg(self, time_s: float) -> float:
-        """Return how far the camera is to the right of the middle of the arc."""
-        elapsed = min(max((time_s - PAN_S - AIM_S) / SWING_S, 0.0), 1.0)
-        starting, stopping = min(elapsed, EASING), max(elapsed - 1 + EASING, 0.0)
-        covered = elapsed - starting + (starting**2 - stopping**2) / (2 * EASING)
-        return self.direction * ARC_DEG * (covered / (1 - EASING) - 0.5)
+    def compute_direction_deg(self, time_s: float) -> Floats:
+        """Return the (2,) angles by which the camera is to the right of the front, and above it."""
+        return follow_path_deg(self.path_deg, (time_s - PAN_S - AIM_S) / LOOP_S)
 
     def compute_pose(self, time_s: float) -> CameraPose:
         """Return the left camera's pose, including the pans and the aiming error."""
-        pose = orbit(self.shot.pose, self.scene.tag_center_mm, self.compute_yaw_deg(time_s))
+        pose = _orbit(self.shot.pose, self.scene, self.compute_direction_deg(time_s))
         amplitudes_deg, hertz = np.array(WANDER).T
         angles_deg = amplitudes_deg @ np.sin(2 * np.pi * hertz[:, None] * time_s + self.phases_rad)
         angles_deg[0] += _compute_pan_deg(time_s)
@@ -103,6 +130,25 @@ class SimulatedPass:
             for x_mm in (0.0, self.calibration.baseline_mm)
         )
         return left, right
+
+    def render_preview(self, time_s: float) -> ImageU8:
+        """Return the (H / 2, W / 2) gray left image, in a tenth of the time that a pair takes.
+
+        It is coarse except around the tag, which is enough to follow the camera.
+        """
+        pose, camera = self.compute_pose(time_s), self.calibration
+        renderer = Renderer(self.scene, pose, camera, self._move_light(pose))
+        view = renderer.view_coarsely(0.0)
+        if not is_panning(time_s):
+            tag_mm = pose.apply(self.scene.tag_center_mm)
+            x, y = camera.project(tag_mm)
+            region = Region.around([(x, y)], TAG_SHARP_MM * camera.px_per_mm(float(tag_mm[2])))
+            view = view.overlay(renderer.view(0.0, region.intersect(view.region)))
+        blur_px, seed = self.shot.sensor.lens_blur_px / 2, round(8 * time_s) + 1
+        sensor = replace(self.shot.sensor, seed=seed, dirt=0.0, bayer=False, lens_blur_px=blur_px)
+        radiance, depth_mm = view.radiance[::2, ::2].copy(), view.depth_mm[::2, ::2].copy()
+        image = sensor.expose(radiance, depth_mm, (camera.width_px / 4, camera.height_px / 4))
+        return np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY), np.uint8)
 
     def develop(
         self, views: tuple[CameraView, CameraView], time_s: float, exposure_s: float
@@ -144,6 +190,11 @@ class SimulatedPass:
             x, y = np.moveaxis(pixels + along * flow_px, -1, 0).astype(np.float32)
             radiance += cv2.remap(view.radiance, x, y, cv2.INTER_CUBIC, None, cv2.BORDER_REPLICATE)
         return replace(view, radiance=np.asarray(radiance.clip(0) / BLUR_SAMPLES, np.float32))
+
+
+def _orbit(front: CameraPose, scene: Scene, direction_deg: Floats) -> CameraPose:
+    right_deg, up_deg = direction_deg.tolist()
+    return orbit(front, scene.tag_center_mm, right_deg, Stance(pitch_deg=up_deg))
 
 
 def is_panning(time_s: float) -> bool:
