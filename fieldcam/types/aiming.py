@@ -42,6 +42,11 @@ class ImageMotion:
     """The shift to the right and down of whatever is at the image center."""
     parallax: float = 0.0
     """The typical shift that no rotation of the camera explains."""
+    turn_deg: tuple[float, float, float] = (0.0, 0.0, 0.0)
+    """How the scene turned about whatever is at the image center, or zeros if that is unknown.
+
+    It is a rotation vector in the camera's frame. Circling to the right turns the scene about +y.
+    """
 
 
 @dataclass(frozen=True, slots=True)

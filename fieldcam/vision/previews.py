@@ -1,13 +1,18 @@
 """The analysis of a live preview: its tags, and how the camera has moved since the last one.
 
 A camera that circles a cluster keeps it in place while the leaves in front and behind slide past
-each other. That parallax tells a swing from a tremor or a pan, which move the whole image alike.
+each other. That parallax tells a loop from a tremor or a pan, which move the whole image alike. It
+also shows which way the camera went, and how far.
 """
+
+import math
+from collections.abc import Sequence
+from typing import cast
 
 import cv2
 import numpy as np
 
-from fieldcam.types import Calibration, Floats, ImageU8
+from fieldcam.types import Calibration, Floats, ImageU8, TagPose
 from fieldcam.types.aiming import ImageMotion, PreviewResult
 from fieldcam.vision.tags import SHADOW_CURVES, detect_tags
 
@@ -15,10 +20,22 @@ FLOW_WIDTH_PX = 360
 MAX_CORNERS, MIN_CORNERS = 200, 12
 MAX_ROUND_TRIP_PX = 1.0
 """A corner that is tracked forward and back must return to within this distance."""
-MIN_TRACKED_FRACTION = 0.25
-"""If fewer corners are found again, the camera has turned too fast to follow."""
+PYRAMID_LEVELS = (3, 1)
+"""Coarse levels follow a pan. Without them, a cluster is found in front of a racing background."""
+MIN_COHERENT_CORNERS = 8
+"""If fewer corners move as a neighbor does, the camera has turned too fast to follow.
+
+Some corners always seem to be found again, even in another scene, but they move at random.
+"""
+NEIGHBOR_PX, SAME_FLOW_PX = 30.0, 2.0
+CARD_RADIUS = 1.5
+"""How far a tag's card reaches from its center, relative to the tag's corners."""
 CENTER_CORNERS = 15
 """This many corners nearest to the image center stand for the cluster."""
+EPIPOLAR_PX = 0.5
+"""A corner that is farther from its epipolar line is on a moving leaf, or was tracked wrongly."""
+MAX_DEG_PER_PARALLAX = 2500.0
+"""Foliage gives 400 to 1500° per image width of parallax. Far more is an error, as wind causes."""
 
 
 def analyze_preview(
@@ -38,33 +55,73 @@ def analyze_preview(
     tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm)
     if before is None or before.shape != gray.shape:
         return PreviewResult(tags, camera)
-    return PreviewResult(tags, camera, estimate_motion(before, gray))
+    return PreviewResult(tags, camera, estimate_motion(before, gray, camera, tags))
 
 
-def estimate_motion(before: ImageU8, after: ImageU8) -> ImageMotion | None:
+def estimate_motion(
+    before: ImageU8, after: ImageU8, camera: Calibration | None = None, tags: Sequence[TagPose] = ()
+) -> ImageMotion | None:
     """Estimate the motion between two (h, w) images, or return None if they do not overlap.
 
     Corners are tracked by Lucas and Kanade's method. The parallax is what remains of their flow
-    after a homography, which explains any rotation of the camera.
+    after a homography, which explains any rotation of the camera. The turn needs the `camera`,
+    at any resolution. A rough focal length is enough. The `tags` of the second image are ignored,
+    because a card swings, and its strong corners would outvote the cluster.
     """
     first, second = _shrink(before), _shrink(after)
     found = cv2.goodFeaturesToTrack(first, MAX_CORNERS, 0.005, 7)
     if found is None or len(found) < MIN_CORNERS:
         return None
-    corners = np.asarray(found, np.float32)
-    ahead = _track(first, second, corners)
-    is_tracked = np.linalg.norm(_track(second, first, ahead) - corners, axis=-1) < MAX_ROUND_TRIP_PX
-    start, end = corners[is_tracked], ahead[is_tracked]
-    if len(start) < max(MIN_CORNERS, MIN_TRACKED_FRACTION * len(corners)):
+    start, end = _match_corners(first, second, np.asarray(found, np.float32))
+    if _count_coherent(start, end) < MIN_COHERENT_CORNERS:
         return None
-    if (homography := cv2.findHomography(start, end)[0]) is None:
+    scale = FLOW_WIDTH_PX / after.shape[1]
+    for tag in tags:
+        radius_px = CARD_RADIUS * max(math.dist(tag.center_px, each) for each in tag.corners_px)
+        is_clear = np.linalg.norm(end / scale - tag.center_px, axis=1) > radius_px
+        start, end = start[is_clear], end[is_clear]
+    if len(start) < MIN_CORNERS:
+        return None
+    # The stubs omit that OpenCV returns None for corners on one line.
+    homography = cast("Floats | None", cv2.findHomography(start, end)[0])
+    if homography is None:
         return None
     turned = cv2.perspectiveTransform(start[None], homography)[0]
     from_center_px = np.linalg.norm(start - np.array(first.shape[::-1]) / 2, axis=1)
     central = np.argsort(from_center_px)[:CENTER_CORNERS]
-    x, y = (np.median((end - start)[central], axis=0) / FLOW_WIDTH_PX).tolist()
+    # Leaves at other depths slide past a cluster that stays in place. Only the shift that most
+    # central corners share is a pan.
+    least_px, most_px = np.percentile((end - start)[central], (20, 80), axis=0)
+    x, y = (np.clip(0, least_px, most_px) / FLOW_WIDTH_PX).tolist()
     parallax = float(np.median(np.linalg.norm(end - turned, axis=1))) / FLOW_WIDTH_PX
-    return ImageMotion((x, y), parallax)
+    if camera is None:
+        return ImageMotion((x, y), parallax)
+    turn_deg = _estimate_turn_deg(start, end, (x, y), camera)
+    limit_deg = MAX_DEG_PER_PARALLAX * parallax
+    if (angle_deg := np.linalg.norm(turn_deg[:2])) > limit_deg:
+        turn_deg[:2] *= limit_deg / angle_deg
+    return ImageMotion((x, y), parallax, tuple(turn_deg.tolist()))
+
+
+def _estimate_turn_deg(
+    start: Floats, end: Floats, pan: tuple[float, float], camera: Calibration
+) -> Floats:
+    """Return the scene's (3,) rotation vector between two sets of (N, 2) corners, or zeros.
+
+    It is the rotation of their essential matrix, without the part that only pans the image.
+    """
+    scale = FLOW_WIDTH_PX / camera.width_px
+    focal_px = scale * camera.focal_px
+    matrix = np.array(
+        [(focal_px, 0, scale * camera.cx_px), (0, focal_px, scale * camera.cy_px), (0, 0, 1)]
+    )
+    essential, _ = cv2.findEssentialMat(start, end, matrix, cv2.USAC_MAGSAC, 0.999, EPIPOLAR_PX)
+    if essential is None or not np.isfinite(essential).all():
+        return np.zeros(3)
+    # The other solution is half a turn away.
+    rotation = max(cv2.decomposeEssentialMat(essential[:3])[:2], key=np.trace)
+    right_rad, down_rad = np.array(pan) * FLOW_WIDTH_PX / focal_px
+    return np.degrees(cv2.Rodrigues(rotation)[0].ravel() - (-down_rad, right_rad, 0))
 
 
 def _shrink(gray: ImageU8) -> ImageU8:
@@ -74,9 +131,33 @@ def _shrink(gray: ImageU8) -> ImageU8:
     return np.asarray(cv2.LUT(small, SHADOW_CURVES[0]), np.uint8)
 
 
-def _track(first: ImageU8, second: ImageU8, corners: Floats) -> Floats:
+def _match_corners(first: ImageU8, second: ImageU8, corners: Floats) -> tuple[Floats, Floats]:
+    """Return the (M, 2) places in both images of those (N, 1, 2) corners that can be tracked."""
+    starts, ends = [], []
+    for levels in PYRAMID_LEVELS:
+        ahead = _track(first, second, corners, levels)
+        back = _track(second, first, ahead, levels)
+        is_tracked = np.linalg.norm(back - corners, axis=-1) < MAX_ROUND_TRIP_PX
+        starts.append(corners[is_tracked])
+        ends.append(ahead[is_tracked])
+        # After a pan, the fine levels would only add wrong matches.
+        if is_tracked.mean() > 0.5:
+            break
+        corners = corners[~is_tracked[:, 0]]
+    return np.vstack(starts), np.vstack(ends)
+
+
+def _count_coherent(start: Floats, end: Floats) -> int:
+    """Count the (N, 2) corners that have moved like another one nearby."""
+    flow = end - start
+    is_near = np.linalg.norm(start[:, None] - start, axis=2) < NEIGHBOR_PX
+    is_alike = np.linalg.norm(flow[:, None] - flow, axis=2) < SAME_FLOW_PX
+    return int(((is_near & is_alike).sum(axis=1) > 1).sum())
+
+
+def _track(first: ImageU8, second: ImageU8, corners: Floats, levels: int) -> Floats:
     """Return where (N, 1, 2) corners of one image are in another, with NaN for the lost ones."""
     found, is_found, _ = cv2.calcOpticalFlowPyrLK(
-        first, second, np.nan_to_num(corners), corners.copy(), winSize=(15, 15), maxLevel=3
+        first, second, np.nan_to_num(corners), corners.copy(), winSize=(15, 15), maxLevel=levels
     )
     return np.where(is_found[..., None], found, np.float32(np.nan))

@@ -6,16 +6,17 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pytest
 from scipy.ndimage import gaussian_filter
-from support.factories.cues import make_preview
+from support.factories.cues import make_preview, turn_scene
 from support.factories.results import CAMERA
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.errors import AnalysisError
 from fieldcam.session.passes import RESTING_PARALLAX_PER_S
-from fieldcam.types import ImageU8, Preview
+from fieldcam.types import Calibration, ImageU8, Preview
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.previews import estimate_motion
 from fieldcam.worker.previews import PreviewProcess
@@ -101,6 +102,26 @@ def test_pan_has_no_parallax(shift_px: int) -> None:
 def test_layers_that_slide_past_each_other_have_parallax() -> None:
     motion = estimate_motion(make_scene(), make_scene(0, 4))
     assert motion is not None and motion.parallax > 2 * RESTING_PARALLAX
+
+
+def film_specks(yaw_deg: float, rise_deg: float, camera: Calibration) -> ImageU8:
+    """Return a view of a cloud of specks from a camera that has moved around its center."""
+    rng = np.random.default_rng(0)
+    specks_mm = rng.uniform(-1, 1, (500, 3)) * (260, 200, 120)
+    seen_mm = specks_mm @ turn_scene(yaw_deg, rise_deg).T + (0, 0, RANGE_MM)
+    image = np.zeros((270, 360), np.uint8)
+    for (x, y), gray in zip(camera.project(seen_mm), rng.integers(60, 255, 500), strict=True):
+        cv2.circle(image, (round(16 * x), round(16 * y)), 40, int(gray), -1, cv2.LINE_AA, shift=4)
+    return image
+
+
+@pytest.mark.parametrize(("yaw_deg", "rise_deg"), [(5, 0), (-5, 0), (0, 4), (3, -3)])
+def test_circling_gives_its_turn(yaw_deg: float, rise_deg: float) -> None:
+    camera = Calibration(360, 270, 430.0, 180.0, 135.0, 60.0)
+    before, after = film_specks(0, 0, camera), film_specks(yaw_deg, rise_deg, camera)
+    motion = estimate_motion(before, after, camera)
+    assert motion is not None
+    assert motion.turn_deg == pytest.approx((rise_deg, yaw_deg, 0), abs=1.5)
 
 
 def test_another_scene_or_a_blank_image_has_no_motion() -> None:
