@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
     from fieldcam.camera.uvc.devices import UvcDevice
 
-MIN_FREE_GB = 2.0
-"""A day's walk of 70 clusters with retakes takes 0.3 GB of raw images."""
+MIN_FREE_GB = 3.0
+"""A day's walk of 70 clusters takes about 2 GB of raw images."""
 SUPPORTED_MACHINES = (("Linux", "x86_64"), ("Windows", "AMD64"), ("Darwin", "arm64"))
 SLOW_S = 1.5
 GPS_TIMEOUT_S = 8.0

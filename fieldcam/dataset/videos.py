@@ -298,7 +298,7 @@ class ViewChooser:
         heading = "None of the videos shows a pass." if others else f"{first} shows no pass."
         return VideoError(
             f"{heading} {' '.join(problems) or 'No tag could be read.'}",
-            "Aim at each tag for a second, and then swing around its cluster.",
+            "Aim at each tag for a second, and then circle its cluster.",
         )
 
 

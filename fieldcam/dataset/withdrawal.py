@@ -32,7 +32,7 @@ from fieldcam.types.videos import THUMBNAIL_BYTES, compute_thumbnail
 MIN_COPY_CORRELATION = 0.99
 """Two thumbnails that correlate this well show the same frame.
 
-In the demo's recording, a copy at CRF 32 reaches 0.999, the next frame of a swing 0.95, and the
+In the demo's recording, a copy at CRF 32 reaches 0.999, the next frame of an arc 0.95, and the
 same cluster on the other day at most 0.46.
 """
 

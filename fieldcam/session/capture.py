@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fieldcam.session.messages import PassEnded, PassStarted
-from fieldcam.session.passes import MIN_STEP_DEG, Aim, Arc, Pass
+from fieldcam.session.passes import Aim, Look, Orbit, Pass
 from fieldcam.types import ScanState, TagPose, WalkRoute
-from fieldcam.types.aiming import ArcProgress, Cue, Guide, PreviewResult
+from fieldcam.types.aiming import Advice, Cue, Guide, PreviewResult
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
@@ -75,16 +75,17 @@ class CaptureMachine:
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
         self._aim, self._is_watching = Aim(), False
-        self._arc: Arc | None = None
+        self._orbit: Orbit | None = None
         """The path around the current cluster, while the camera is there."""
         self._pass: Pass | None = None
+        self._look: Look | None = None
         self._passes, self._looks = Counter[int | None](), Counter[int | None]()
         self._failures = self._missed_previews = 0
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
         self._closed: set[int | None] = set()
         self._false_start: int | None = None
-        """The tag of the last pass, if that ended before the camera swung."""
+        """The tag of the last pass, if that ended before the camera moved."""
         self._retaking: int | None = None
         """The tag whose pass the operator discarded, until the next one has begun."""
         self.reopened: int | None = None
@@ -106,20 +107,20 @@ class CaptureMachine:
     @property
     def passing(self) -> int | None:
         """The tag of the pass that is under way, or None."""
-        return None if self._pass is None else self._pass.arc.tag_id
+        return None if self._pass is None else self._pass.orbit.tag_id
 
     @property
     def subject(self) -> int | None:
         """The tag of the cluster that the camera points at, or None if that is not known."""
-        if self._arc is not None and (self._pass or not self._arc.has_panned):
-            return self._arc.tag_id
+        if self._orbit is not None and (self._pass or not self._orbit.has_panned):
+            return self._orbit.tag_id
         aimed = self._aim.seen.aimed
         return aimed.id if aimed is not None and self._is_watching else None
 
     @property
     def role(self) -> PhotoRole:
         """The role of the photo that was just ordered."""
-        is_first = self._pass is not None and not self._pass.views_deg
+        is_first = self._pass is not None and not self._pass.views
         if is_first and self.passing != self._false_start:
             return PhotoRole.STARTS_PASS
         return PhotoRole.JOINS_PASS if self._is_watching else PhotoRole.SINGLE
@@ -134,9 +135,12 @@ class CaptureMachine:
         """Whether a press has not led to a saved photo yet."""
         return self._is_pressed or (self.in_flight is not None and not self.in_flight.is_followed)
 
-    def has_had_look(self, tag_id: int | None) -> bool:
-        """Return whether a cluster has had its pass and one more look, which are analyzed."""
-        return self._looks[tag_id] > 0 and tag_id not in self._analyzing and self._pass is None
+    @property
+    def advice(self) -> Advice:
+        """What the walk adds to the current scan's next step."""
+        is_analyzed = self._tag_id not in self._analyzing and self._pass is None
+        has_had_look = self._looks[self._tag_id] > 0 and is_analyzed
+        return Advice(has_had_look, None if self._look is None else self._look.move)
 
     def pop_orders(self) -> Iterator[Order]:
         """Yield the orders that are due. Carrying one out may lead to others, which follow."""
@@ -204,12 +208,13 @@ class CaptureMachine:
             self._retaking = None
         if tag_id != self._tag_id:
             self._has_just_finished, self._failures = False, 0
-            if self._arc is not None and self._arc.tag_id != tag_id:
+            if self._orbit is not None and self._orbit.tag_id != tag_id:
                 self._end_pass()
-                self._dismissed, self._arc = self._arc.tag_id, None
+                self._dismissed, self._orbit = self._orbit.tag_id, None
         elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
             self._has_just_finished = state.is_at_rest
         self._route, self._tag_id, self._listed, self._analyzing = route, tag_id, listed, analyzing
+        self._plan_look()
 
     def note_camera(self, is_ready: bool) -> None:
         """Take note that the camera was opened, or that it is lost."""
@@ -223,25 +228,26 @@ class CaptureMachine:
         photo, self.in_flight = self.in_flight, None
         assert photo is not None
         self._failures = 0 if is_saved else self._failures + 1
-        swing = self._pass if photo.tag_id == self.passing else None
-        arc = self._arc if self._arc is not None and self._arc.tag_id == photo.tag_id else None
-        if is_saved and arc is not None:
-            arc.note_photo()
+        circling = self._pass if photo.tag_id == self.passing else None
+        orbit = (
+            self._orbit if self._orbit is not None and self._orbit.tag_id == photo.tag_id else None
+        )
+        if is_saved and orbit is not None:
+            orbit.note_photo()
         if not is_saved:
             if self._failures >= MAX_FAILURES:
                 self._end_pass()
-        elif swing is not None:
-            swing.views_deg.append(swing.arc.angle_deg)
-            if len(swing.views_deg) == 1:
+        elif circling is not None:
+            circling.note_view()
+            if circling.views == 1:
                 self._passes[photo.tag_id] += 1
                 self._retaking = None
-                self._orders.append(PassStarted(swing.arc.tag_id))
-            if swing.is_complete:
+                self._orders.append(PassStarted(circling.orbit.tag_id))
+            if circling.is_complete:
                 self._end_pass()
-        elif arc is not None:
+        elif orbit is not None:
             self._looks[photo.tag_id] += self._passes[photo.tag_id] > 0
-            self._false_start = None
-            arc.restart()
+            self._false_start = self._look = None
 
     def note_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
@@ -258,57 +264,72 @@ class CaptureMachine:
             return None
         self._aim.observe(seen, time_s)
         self._is_watching = seen.calibration is not None
-        if self._arc is not None:
-            self._arc.advance(self._aim)
-        if self._pass is not None and self._pass.has_ended(time_s) and self.in_flight is None:
-            self._end_pass()
-        if self._pass is None and self._arc is not None and self._arc.has_left:
-            self._arc = None
+        if self._orbit is not None:
+            self._orbit.advance(self._aim)
+        if self._pass is not None:
+            self._pass.advance()
+            if self._pass.has_ended and self.in_flight is None:
+                self._end_pass()
+        if self._pass is None and self._orbit is not None and self._orbit.has_left:
+            self._orbit = None
         if self._aim.steady_s <= 0 and (seen.aimed is None or seen.aimed.id != self._dismissed):
             self._dismissed = None
         can_fire = flash_ready is not False and self.camera is CameraState.READY
+        self._plan_look()
+        guide, coverage = Guide.NOTHING, None
         if self._pass is None and self._is_watching:
-            guide, progress = self._steer(seen, can_fire)
-        else:
-            guide, progress = Guide.NOTHING, None
+            guide = self._steer(seen, can_fire)
         if self._pass is not None:
-            self._fire(self._pass.arc, can_fire and self._pass.is_view_due)
-            guide = Guide.SWING if self._pass.views_deg else Guide.HOLD
-            progress = self._pass.progress
-        return Cue(seen, guide, progress, self.has_had_look(self._tag_id))
+            self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
+            guide = Guide.CIRCLE if self._pass.views else Guide.HOLD
+            coverage = self._pass.orbit.describe()
+        elif self._look is not None:
+            coverage = self._look.orbit.describe(self._look.wanted_deg)
+        return Cue(seen, guide, coverage, self.advice)
 
     # The decisions between passes.
 
-    def _steer(self, seen: PreviewResult, can_fire: bool) -> tuple[Guide, ArcProgress | None]:
+    def _steer(self, seen: PreviewResult, can_fire: bool) -> Guide:
         """Follow the operator to a cluster, and start its pass or take its one more look."""
-        aimed, arc = self._aim.tag, self._arc
-        if aimed is not None and (arc is None or (aimed.id != arc.tag_id and arc.has_panned)):
+        aimed, orbit = self._aim.tag, self._orbit
+        if aimed is not None and (orbit is None or (aimed.id != orbit.tag_id and orbit.has_panned)):
             if (guide := self._approach(aimed, seen)) is not None:
-                return guide, None
-            arc = self._arc = Arc(aimed.id, self._aim)
-        if arc is None:
+                return guide
+            orbit = self._orbit = Orbit(aimed.id, self._aim)
+        if orbit is None:
             is_due = self._tag_id is not None and self._needs_pass(self._tag_id)
-            return Guide.FIND_TAG if is_due or self._needs_look() else Guide.NOTHING, None
+            return Guide.FIND_TAG if is_due or self._needs_look() else Guide.NOTHING
         is_automatic = self._is_automatic and self._failures < MAX_FAILURES
-        if self._needs_pass(arc.tag_id):
-            tag = seen.find_tag(arc.tag_id) or aimed
-            if tag is None or tag.id != arc.tag_id:
-                return Guide.FIND_TAG, None
+        if self._needs_pass(orbit.tag_id):
+            tag = seen.find_tag(orbit.tag_id) or aimed
+            if tag is None or tag.id != orbit.tag_id:
+                return Guide.FIND_TAG
             if (guide := _judge_range(tag, seen)) is not None:
-                return guide, None
-            if is_automatic and can_fire and self._aim.is_steady and arc.is_on_target:
-                arc.restart()
-                self._pass = Pass(arc)
-            return Guide.HOLD if is_automatic else Guide.PRESS, None
+                return guide
+            if is_automatic and can_fire and self._aim.is_steady and orbit.is_on_target:
+                self._pass = Pass(orbit)
+            return Guide.HOLD if is_automatic else Guide.PRESS
         if not self._needs_look():
-            is_spent = self._lacks_views(arc.tag_id)
-            return Guide.PRESS if is_spent else Guide.NOTHING, None
-        turn_deg = self._listed.turn_deg
-        has_turned = arc.angle_deg >= (MIN_STEP_DEG if arc.has_stopped else max(turn_deg, 1))
-        if turn_deg and not has_turned:
-            return Guide.MOVE, ArcProgress(min(max(arc.angle_deg / turn_deg, 0.0), 1.0))
-        self._fire(arc, is_automatic and can_fire and (bool(turn_deg) or self._aim.is_steady))
-        return Guide.HOLD if is_automatic else Guide.PRESS, None
+            is_spent = self._lacks_views(orbit.tag_id)
+            return Guide.PRESS if is_spent else Guide.NOTHING
+        self._plan_look()
+        if self._look is not None and not self._look.is_due:
+            return Guide.MOVE
+        is_ready = self._look is not None or self._aim.is_steady
+        self._fire(orbit, is_automatic and can_fire and is_ready)
+        return Guide.HOLD if is_automatic else Guide.PRESS
+
+    def _plan_look(self) -> None:
+        """Keep the way to one more look for as long as the current scan asks for that move."""
+        orbit, look = self._orbit, self._look
+        asked = self._listed.next_step, self._listed.turn_deg
+        is_wanted = self._pass is None and self._listed.next_step.is_move and self._needs_look()
+        if orbit is None or not is_wanted or self._needs_pass(orbit.tag_id):
+            self._look = None
+        elif look is None or look.orbit is not orbit or look.asked != asked:
+            self._look = Look(orbit, *asked)
+        else:
+            look.advance()
 
     def _approach(self, aimed: TagPose, seen: PreviewResult) -> Guide | None:
         """Go to the cluster that the camera points at, or else return why not yet."""
@@ -324,7 +345,7 @@ class CaptureMachine:
         if not (is_meant or self._aim.steady_s >= SWITCH_S) or self.camera is CameraState.EXPOSING:
             return Guide.OTHER_TAG
         self._orders.append(MoveTo(aimed.id))
-        self._tag_id, self._listed, self._arc = aimed.id, FruitletList(), None
+        self._tag_id, self._listed, self._orbit = aimed.id, FruitletList(), None
         self._has_just_finished, self._failures = False, 0
         return None
 
@@ -339,8 +360,8 @@ class CaptureMachine:
         if tag_id == self._retaking:
             return True
         is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
-        is_unswung = tag_id == self._false_start and not is_settled
-        return (self._lacks_views(tag_id) or is_unswung) and self._passes[tag_id] < MAX_PASSES
+        is_unmoved = tag_id == self._false_start and not is_settled
+        return (self._lacks_views(tag_id) or is_unmoved) and self._passes[tag_id] < MAX_PASSES
 
     def _needs_look(self) -> bool:
         """Return whether the current scan is analyzed, needs another view, and may get one."""
@@ -352,9 +373,9 @@ class CaptureMachine:
         is_open = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
         return is_open and bool(self._listed.used)
 
-    def _fire(self, arc: Arc, is_due: bool) -> None:
-        if is_due and arc.is_on_target and self._aim.is_sharp:
-            self._order_photo(TakePhoto(arc.tag_id, is_followed=True))
+    def _fire(self, orbit: Orbit, is_due: bool) -> None:
+        if is_due and orbit.is_on_target and self._aim.is_sharp:
+            self._order_photo(TakePhoto(orbit.tag_id, is_followed=True))
 
     def _order_photo(self, photo: TakePhoto) -> None:
         self.in_flight = photo
@@ -362,14 +383,16 @@ class CaptureMachine:
 
     def _end_pass(self) -> None:
         ended, self._pass = self._pass, None
-        if ended is not None and ended.views_deg:
-            ended.arc.restart()
-            self._false_start = ended.arc.tag_id if len(ended.views_deg) == 1 else None
-            self._orders.append(PassEnded(ended.arc.tag_id, len(ended.views_deg)))
+        if ended is not None and ended.views:
+            # Its views await their results until the caller says otherwise.
+            self._analyzing |= {ended.orbit.tag_id}
+            self._false_start = ended.orbit.tag_id if ended.views == 1 else None
+            self._orders.append(PassEnded(ended.orbit.tag_id, ended.views))
 
     def _lose_sight(self) -> None:
         self._end_pass()
-        self._aim, self._arc, self._is_watching = Aim(), None, False
+        self._aim, self._orbit, self._is_watching = Aim(), None, False
+        self._look = None
 
 
 def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:

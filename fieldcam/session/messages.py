@@ -54,7 +54,7 @@ class CameraFailed:
 
 @dataclass(frozen=True, slots=True)
 class PassStarted:
-    """The first view of a pass was saved, and the operator should swing the camera."""
+    """The first view of a pass was saved, and the operator should circle the cluster."""
 
     tag_id: int
 

@@ -354,7 +354,7 @@ class LiveWalk:
         machine.note_walk(state.route, state.tag_id, listed, self._results.tags)
         published = replace(
             state,
-            fruitlets=listed.conclude() if machine.has_had_look(state.tag_id) else listed,
+            fruitlets=machine.advice.apply(listed),
             is_reopened=machine.reopened == state.tag_id,
             camera=machine.camera,
             camera_error=self._camera_error,

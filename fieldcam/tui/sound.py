@@ -38,10 +38,12 @@ class Tune(StrEnum):
 
     LEFT = "left"
     RIGHT = "right"
+    UP = "up"
+    DOWN = "down"
     CLOSER = "closer"
     FARTHER = "farther"
     PHOTO = "photo"
-    SWING = "swing"
+    CIRCLE = "circle"
     STOP = "stop"
     DONE = "done"
     QUESTION = "question"
@@ -51,17 +53,19 @@ class Tune(StrEnum):
 _NOTES = {
     Tune.LEFT: ((440, 440, 0.2),),
     Tune.RIGHT: ((1175, 1175, 0.07), (0, 0, 0.05), (1175, 1175, 0.07)),
+    Tune.UP: ((1760, 1760, 0.05), (0, 0, 0.04)) * 3,
+    Tune.DOWN: ((294, 294, 0.16), (0, 0, 0.08), (294, 294, 0.16)),
     Tune.CLOSER: ((500, 1200, 0.22),),
     Tune.FARTHER: ((1200, 500, 0.22),),
     Tune.PHOTO: ((2600, 2600, 0.03),),
-    Tune.SWING: ((880, 880, 0.35),),
+    Tune.CIRCLE: ((880, 880, 0.35),),
     Tune.STOP: ((880, 880, 0.09), (587, 587, 0.16)),
     Tune.DONE: ((784, 784, 0.08), (988, 988, 0.08), (1319, 1319, 0.14)),
     Tune.QUESTION: ((660, 660, 0.12), (0, 0, 0.06), (660, 990, 0.16)),
     Tune.TROUBLE: ((330, 330, 0.12), (262, 262, 0.12), (196, 196, 0.2)),
 }
 """Each note's first and last frequency in Hz, and its length in seconds."""
-RINGS = {Tune.PHOTO: 0, Tune.SWING: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.TROUBLE: 3}
+RINGS = {Tune.PHOTO: 0, Tune.CIRCLE: 1, Tune.STOP: 1, Tune.DONE: 1, Tune.TROUBLE: 3}
 """The bells in place of a tune. Any other gets two, which means to look at the screen."""
 BELL_INTERVAL_S = 0.3
 """The pause between bells, because terminals merge bells in quick succession."""

@@ -1,15 +1,20 @@
 """What a live preview shows about the aim, and what the operator should do about it."""
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 import numpy as np
 
 from fieldcam.types import Calibration, Floats, TagPose
+from fieldcam.types.scans import FruitletList, NextStep
 
 AIM_MM = 80.0
 """A tag within this distance of the image's center line is being aimed at."""
+OVAL_DEG = (55.0, 30.0)
+"""How far a full loop reaches to each side, and up and down."""
+Direction = tuple[float, float]
+"""How far the camera has moved around a cluster, in degrees to the right and up."""
 
 
 class Guide(StrEnum):
@@ -28,7 +33,7 @@ class Guide(StrEnum):
     """The scan needs one more look, from another angle."""
     HOLD = "hold"
     """The aim is good, and the pass or the photo starts once the camera is steady."""
-    SWING = "swing"
+    CIRCLE = "circle"
     """A pass is under way."""
     PRESS = "press"
     """The aim is good, but the photo will not be taken automatically."""
@@ -82,11 +87,32 @@ class PreviewResult:
 
 
 @dataclass(frozen=True, slots=True)
-class ArcProgress:
-    """Places along a pass, or along the way to one more look, as fractions from 0 to 1."""
+class Coverage:
+    """Where the camera is and where it has taken views, measured from the start of its pass."""
 
-    camera: float
-    views: tuple[float, ...] = ()
+    camera_deg: Direction
+    views_deg: tuple[Direction, ...] = ()
+    wanted_deg: Direction | None = None
+    """Where the scan needs one more look."""
+
+
+@dataclass(frozen=True, slots=True)
+class Advice:
+    """What the live walk knows about a scan's next step, and the stored views do not show."""
+
+    has_had_look: bool = False
+    """Whether the scan gets no more views."""
+    move: tuple[NextStep, int] | None = None
+    """The way and the degrees to one more look from the camera, which has left the last view."""
+
+    def apply(self, listed: FruitletList) -> FruitletList:
+        """Return a list with the next step that the operator should hear."""
+        if self.has_had_look:
+            return listed.conclude()
+        if self.move is None or not listed.next_step.is_move:
+            return listed
+        step, turn_deg = self.move
+        return replace(listed, next_step=step, turn_deg=turn_deg)
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,9 +121,9 @@ class Cue:
 
     seen: PreviewResult
     guide: Guide = Guide.NOTHING
-    progress: ArcProgress | None = None
-    has_had_look: bool = False
-    """Whether the current scan gets no more views, which a monitor cannot tell from the store."""
+    coverage: Coverage | None = None
+    """Known during a pass, and on the way to one more look."""
+    advice: Advice = Advice()
 
 
 def measure_angle_deg(one: Floats, other: Floats) -> float:

@@ -9,8 +9,8 @@ from fieldcam.types.images import Ellipse
 
 FIRST_VISIT_VIEWS = 3
 """The separate angles that a first visit needs, because nobody knows what is hidden."""
-PASS_VIEWS = 5
-"""The views that a full pass takes."""
+PASS_VIEWS = 9
+"""The views that a full loop takes."""
 MAX_VIEWS = PASS_VIEWS + 1
 """After this many usable views, a scan asks the operator instead of asking for another."""
 MAX_TURN_DEG = 45

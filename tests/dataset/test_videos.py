@@ -26,6 +26,7 @@ from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.blocks import import_route
+from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.store.folder import Objects
 from fieldcam.store.store import open_store
 from fieldcam.types import (
@@ -37,7 +38,6 @@ from fieldcam.types import (
     ReasonCode,
     Status,
 )
-from fieldcam.types.scans import PASS_VIEWS
 
 pytestmark = pytest.mark.integration
 DEMO, DAY, NOON = VISITS[0].video, date(2026, 5, 21), datetime(2026, 5, 21, 12, tzinfo=UTC)
@@ -75,7 +75,7 @@ def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
         assert run_import(tmp_path, video, "--date", str(DAY), "--json") == ExitCode.OK
         documents.append(json.loads(capsys.readouterr().out))
     counts = [[each[key] for key in ("added", "known", "finished")] for each in documents]
-    assert counts == [[PASS_VIEWS, 0, 1], [0, PASS_VIEWS, 1]]
+    assert counts == [[ARC_VIEWS, 0, 1], [0, ARC_VIEWS, 1]]
     assert "breaks off" in documents[0]["problems"][-1]["text"]
 
 
@@ -85,7 +85,7 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
         list(islice(interrupted, 2))
     outcomes = list(iter_outcomes(tmp_path, video, analyst))
     assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * 3
-    assert len(analyst.asked) == PASS_VIEWS
+    assert len(analyst.asked) == ARC_VIEWS
     with open_store(tmp_path / "data") as store:
         scan = store.choose_season("North").get_scan(8, DAY)
     assert scan.list_pass(scan.captures[0]) == list(scan.captures)
@@ -98,7 +98,7 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
 def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None:
     frames = list(read_frames(DEMO, 0, 50))
     video = write_video(tmp_path / "walk.avi", [*frames[:11], *[frames[0]] * 8, *frames])
-    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * (1 + PASS_VIEWS)
+    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * (1 + ARC_VIEWS)
 
 
 def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> None:
@@ -120,7 +120,7 @@ def test_import_stops_if_the_halves_are_no_stereo_pair(tmp_path: Path) -> None:
     analyst = FakeAnalyst(status=Status.RETAKE, flaw=Reason(ReasonCode.MISPAIRED, "They differ."))
     with pytest.raises(VideoError, match="not a stereo pair"):
         list(iter_outcomes(tmp_path, DEMO, analyst))
-    assert len(analyst.asked) < PASS_VIEWS
+    assert len(analyst.asked) < ARC_VIEWS
 
 
 SPOILED: dict[str, Callable[[ImageU8], ImageU8]] = {
@@ -263,4 +263,4 @@ def test_pass_survives_tremor_and_a_neighboring_tag_at_any_speed(tmp_path: Path)
     frames = list(disturb(read_frames(DEMO, 0, FRAMES_PER_PASS)))
     for frames_per_s in (4, 16):
         views = choose_views(write_video(tmp_path / "walk.avi", frames, frames_per_s), CALIBRATION)
-        assert {tag_id for tag_id, _ in views} == {8} and 3 <= len(views) <= PASS_VIEWS
+        assert {tag_id for tag_id, _ in views} == {8} and 3 <= len(views) <= ARC_VIEWS

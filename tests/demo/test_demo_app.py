@@ -16,7 +16,7 @@ CTRL_Q, CTRL_R = "\x11", "\x12"
 
 def test_demo_pauses_restarts_and_ends_on_the_recommendation(tmp_path: Path) -> None:
     with Terminal(partial(run_demo, tmp_path / "demo", tmp_path), (120, 36)) as terminal:
-        terminal.wait_for("SWING")
+        terminal.wait_for("CIRCLE")
         terminal.press("p")
         terminal.wait_for("Paused")
         terminal.forget()

@@ -16,10 +16,10 @@ from fieldcam.demo.app import DemoRun, iter_gps_notices
 from fieldcam.demo.block import FOLDER, VISITS, create_block
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode, StorageFullError
+from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import Action, DataKind
-from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.worker.supervisor import Supervisor
 
 SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
@@ -35,7 +35,7 @@ def test_each_fruitlet_gets_its_own_size_and_rate(walked_demo: WalkedDemo) -> No
         for filmed in load_truth(visit.video).passes:
             scan = next(scans)
             assert (scan["tag"], scan["date"]) == (filmed.tag_id, str(visit.day))
-            assert (scan["views"], scan["next_step"]) == (PASS_VIEWS, "done")
+            assert (scan["views"], scan["next_step"]) == (ARC_VIEWS, "done")
             rows = {row["true_id"]: row for row in scan["fruitlets"] if row["state"] != "fallen"}
             assert rows.keys() == {each.id for each in filmed.fruitlets}
             states.update(row["state"] for row in scan["fruitlets"])

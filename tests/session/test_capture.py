@@ -7,16 +7,19 @@ from itertools import pairwise
 import numpy as np
 import pytest
 from support.factories.cues import RANGE, tag
+from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.hand import FRAME_S, Frames, Hand
 
 from fieldcam.session.capture import MAX_FAILURES, MAX_PASSES, CaptureMachine, MoveTo, TakePhoto
 from fieldcam.session.messages import PassEnded, PassStarted
-from fieldcam.types import ScanState, Stop, WalkRoute
+from fieldcam.session.passes import ARC_VIEWS
+from fieldcam.types import Floats, ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
 TAG, NEXT, FOREIGN = 11, 12, 99
+OVAL = LOOPS["oval"]
 
 
 class Operator:
@@ -30,6 +33,8 @@ class Operator:
         self.analyzing: set[int] = set()
         self.photos: list[tuple[int | None, float, float]] = []
         """The tag, angle and time of each exposure."""
+        self.directions_deg: list[tuple[float, float]] = []
+        """How far to the right and up the hand was at each exposure."""
         self.heard: list[PassStarted | PassEnded] = []
         self.cue = Cue(PreviewResult())
         self.recharge_s, self.is_saving = 0.0, True
@@ -44,6 +49,7 @@ class Operator:
                 self.tag_id = order.tag_id
             elif isinstance(order, TakePhoto):
                 self.photos.append((order.tag_id, self.hand.yaw_deg, self.hand.time_s))
+                self.directions_deg.append((self.hand.yaw_deg, self.hand.rise_deg))
                 self.analyzing |= {self.tag_id} if self.is_saving else set()
                 self.machine.note_outcome(self.is_saving)
             elif isinstance(order, PassStarted | PassEnded):
@@ -59,11 +65,17 @@ class Operator:
         return self.cue.guide
 
     def scan(self, degrees: float = 80, seconds: float = 4) -> None:
-        self.play(self.hand.hold(1), self.hand.swing(degrees, seconds), self.hand.hold(1.5))
+        self.play(self.hand.hold(1), self.hand.swing(degrees, seconds))
+        self.play(self.hand.hold(0.5), self.hand.stay())
+
+    def circle(self, path_deg: Floats = OVAL, seconds: float = 7) -> None:
+        """Aim from the start of a path, and follow it."""
+        self.hand.yaw_deg, self.hand.rise_deg = path_deg[0]
+        self.play(self.hand.hold(1), self.hand.trace(path_deg, seconds))
 
     def answer(self, step: NextStep, is_usable: bool = True) -> None:
         """Finish the analysis of the current cluster's views."""
-        turn_deg = 30 if step in (NextStep.LEFT, NextStep.RIGHT) else 0
+        turn_deg = 30 if step.is_move else 0
         self.lists[self.tag_id] = FruitletList((), step, turn_deg, ("view",) * is_usable)
         state = ScanState.BY_CAMERA if step is NextStep.DONE else ScanState.OPEN
         self.set_state(self.tag_id, state if is_usable else ScanState.DISCARDED)
@@ -95,12 +107,12 @@ def operator() -> Operator:
 
 @pytest.mark.parametrize(("direction", "depth"), [(1, 1.0), (-1, 1.0), (1, 0.0), (1, 2.0)])
 @pytest.mark.parametrize("seconds", [2, 4, 8])
-def test_pass_takes_five_evenly_spaced_views_without_waiting_for_the_analysis(
+def test_arc_takes_five_evenly_spaced_views_without_waiting_for_the_analysis(
     operator: Operator, seconds: float, direction: int, depth: float
 ) -> None:
     operator.hand.yaw_deg, operator.hand.depth = -40 * direction, depth
     operator.scan(80 * direction, seconds)
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, PASS_VIEWS)]
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
     assert np.abs(np.diff(operator.angles_deg)) == pytest.approx([19] * 4, abs=2 + 10 / seconds)
 
 
@@ -114,7 +126,7 @@ def test_tag_has_to_be_read_only_once(operator: Operator, seconds: float, depth:
     operator.play(hand.hold(0.125))
     hand.is_tag_readable = False
     operator.scan(80, seconds)
-    assert set(operator.tags) == {TAG} and 3 <= len(operator.tags) <= PASS_VIEWS
+    assert set(operator.tags) == {TAG} and 3 <= len(operator.tags) <= ARC_VIEWS
     assert isinstance(operator.heard[-1], PassEnded)
 
 
@@ -123,7 +135,7 @@ def test_glimpse_of_the_tag_starts_its_pass(operator: Operator, neighbor: int | 
     hand = operator.hand
     operator.play(hand.swing(2.5, FRAME_S))
     hand.is_tag_readable, hand.neighbor = False, tag(neighbor) if neighbor else None
-    operator.play(hand.swing(77.5, 3.875), hand.hold(1.5))
+    operator.play(hand.swing(77.5, 3.875), hand.hold(2))
     assert set(operator.tags) == {TAG} and len(operator.tags) >= 3
 
 
@@ -138,14 +150,103 @@ def test_tremor_and_a_noisy_tag_neither_add_nor_cost_views(operator: Operator) -
     operator.play(operator.hand.hold(5))
     assert len(operator.photos) == 1
     operator.scan()
-    assert len(operator.photos) == PASS_VIEWS and operator.angles_deg[-1] > 20
+    assert len(operator.photos) == ARC_VIEWS and operator.angles_deg[-1] > 20
 
 
-def test_screen_gets_the_progress_along_the_arc(operator: Operator) -> None:
-    assert operator.play(operator.hand.hold(1), operator.hand.swing(40, 2)) is Guide.SWING
-    progress = operator.cue.progress
-    assert progress is not None and progress.camera == pytest.approx(0.55, abs=0.05)
-    assert progress.views == pytest.approx((0, 0.25, 0.5), abs=0.04)
+def measure_gap_deg(operator: Operator, path_deg: Floats) -> float:
+    """Return how far a path gets from the nearest view."""
+    offsets_deg = path_deg[:, None] - np.array(operator.directions_deg)
+    return float(np.linalg.norm(offsets_deg, axis=2).min(axis=1).max())
+
+
+@pytest.mark.parametrize("seconds", [3.5, 7, 14])
+@pytest.mark.parametrize("shape", LOOPS)
+def test_loop_of_any_shape_and_speed_gets_views_all_along(
+    operator: Operator, shape: str, seconds: float
+) -> None:
+    hand = operator.hand
+    hand.tremor, hand.tag_noise_deg, hand.turn_noise = 0.006, 2.0, 0.15
+    operator.circle(LOOPS[shape], seconds)
+    operator.play(hand.hold(1))
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos))]
+    assert 8 <= len(operator.photos) <= PASS_VIEWS and operator.photos[-1][2] > 1 + 0.7 * seconds
+    assert measure_gap_deg(operator, LOOPS[shape]) < 32
+
+
+@pytest.mark.parametrize("angle_deg", [45, 90, 270])
+def test_arc_gets_five_views_in_any_direction(operator: Operator, angle_deg: float) -> None:
+    way = np.cos(np.radians(angle_deg)), np.sin(np.radians(angle_deg))
+    operator.circle(ARC[:, :1] * way, 4)
+    operator.play(operator.hand.hold(2))
+    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS)
+
+
+def test_arc_in_a_video_is_one_pass_although_no_result_arrives(
+    operator: Operator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(operator, "_tell", lambda: None)
+    operator.scan()
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
+
+
+def test_half_loop_gets_a_view_at_its_end(operator: Operator) -> None:
+    operator.circle(HALF_LOOP, 4)
+    operator.play(operator.hand.hold(2))
+    assert operator.heard[-1] == PassEnded(TAG, 7) and measure_gap_deg(operator, HALF_LOOP) < 28
+
+
+@pytest.mark.parametrize("trouble", ["unreadable", "flips", "flipped at first", "swings"])
+def test_directions_are_known_despite_the_tag(operator: Operator, trouble: str) -> None:
+    hand = operator.hand
+    hand.yaw_deg, hand.turn_noise = 20.0, 0.1
+    hand.flip_rate = float(trouble == "flipped at first")
+    operator.play(hand.hold(1))
+    hand.is_tag_readable = trouble != "unreadable"
+    hand.flip_rate = 0.4 if trouble == "flips" else 0.0
+    hand.card_deg = 10.0 if trouble == "swings" else 0.0
+    operator.play(hand.trace(OVAL[:300], 5), hand.hold(0.25))
+    assert operator.cue.coverage is not None and len(operator.photos) >= 6
+    true_deg = np.array(operator.directions_deg) - (20, 0)
+    assert np.array(operator.cue.coverage.views_deg) == pytest.approx(true_deg, abs=12)
+
+
+def test_card_that_swings_before_a_resting_camera_is_no_loop(operator: Operator) -> None:
+    hand = operator.hand
+    operator.play(hand.walk_to(TAG))
+    hand.card_deg = 12.0
+    operator.play(hand.hold(5))
+    assert len(operator.photos) == 1
+    operator.scan()
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
+
+
+@pytest.mark.parametrize("pause", [40, 120, 200, 300])
+def test_pause_of_a_second_does_not_end_a_loop(operator: Operator, pause: int) -> None:
+    hand = operator.hand
+    operator.circle(OVAL[:pause], pause / 60)
+    assert operator.play(hand.hold(1.25)) is Guide.CIRCLE
+    operator.play(hand.trace(OVAL[pause:], 7 - pause / 60))
+    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS)
+    assert measure_gap_deg(operator, OVAL) < 28
+
+
+def test_slow_flash_gives_fewer_views_of_the_whole_loop_which_ends_on_coming_back(
+    operator: Operator,
+) -> None:
+    operator.recharge_s = 1.5
+    operator.circle()
+    operator.play(operator.hand.hold(1))
+    assert operator.heard[-1] in (PassEnded(TAG, 5), PassEnded(TAG, 6))
+    assert measure_gap_deg(operator, OVAL) < 40
+
+
+def test_screen_gets_the_directions_of_the_camera_and_its_views(operator: Operator) -> None:
+    hand = operator.hand
+    hand.yaw_deg = 0.0
+    assert operator.play(hand.hold(1), hand.swing(-24, 2, rise_deg=18)) is Guide.CIRCLE
+    coverage = operator.cue.coverage
+    assert coverage is not None and coverage.camera_deg == pytest.approx((-24, 18), abs=2.5)
+    assert np.array(coverage.views_deg) == pytest.approx(np.array(operator.directions_deg), abs=2)
 
 
 @pytest.mark.parametrize(("degrees", "views"), [(14, 2), (30, 3), (40, 3)])
@@ -170,7 +271,7 @@ def test_tag_stays_when_a_neighbor_takes_its_place_in_the_picture(
     operator.play(hand.hold(1), hand.swing(20, seconds / 4))
     hand.is_tag_readable, hand.neighbor = False, tag(NEXT)
     operator.play(hand.swing(60, 3 * seconds / 4), hand.hold(5))
-    assert (operator.tags, operator.tag_id) == ([TAG] * PASS_VIEWS, TAG)
+    assert (operator.tags, operator.tag_id) == ([TAG] * ARC_VIEWS, TAG)
 
 
 @pytest.mark.parametrize(("pan", "seconds"), [(1.0, 0.25), (1.0, 2.0), (0.4, 1.0)])
@@ -181,7 +282,7 @@ def test_walking_on_early_ends_the_pass(operator: Operator, pan: float, seconds:
     assert set(operator.tags) == {TAG}
     taken = len(operator.photos)
     operator.scan()
-    assert operator.tags[taken:] == [NEXT] * PASS_VIEWS
+    assert operator.tags[taken:] == [NEXT] * ARC_VIEWS
 
 
 @pytest.mark.parametrize("step", [None, NextStep.LEFT])
@@ -192,7 +293,7 @@ def test_false_start_does_not_cost_the_pass(operator: Operator, step: NextStep |
         operator.answer(step)
     operator.play(hand.walk_to(TAG, -1.0))
     operator.scan()
-    assert operator.heard[1::2] == [PassEnded(TAG, 1), PassEnded(TAG, PASS_VIEWS)]
+    assert operator.heard[1::2] == [PassEnded(TAG, 1), PassEnded(TAG, ARC_VIEWS)]
 
 
 @pytest.mark.parametrize("pan", [0.2, 0.3])
@@ -218,12 +319,42 @@ def test_short_arc_gives_way_to_a_close_neighbor(operator: Operator, is_tag_read
 def test_missing_fruitlet_gets_one_more_look_and_then_no_other(operator: Operator) -> None:
     operator.scan()
     operator.answer(NextStep.LEFT)
-    assert operator.play(operator.hand.hold(3)) is Guide.MOVE and len(operator.photos) == PASS_VIEWS
+    assert operator.play(operator.hand.hold(3)) is Guide.MOVE and len(operator.photos) == ARC_VIEWS
     operator.play(operator.hand.swing(-45, 2))
-    assert len(operator.photos) == PASS_VIEWS + 1 and not operator.machine.has_had_look(TAG)
+    assert len(operator.photos) == ARC_VIEWS + 1 and not operator.machine.advice.has_had_look
     operator.answer(NextStep.RIGHT)
     assert operator.play(operator.hand.swing(45, 2), operator.hand.hold(3)) is Guide.NOTHING
-    assert len(operator.photos) == PASS_VIEWS + 1 and operator.cue.has_had_look
+    assert len(operator.photos) == ARC_VIEWS + 1 and operator.cue.advice.has_had_look
+
+
+@pytest.mark.parametrize(
+    ("step", "way"),
+    [(NextStep.UP, (0, 1)), (NextStep.DOWN, (0, -1)), (NextStep.LEFT, (-1, 0))],
+)
+def test_look_is_taken_in_the_direction_that_was_asked_for(
+    operator: Operator, step: NextStep, way: tuple[int, int]
+) -> None:
+    operator.scan(72)
+    operator.answer(step)
+    assert operator.machine.advice.move == (step, 30)
+    operator.play(operator.hand.swing(45 * way[0], 2, rise_deg=45 * way[1]))
+    moved_deg = np.diff(operator.directions_deg, axis=0)[-1]
+    assert moved_deg == pytest.approx(30 * np.array(way), abs=6)
+
+
+def test_way_to_a_look_is_counted_from_where_the_hand_ends_its_loop(operator: Operator) -> None:
+    hand = operator.hand
+    operator.circle(LOOPS["oval from the side and back"][:-30], 6)
+    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS)
+    right_deg, up_deg = operator.directions_deg[-1]
+    operator.answer(NextStep.DOWN)
+    # The hand returns to the front, and then goes on to the left.
+    hand.is_tag_readable = False
+    operator.play(hand.swing(-hand.yaw_deg, 1, -hand.rise_deg), hand.swing(-30, 0.5))
+    assert operator.play(hand.hold(2)) is Guide.MOVE and len(operator.photos) == PASS_VIEWS
+    assert operator.cue.advice.apply(operator.lists[TAG]).next_step is NextStep.RIGHT
+    operator.play(hand.swing(right_deg + 35, 2, up_deg - 30))
+    assert operator.directions_deg[-1] == pytest.approx((right_deg, up_deg - 30), abs=8)
 
 
 @pytest.mark.parametrize("step", [NextStep.DONE, NextStep.CONFIRM])
@@ -231,7 +362,7 @@ def test_scan_that_needs_no_view_gets_none(operator: Operator, step: NextStep) -
     operator.scan()
     operator.answer(step)
     operator.scan(-80)
-    assert len(operator.photos) == PASS_VIEWS
+    assert len(operator.photos) == ARC_VIEWS
 
 
 def test_scan_that_was_finished_by_key_gets_no_look_until_that_is_undone(
@@ -241,17 +372,17 @@ def test_scan_that_was_finished_by_key_gets_no_look_until_that_is_undone(
     operator.answer(NextStep.LEFT)
     operator.machine.close_scan(TAG)
     operator.scan(-40)
-    assert len(operator.photos) == PASS_VIEWS
+    assert len(operator.photos) == ARC_VIEWS
     operator.machine.reopen_scan(TAG)
     operator.scan(20)
-    assert len(operator.photos) == PASS_VIEWS + 1
+    assert len(operator.photos) == ARC_VIEWS + 1
 
 
 def test_unusable_pass_is_repeated_only_once(operator: Operator) -> None:
     for direction in (1, -1, 1, -1):
         operator.scan(80 * direction)
         operator.answer(NextStep.RETAKE, is_usable=False)
-    assert len(operator.photos) == MAX_PASSES * PASS_VIEWS
+    assert len(operator.photos) == MAX_PASSES * ARC_VIEWS
     assert operator.play(operator.hand.hold(1)) is Guide.PRESS
 
 
@@ -302,7 +433,7 @@ def test_new_tag_is_scanned_on_a_learned_route() -> None:
     operator = Operator(planned=False)
     operator.hand.at = FOREIGN
     operator.scan()
-    assert operator.tags == [FOREIGN] * PASS_VIEWS
+    assert operator.tags == [FOREIGN] * ARC_VIEWS
 
 
 @pytest.mark.parametrize("state", [ScanState.BY_CAMERA, ScanState.SKIPPED])
@@ -338,10 +469,10 @@ def test_failed_photo_is_no_view_and_is_tried_again(operator: Operator) -> None:
     operator.is_saving = False
     operator.play(operator.hand.swing(2, 0.125))
     operator.is_saving = True
-    operator.play(operator.hand.swing(61, 3))
-    assert len(operator.photos) == PASS_VIEWS + 1
+    operator.play(operator.hand.swing(61, 3), operator.hand.hold(2))
+    assert len(operator.photos) == ARC_VIEWS + 1
     assert operator.photos[2][2] - operator.photos[1][2] < 0.2
-    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS)
+    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS)
 
 
 def test_photos_that_keep_failing_are_given_up(operator: Operator) -> None:
@@ -357,7 +488,7 @@ def test_press_is_dropped_if_the_camera_is_lost_and_previews_resume(operator: Op
     operator.obey()
     assert (operator.photos, operator.machine.camera) == ([], CameraState.READY)
     operator.scan()
-    assert len(operator.photos) == PASS_VIEWS
+    assert len(operator.photos) == ARC_VIEWS
 
 
 def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:

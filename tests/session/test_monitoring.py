@@ -22,7 +22,8 @@ from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.store import open_read_only
 from fieldcam.types import EntryId
-from fieldcam.types.aiming import ArcProgress, Cue, PreviewResult
+from fieldcam.types.aiming import Advice, Coverage, Cue, PreviewResult
+from fieldcam.types.scans import NextStep
 
 PATIENCE_S = 60.0
 
@@ -102,7 +103,11 @@ def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.Monkey
         for cue in (
             good_cue(12),
             good_cue(21, 700.0),
-            Cue(PreviewResult(), progress=ArcProgress(0.5, (0.0,))),
+            Cue(
+                PreviewResult(),
+                coverage=Coverage((9, 5), ((0, 0),)),
+                advice=Advice(move=(NextStep.UP, 30)),
+            ),
         ):
             file.write(image, cue)
             preview = seen.preview()

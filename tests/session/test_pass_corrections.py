@@ -23,11 +23,12 @@ from fieldcam.session.actions.fruitlets import enter_size, mark_missing
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict
-from fieldcam.types.scans import PASS_VIEWS, NextStep
+from fieldcam.types.scans import NextStep
 
 
 @pytest.fixture
@@ -84,7 +85,7 @@ def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWa
 def test_undo_removes_one_look(walk: SteppedWalk) -> None:
     look_once_more(walk)
     walk.send(do(undo_last))
-    assert len(get_scan(walk).views) == PASS_VIEWS
+    assert len(get_scan(walk).views) == ARC_VIEWS
 
 
 def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> None:
@@ -93,19 +94,19 @@ def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> Non
     walk.send(SHOOT)
     walk.expose()
     walk.analyze_all()
-    assert len(get_scan(walk).views) == PASS_VIEWS + 1
+    assert len(get_scan(walk).views) == ARC_VIEWS + 1
     walk.send(do(retake))
-    assert len(get_scan(walk).views) == PASS_VIEWS
+    assert len(get_scan(walk).views) == ARC_VIEWS
 
 
 def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     before = read_list(walk.state.fruitlets)
     walk.send(do(correct_tag, 12))
-    assert len(walk.harness.analysis.asked) == PASS_VIEWS
-    assert (get_scan(walk).state, len(get_scan(walk, 12).views)) == (ScanState.TODO, PASS_VIEWS)
+    assert len(walk.harness.analysis.asked) == ARC_VIEWS
+    assert (get_scan(walk).state, len(get_scan(walk, 12).views)) == (ScanState.TODO, ARC_VIEWS)
     assert read_list(walk.state.fruitlets) == before
     walk.send(do(undo_last))
-    assert (len(get_scan(walk).views), get_scan(walk, 12).state) == (PASS_VIEWS, ScanState.TODO)
+    assert (len(get_scan(walk).views), get_scan(walk, 12).state) == (ARC_VIEWS, ScanState.TODO)
 
 
 def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
@@ -183,7 +184,7 @@ def test_views_that_were_rejected_for_their_tag_are_analyzed_again(walk: Stepped
     walk.analyze_all(is_blurred=True)
     asked = len(walk.harness.analysis.asked)
     walk.send(do(correct_tag, 21))
-    assert len(walk.harness.analysis.asked) == asked + PASS_VIEWS
+    assert len(walk.harness.analysis.asked) == asked + ARC_VIEWS
 
 
 def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: SteppedWalk) -> None:

@@ -44,13 +44,12 @@ from fieldcam.session.actions.navigation import go_to, go_to_next_tree, step
 from fieldcam.session.actions.scans import finish_scan, record_finish
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
+from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.folder import DiskSpace
 from fieldcam.types import Action, Answer, EntryId, ScanState
 from fieldcam.types.scans import (
     MAX_TURN_DEG,
-    MAX_VIEWS,
-    PASS_VIEWS,
     FruitletList,
     ListedFruitlet,
     NextStep,
@@ -92,9 +91,9 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     walk.analyze_all()
     assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ScanState.BY_CAMERA)
     assert not any(e.next_step for e in walk.events if isinstance(e, messages.VerdictReady))
-    walk.play(walk.hand.swing(40, 1))
+    walk.play(walk.hand.swing(40, 1), walk.hand.stay())
     walk.analyze_all()
-    assert list_captures(walk) == [(n, Action.ACCEPT) for n in (11, 12) for _ in range(PASS_VIEWS)]
+    assert list_captures(walk) == [(n, Action.ACCEPT) for n in (11, 12) for _ in range(ARC_VIEWS)]
     # Each later view is searched where the earlier ones found the cluster.
     asked = [each for _, each in harness.analysis.asked if each.tag_id == 11]
     assert [each.cluster_mm is None for each in asked] == [True, False, True, False, False]
@@ -106,33 +105,33 @@ def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) 
     walk.restart()
     walk.analyze_all()
     asked = [(each.tag_id, each.is_followed) for _, each in harness.analysis.asked]
-    assert asked[-PASS_VIEWS:] == [(11, True)] * PASS_VIEWS
+    assert asked[-ARC_VIEWS:] == [(11, True)] * ARC_VIEWS
 
 
 def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5))
     second.analyze_all()
     assert (second.state.fruitlets.next_step, list_captures(second)) == ("done", [(11, None)])
-    second.play(second.hand.swing(80, 2))
+    second.play(second.hand.swing(80, 2), second.hand.stay())
     second.analyze_all()
-    assert list_captures(second) == [(11, Action.ACCEPT)] * PASS_VIEWS
+    assert list_captures(second) == [(11, Action.ACCEPT)] * ARC_VIEWS
 
 
 def test_short_pass_that_is_already_analyzed_is_finished_when_it_ends(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5), second.hand.swing(20, 0.5))
     second.analyze_all()
-    second.play(second.hand.hold(1))
+    second.play(second.hand.stay())
     assert list_captures(second) == [(11, Action.ACCEPT)] * 2
 
 
-@pytest.mark.parametrize(("degrees", "views"), [(80, MAX_VIEWS), (20, 3)])
+@pytest.mark.parametrize(("degrees", "views"), [(80, ARC_VIEWS + 1), (20, 3)])
 def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
     second: SteppedWalk, degrees: float, views: int
 ) -> None:
     second.scan(11, degrees)
     second.analyze_all(hidden=GONE)
     listed = second.state.fruitlets
-    assert listed.next_step in (NextStep.LEFT, NextStep.RIGHT) and listed.turn_deg <= MAX_TURN_DEG
+    assert listed.next_step.is_move and listed.turn_deg <= MAX_TURN_DEG
     for _ in range(2):
         second.play(second.hand.swing(-25, 1), second.hand.hold(1))
         second.analyze_all(hidden=GONE)
@@ -149,7 +148,7 @@ def test_one_usable_view_of_a_pass_does_not_finish_a_first_visit(harness: WalkHa
         walk.analyze_all(is_blurred=True)
         walk.play(walk.hand.hold(1))
     assert walk.state.fruitlets.next_step is NextStep.CONFIRM
-    assert list_captures(walk) == [(11, None)] * MAX_VIEWS
+    assert list_captures(walk) == [(11, None)] * (ARC_VIEWS + 1)
 
 
 def test_press_while_unplugged_is_refused_and_the_walk_goes_on(harness: WalkHarness) -> None:
@@ -160,7 +159,7 @@ def test_press_while_unplugged_is_refused_and_the_walk_goes_on(harness: WalkHarn
     assert sum(isinstance(each, messages.Refused) for each in walk.events) == 2
     walk.plug(True)
     walk.scan(12)
-    assert list_captures(walk) == [(12, None)] * PASS_VIEWS
+    assert list_captures(walk) == [(12, None)] * ARC_VIEWS
 
 
 def learn_route(harness: WalkHarness) -> str:
@@ -298,7 +297,7 @@ class Walker(RuleBasedStateMachine):
             walk.scan(UNTOUCHED)
             walk.analyze_all()
             tags = [tag_id for tag_id, _ in list_captures(walk)]
-            assert tags[-PASS_VIEWS:] == [UNTOUCHED] * PASS_VIEWS and walk.state.waiting == 0
+            assert tags[-ARC_VIEWS:] == [UNTOUCHED] * ARC_VIEWS and walk.state.waiting == 0
             keys = [e.capture.key for e in walk.events if isinstance(e, messages.Saved)]
             for saved, expected in walk.harness.analysis.asked:
                 subject, _ = walk.subjects[keys.index(saved.key)]

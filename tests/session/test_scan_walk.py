@@ -126,10 +126,11 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
 @pytest.mark.parametrize(
     ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.SEEN)]
 )
-def test_six_views_end_in_a_question_about_one_fruitlet(
+def test_last_views_end_in_a_question_about_one_fruitlet(
     second: WalkHarness, answer: Answer, presence: Presence
 ) -> None:
-    *before, state = (second.shoot(view(without(ALL), a)) for a in (0, 20, -20, 40, -40, 10))
+    angles_deg = (0, 20, -20, 40, -40, 10, -10, 30, -30, 50)
+    *before, state = (second.shoot(view(without(ALL), each)) for each in angles_deg)
     assert all(each.fruitlets.next_step in MOVES for each in before)
     assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
     assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_band(state, None).sentence

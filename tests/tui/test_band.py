@@ -47,6 +47,8 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
         (blurred, (Tone.BAD, "✗ RETAKE", Tune.TROUBLE)),
         (with_step(asking, NextStep.LEFT), (Tone.ASK, "◀ MOVE LEFT", Tune.LEFT)),
         (with_step(asking, NextStep.RIGHT), (Tone.ASK, "▶ MOVE RIGHT", Tune.RIGHT)),
+        (with_step(asking, NextStep.UP), (Tone.ASK, "▲ MOVE UP", Tune.UP)),
+        (with_step(asking, NextStep.DOWN), (Tone.ASK, "▼ MOVE DOWN", Tune.DOWN)),
         (asking, (Tone.ASK, "? CONFIRM", Tune.QUESTION)),
         (with_step(done, NextStep.CONFIRM), (Tone.ASK, "? CONFIRM", Tune.QUESTION)),
         (bare, (Tone.ASK, "? NO FRUIT", Tune.QUESTION)),
@@ -59,10 +61,10 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
     ("guide", "tag_id", "expected"),
     [
         (Guide.FIND_TAG, 12, (Tone.PLAIN, "○ AIM", None)),
-        (Guide.CLOSER, 12, (Tone.ASK, "▲ CLOSER", Tune.CLOSER)),
-        (Guide.FARTHER, 12, (Tone.ASK, "▼ BACK", Tune.FARTHER)),
+        (Guide.CLOSER, 12, (Tone.ASK, "+ CLOSER", Tune.CLOSER)),
+        (Guide.FARTHER, 12, (Tone.ASK, "- BACK", Tune.FARTHER)),
         (Guide.HOLD, 12, (Tone.BUSY, "● HOLD STILL", None)),
-        (Guide.SWING, 12, (Tone.BUSY, "● SWING", None)),
+        (Guide.CIRCLE, 12, (Tone.BUSY, "● CIRCLE", None)),
         (Guide.PRESS, 12, (Tone.BUSY, "● READY", None)),
         (Guide.OTHER_TAG, 21, (Tone.BUSY, "● TAG 21", None)),
         (Guide.OTHER_TAG, 12, (Tone.PLAIN, "○ AIM", None)),
@@ -89,7 +91,7 @@ def test_trouble_is_audible_and_outranks_the_aim(tmp_path: Path, guide: Guide) -
 def test_analysis_does_not_interrupt_a_pass(tmp_path: Path) -> None:
     measuring = replace(AIM, shown=shown_with(tmp_path))
     for state in (measuring, verdict(tmp_path, Status.ACCEPT, fruitlets=5)):
-        assert look(state, Guide.SWING) == (Tone.BUSY, "● SWING", None)
+        assert look(state, Guide.CIRCLE) == (Tone.BUSY, "● CIRCLE", None)
 
 
 def test_rig_without_previews_gets_the_same_cues_and_is_told_to_shoot(tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.types import DataKind, Status
-from fieldcam.types.aiming import Guide
+from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
@@ -111,6 +111,32 @@ def test_scan_survives_resizing_and_its_picture_grows(tmp_path: Path, style: Ima
         assert 4 * sizes[0] < 2 * sizes[1] < sizes[2]
 
     assert len(drive(SMALL, script, Appearance(style)).sound.played) == 1
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[int, int]) -> None:
+    frame = live_frame(Guide.CIRCLE)
+    views_deg = ((0.0, 0.0), (0.0, 30.0), (55.0, 0.0), (-40.0, -22.0))
+    cue = replace(frame.cue, coverage=Coverage((-55.0, 0.0), views_deg))
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4), replace(frame, cue=cue))
+        shown = driven.app.screen.query_one("#map", PlainText)
+        lines = str(shown.content).splitlines()
+        top, right, front, low = sorted(
+            (row, -column)
+            for row, line in enumerate(lines)
+            for column, symbol in enumerate(line)
+            if symbol == "■"
+        )
+        assert top[1] == front[1] and right[0] == front[0] and low[1] > front[1]
+        assert lines[front[0]].strip().startswith("+") and len(lines) <= shown.size.height
+        assert "Directions" in driven.text and "12.0" in driven.text
+        check_nothing_is_cut_off(driven)
+        await driven.send(frame)
+        assert "Directions" not in driven.text
+
+    drive(size, script)
 
 
 @pytest.mark.parametrize(("opened", "size"), [("", (79, 24)), ("v", (80, 23)), ("o", (40, 10))])

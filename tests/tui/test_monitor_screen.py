@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -16,7 +17,7 @@ from fieldcam.session.monitor import MonitorUpdate, NoWalk
 from fieldcam.tui.monitor_app import MonitorApp
 from fieldcam.tui.screens.monitor_screen import MonitorScreen
 from fieldcam.types import Status
-from fieldcam.types.aiming import Guide
+from fieldcam.types.aiming import Advice, Coverage, Guide
 from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.integration
@@ -92,6 +93,15 @@ def test_band_live_preview_and_list_follow_the_walk(tmp_path: Path, size: tuple[
     assert "The disk is gone." in gone and "12.0" not in gone and "4 of 5" not in gone
     if size == PHONE:
         check_golden("phone-48x46", moving)
+
+
+def test_phone_shows_the_way_to_one_more_look_from_the_camera(tmp_path: Path) -> None:
+    state = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT)
+    frame = live_frame(Guide.MOVE)
+    coverage = Coverage((0.0, 0.0), ((30.0, 25.0),), wanted_deg=(0.0, 25.0))
+    cue = replace(frame.cue, coverage=coverage, advice=Advice(move=(NextStep.UP, 25)))
+    _, text = render_updates(PHONE, state, replace(frame, cue=cue))
+    assert all(each in text for each in ("MOVE UP", "25°", "Directions", "? wanted"))
 
 
 def test_too_small_window_shows_a_message() -> None:

@@ -133,7 +133,7 @@ def test_strip_stays_from_done_until_the_next_aim(done: WalkState, size: tuple[i
     async def script(driven: AppDriver) -> None:
         await driven.send(with_step(done, NextStep.LEFT), live_frame(Guide.NOTHING, TAG))
         assert isinstance(get_sketch(driven, "#main"), LiveSketch)
-        for guide in (Guide.SWING, Guide.OTHER_TAG):
+        for guide in (Guide.CIRCLE, Guide.OTHER_TAG):
             await driven.send(done, live_frame(Guide.NOTHING, TAG))
             assert list(driven.get_drawn("#main").cards) == NUMBERS
             assert len(driven.get_drawn("#side").placed) == len(NUMBERS)

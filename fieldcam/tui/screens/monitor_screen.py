@@ -31,8 +31,8 @@ class MonitorScreen(FullScreen):
         if isinstance(latest, NoWalk):
             self.query_one(BandPanel).show(Band(Tone.ASK, "? NO WALK", latest.message))
             return
-        if frame is not None and frame.cue.has_had_look:
-            latest = replace(latest, fruitlets=latest.fruitlets.conclude())
+        if frame is not None:
+            latest = replace(latest, fruitlets=frame.cue.advice.apply(latest.fruitlets))
         bar, band = self.query_one(TopBar), build_band(latest, frame.cue if frame else None)
         place = format_place(latest.route, latest.tag_id)
         bar.show(place, latest.block, latest.day, latest.simulated, latest.free_bytes)

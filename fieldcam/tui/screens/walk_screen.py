@@ -59,7 +59,7 @@ class WalkScreen(RoutePage):
 
     TITLE = "Walk"
     about = (
-        "Aim at a tag from one side. At the tone, swing around the cluster to the other side."
+        "Aim at a tag from the front. At the tone, draw one oval around the cluster."
         "\nWhen it is done, aim at the next tag. Walking on also answers a question."
     )
     skip_hint = "scan it instead."

@@ -39,7 +39,7 @@ def to_notice(event: messages.Message) -> Notice | None:
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
             return Notice(text, tune=Tune.PHOTO, is_routine=True)
         case messages.PassStarted(tag_id):
-            return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.SWING, is_routine=True)
+            return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.CIRCLE, is_routine=True)
         case messages.PassEnded(tag_id, views):
             text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
             return Notice(text, tune=Tune.STOP, is_routine=True)

@@ -24,6 +24,7 @@ AMBIGUITIES = {
     Ambiguity.UNLIKE_LAST_VISIT: "This cluster looks unlike the last visit's.",
     Ambiguity.MIXED_VIEWS: "A photo shows this tag on another cluster.",
 }
+ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
 PRESENCE_LABELS = {
     Presence.SEEN: "no size",
     Presence.FALLEN: "fallen",
@@ -188,10 +189,10 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
-                Tone.ASK, "▲ CLOSER", f"{name} is too far.", "▲ CLOSER", Tune.CLOSER, "closer"
+                Tone.ASK, "+ CLOSER", f"{name} is too far.", "+ CLOSER", Tune.CLOSER, "closer"
             )
         case Guide.FARTHER:
-            return Band(Tone.ASK, "▼ BACK", f"{name} is too near.", "▼ BACK", Tune.FARTHER, "back")
+            return Band(Tone.ASK, "- BACK", f"{name} is too near.", "- BACK", Tune.FARTHER, "back")
         case Guide.OTHER_TAG if aimed is not None and aimed.id != state.tag_id:
             return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
         case Guide.FOREIGN_TAG:
@@ -199,10 +200,10 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
         case Guide.HOLD if state.fruitlets.used:
             return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
         case Guide.HOLD:
-            return Band(Tone.BUSY, "● HOLD STILL", "Swing when you hear the tone.", "● HOLD")
-        case Guide.SWING:
-            sentence = "Swing around the cluster to its other side, and keep aiming at it."
-            return Band(Tone.BUSY, "● SWING", sentence, "● SWING")
+            return Band(Tone.BUSY, "● HOLD STILL", "Circle when you hear the tone.", "● HOLD")
+        case Guide.CIRCLE:
+            sentence = "Draw one oval around the cluster, and keep aiming at it."
+            return Band(Tone.BUSY, "● CIRCLE", sentence, "● CIRCLE")
         case Guide.PRESS if state.camera is not CameraState.EXPOSING:
             return Band(Tone.BUSY, "● READY", "Press Space to take the photo.", "● READY")
     return None
@@ -251,7 +252,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
     listed, shown = state.fruitlets, state.shown
     press = " Then press Space." if cue is None else ""
     if listed.next_step.is_move:
-        step, arrow = listed.next_step, "◀" if listed.next_step is NextStep.LEFT else "▶"
+        step, arrow = listed.next_step, ARROWS[listed.next_step]
         circle = f"Circle the cluster by {listed.turn_deg}°"
         reason = f"{circle} to check for hidden fruit."
         if listed.unsettled:
@@ -267,7 +268,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
         tone = Tone.ASK if state.space_warning else Tone.PLAIN
         name = "the tag" if state.tag_id is None else f"tag {state.tag_id}"
-        sentence = f"Aim at {name} from one side."
+        sentence = f"Aim at {name} from the front."
         press = press and " Space takes the photo."
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
     flaws = (*(each.text for each in shown.result.verdict.reasons[:1]), *state.warnings)

@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TypeVar
 
+import numpy as np
 from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
@@ -25,12 +26,13 @@ from fieldcam.tui.widgets.sketch import (
 )
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence, SizeSource
-from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
+from fieldcam.types.aiming import OVAL_DEG, Coverage, Cue, Direction, Guide
+from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
-ARC_CELLS = 21
+MAP_MARGIN = 1.15
+"""How far the map of directions extends, relative to a full oval."""
 RANGE_CELLS, RANGE_MARGIN = 17, 0.4
 """The length of the range bar, and how far it extends beyond the working range, as a fraction."""
 
@@ -110,18 +112,31 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
-def format_arc(cue: Cue | None, step: NextStep) -> Content:
-    """Return a bar of the camera's way along a pass, with its views, or toward one more look."""
-    if cue is None or (progress := cue.progress) is None:
-        return Content()
-    here = round((ARC_CELLS - 1) * progress.camera)
-    bar = [("━", "$primary") if k <= here else ("─", "$line") for k in range(ARC_CELLS)]
-    for view in progress.views:
-        bar[round((ARC_CELLS - 1) * view)] = "■", "$success"
-    if cue.guide is not Guide.MOVE:
-        return Content.assemble(("pass ", "$secondary"), *bar, "    ")
-    bar = [*bar, ("▶", "$primary")] if step is NextStep.RIGHT else [("◀", "$primary"), *bar[::-1]]
-    return Content.assemble(("move ", "$secondary"), *bar, "    ")
+def format_coverage(coverage: Coverage, rows: int) -> Content:
+    """Return a map of the directions around a cluster, as seen from behind the camera.
+
+    It shows a full oval in dots, the views, the camera, and where one more look is wanted.
+    """
+    columns = 4 * rows + 1
+    marks = [(each, "■", "$success") for each in coverage.views_deg]
+    if coverage.wanted_deg is not None:
+        marks.append((coverage.wanted_deg, "?", "bold $warning"))
+    marks.append((coverage.camera_deg, "+", "bold $primary"))
+    # A pass that did not start in front would otherwise run off the map.
+    places_deg = np.array([each for each, _, _ in marks])
+    half_deg = MAP_MARGIN * np.array(OVAL_DEG)
+    center_deg = np.clip(0, places_deg.max(axis=0) - half_deg, places_deg.min(axis=0) + half_deg)
+    grid = [[(" ", "")] * columns for _ in range(rows)]
+
+    def put(offset_deg: Direction, symbol: str, style: str) -> None:
+        right, up = np.clip(offset_deg / half_deg, -0.999, 0.999)
+        grid[int(rows * (1 - up) / 2)][int(columns * (1 + right) / 2)] = symbol, style
+
+    for angle_rad in np.linspace(0, 2 * np.pi, 4 * rows - 4, endpoint=False):
+        put((OVAL_DEG[0] * np.cos(angle_rad), OVAL_DEG[1] * np.sin(angle_rad)), "·", "$secondary")
+    for direction_deg, symbol, style in marks:
+        put(direction_deg - center_deg, symbol, style)
+    return Content("\n").join(Content.assemble(*line) for line in grid)
 
 
 def format_range(cue: Cue | None) -> Content:
@@ -147,10 +162,11 @@ class ScanPanel(Horizontal):
         self._main = create_picture(appearance, "main")
         self._side = create_picture(appearance, "side")
         self._main_panel, self._side_panel = Container(id="main-panel"), Container(id="side-panel")
+        self._map = PlainText(id="map")
         self.table = FruitletTable("fruitlets")
 
     def compose(self) -> ComposeResult:
-        """Yield the three panels, the first with the gauges."""
+        """Yield the panels. The map of directions takes the place of the small photo."""
         with titled(self._main_panel, "Photo"):
             yield self._main
             yield PlainText(id="range")
@@ -158,6 +174,7 @@ class ScanPanel(Horizontal):
             yield titled(self.table, "Fruitlets")
             with titled(self._side_panel, ""):
                 yield self._side
+            yield titled(self._map, "Directions")
 
     @property
     def can_show_strip(self) -> bool:
@@ -192,6 +209,7 @@ class ScanPanel(Horizontal):
         is_leaving = cue is not None and cue.guide is not Guide.NOTHING
         later = "Or walk on, and answer later" if has_question(state) else ""
         set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
+        self._show_map(cue.coverage if cue else None)
         if comparison is not None and chosen is None and not is_leaving:
             is_about_fruitlet = has_question(state) and listed.ambiguity is None
             asked = listed.unsettled[0].number if is_about_fruitlet else None
@@ -211,11 +229,7 @@ class ScanPanel(Horizontal):
             main, title = _add_badge(LiveSketch(frame, mark_live(frame, state)), band), "Live"
         self._main.draw(main, "Waiting for the camera.")
         set_titles(self._main_panel, title, later)
-        arc = format_arc(cue, listed.next_step)
-        is_roomy = self._main.size.width >= 66
-        self.query_one("#range", PlainText).update(
-            arc + format_range(cue) if is_roomy else arc or format_range(cue)
-        )
+        self.query_one("#range", PlainText).update(format_range(cue))
         if last is not None:
             self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
             set_titles(self._side_panel, f"Last visit, {format_day(last.capture.day)}")
@@ -224,6 +238,14 @@ class ScanPanel(Horizontal):
             hint = "A photo will appear here." if is_free else "There is no earlier visit."
             self._side.draw(photo if is_free else None, hint)
             set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
+
+    def _show_map(self, coverage: Coverage | None) -> None:
+        self.set_class(coverage is not None, "-mapping")
+        if coverage is not None:
+            rows = 5 if self.screen.has_class("-short") else 9
+            self._map.update(format_coverage(coverage, rows))
+            legend = "■ view  + camera" + ("  ? wanted" if coverage.wanted_deg else "")
+            set_titles(self._map, "Directions", legend)
 
     def choose_photo(
         self, state: WalkState, comparison: Comparison | None

@@ -158,4 +158,4 @@ class SteppedWalk:
 
     def scan(self, tag_id: int, degrees: float = 80.0) -> None:
         hand = self.hand
-        self.play(hand.walk_to(tag_id), hand.hold(0.5), hand.swing(degrees, 2), hand.hold(1))
+        self.play(hand.walk_to(tag_id), hand.hold(0.5), hand.swing(degrees, 2), hand.stay())
