@@ -104,8 +104,8 @@ measure-advice: $(VENV)/.test-ready ## Count wrong advice on messy simulated blo
 measure-misses: $(VENV)/.test-ready ## Test the crop load against a camera's misses and strays
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.list_errors $(MISSES_ARGS)
 
-record-demo: $(VENV)/.render-ready ## Render the demo's videos again (25 minutes; needs ffmpeg)
-	$(BIN)/python -m export record-walk fieldcam/demo/recording --seed 1 --clusters 21,0,26
+record-demo: $(VENV)/.render-ready ## Render the demo's videos again (20 minutes; needs ffmpeg)
+	$(BIN)/python -m export record-walk fieldcam/demo/recording --seed 1 --clusters 21,0 --crf 24
 
 update-reference: $(VENV)/.demo-ready ## Regenerate the command reference
 	$(BIN)/python -P -m fieldcam.cli.reference > docs/reference/cli.md

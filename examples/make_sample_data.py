@@ -14,8 +14,8 @@ import numpy as np
 from fieldcam.cli import main
 from fieldcam.demo.block import CALIBRATION, SAMPLES, VISITS
 
-FRAMES = {"from_left_": 10, "": 27, "from_right_": 43}
-"""The start, middle and end of the first pass."""
+FRAMES = {"from_left_": 49, "": 7, "from_right_": 36}
+"""Three frames of the first loop."""
 
 video = cv2.VideoCapture(str(VISITS[0].video))
 for prefix, index in FRAMES.items():

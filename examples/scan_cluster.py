@@ -1,4 +1,4 @@
-"""Scan one cluster from the start, middle and end of a pass, and print its fruitlet list."""
+"""Scan one cluster from the left, the front and the right, and print its fruitlet list."""
 
 import fieldcam
 

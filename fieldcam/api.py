@@ -588,7 +588,7 @@ class Calipers:
             >>> calipers = fieldcam.read_calipers("gala.csv")
             >>> forecast = calipers.forecast(bloom_clusters=70, target=110)
             >>> forecast
-            <Forecast hand_thin, set 46%, 155 fruit/tree>
+            <Forecast hand_thin, set 47%, 162 fruit/tree>
             >>> forecast.recommendation.code
             'hand_thin'
         """
@@ -655,7 +655,7 @@ def read_calipers(
         >>> import fieldcam
         >>> calipers = fieldcam.read_calipers("gala.csv")
         >>> calipers
-        <Calipers 'gala', 180 fruitlets, 2 dates>
+        <Calipers 'gala', 186 fruitlets, 2 dates>
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """

@@ -17,6 +17,7 @@ from PIL import Image, ImageGrab
 from support.tutorial import TUTORIAL, regenerate_tutorial
 
 from fieldcam.dataset.images import load_rectified_pair
+from fieldcam.demo.app import HOLD_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
 from fieldcam.session.state import WalkState
@@ -27,7 +28,6 @@ from fieldcam.vision.model_registry import find_models
 
 RECORDED = 2
 """The clusters of the second visit that the animation shows."""
-STRIP_S = 3.0
 DISPLAY, CELLS, SCREEN_PX = ":73", "120x36", (1200, 720)
 XTERM = (
     *("xterm", "-ti", "vt340", "-tn", "xterm-256color", "-xrm", "*numColorRegisters: 256"),
@@ -98,19 +98,15 @@ def save_screens(folder: Path) -> None:
     sleep(5)
     while load_state(folder, 1) is None:
         sleep(0.5)
-    sleep(1)
+    sleep(2)
     frames = record(lambda: has_scanned(1, RECORDED))
-    # The video soon aims at the next tag, which would end the strip before anyone could read it.
-    press("p")
-    resume_s = monotonic() + STRIP_S
-    frames += record(lambda: monotonic() > resume_s)
-    press("p")
-    frames.append((monotonic(), ImageGrab.grab()))
+    # The demo holds the strip for a moment before it goes on to the forecast.
+    end_s = monotonic() + HOLD_S / 2
+    frames += record(lambda: monotonic() > end_s)
     save("walk.jpg", frames[-1][1])
-    record(lambda: has_scanned(1, RECORDED + 1))
     sleep(12)
     save("growth.png")
-    press("Escape", "m", "1", "1", "period", "4")
+    press("Escape", "m", "9", "period", "4")
     sleep(2)
     save("calipers.jpg")
     save_recording(frames)

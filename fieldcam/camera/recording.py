@@ -44,6 +44,13 @@ class Playback:
     is_real_time: bool = True
     is_slow: bool = False
     """Whether to play in slow motion, which leaves the analysis time to catch up."""
+    held_until_s: float = -float("inf")
+    """The time on the monotonic clock until which the video stands still, as in a pause."""
+
+    @property
+    def is_still(self) -> bool:
+        """Whether it is paused or held."""
+        return self.is_paused or time.monotonic() < self.held_until_s
 
 
 def read_video_info(path: Path) -> VideoInfo:
@@ -98,7 +105,7 @@ class RecordedCamera:
     def preview(self, deadline_s: float) -> Preview | None:
         """Return the next frame to look at, or None at the end. A pause repeats the last one."""
         playback = self._playback
-        if playback is not None and playback.is_paused and self._last is not None:
+        if playback is not None and playback.is_still and self._last is not None:
             time.sleep(IDLE_S)
             return self._last
         if (found := self._call(_read_preview)) is None:

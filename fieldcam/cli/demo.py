@@ -86,7 +86,7 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
 
     models = load_verified_models(data)
     scans = []
-    narrate("Playing two recorded visits to three clusters …")
+    narrate("Playing two recorded visits to two clusters …")
     path = _prepare_folder(data)
     with open_with_tables(path, DataKind.SIMULATED) as store:
         block = create_block(store)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import date
 from functools import partial
 from pathlib import Path
+from time import monotonic
 from typing import Any, ClassVar
 
 from textual import work
@@ -35,14 +36,16 @@ from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app
 from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.screens.walk_screen import STRIP_GROUP, WalkScreen
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
 from fieldcam.vision.model_registry import find_models
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
-BASIS = "Three clusters are from the video. The other {count} are samples from a table."
+BASIS = "Two clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or Ctrl+R to start again."
+HOLD_S = 3.0
+"""How long the video stands still once the strip is there, which then stays until the next aim."""
 
 
 @dataclass(slots=True)
@@ -119,12 +122,21 @@ class DemoApp(FieldcamApp):
             self.call_after_refresh(self._caption)
 
     def _handle_walk_message(self, event: messages.Message) -> None:
-        """Linger after a pass until its verdict is there, as an operator would."""
+        """Linger after a pass until its verdict has been read, as an operator would."""
         super()._handle_walk_message(event)
         is_waiting = self.state is not None and self.state.waiting > 0
         playback, has_ended = self._run.playback, isinstance(event, messages.PassEnded)
         is_between_passes = playback.is_slow and not isinstance(event, messages.PassStarted)
-        playback.is_slow = is_waiting and (has_ended or is_between_passes)
+        is_lingering = has_ended or is_between_passes
+        playback.is_slow = is_lingering and is_waiting
+        if is_lingering and not is_waiting:
+            self._hold_for_strip()
+
+    def _hold_for_strip(self) -> None:
+        """Hold the video, and start that time again for as long as the strip is being loaded."""
+        self._run.playback.held_until_s = monotonic() + HOLD_S
+        if any(each.group == STRIP_GROUP and not each.is_finished for each in self.workers):
+            self.set_timer(0.2, self._hold_for_strip)
 
     def _show_state(self, state: WalkState) -> None:
         if self._is_changing:  # A walk that is being closed reports its analysis as stopped.

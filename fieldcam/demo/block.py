@@ -1,4 +1,4 @@
-"""The demo's block: two recorded visits to three clusters, and sample sizes for the others.
+"""The demo's block: two recorded visits to two clusters, and sample sizes for the others.
 
 `make record-demo` renders the files in `recording/`.
 """

@@ -39,7 +39,7 @@ from fieldcam.worker.previews import PreviewProcess
 SIZE, SIXEL, PATIENCE_S = (120, 36), b"\x1bP0;1q", 300.0
 STEADY_AFTER_S = 0.5
 """The time into each pass of the recording at which the camera has come to rest."""
-PASS_S, TAGS = 8.25, 3
+PASS_S, TAGS = 9.5, 2
 Log = list[dict[str, Any]]
 
 

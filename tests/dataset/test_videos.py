@@ -38,9 +38,12 @@ from fieldcam.types import (
     ReasonCode,
     Status,
 )
+from fieldcam.types.scans import PASS_VIEWS
 
 pytestmark = pytest.mark.integration
 DEMO, DAY, NOON = VISITS[0].video, date(2026, 5, 21), datetime(2026, 5, 21, 12, tzinfo=UTC)
+FIRST_PASS = 0.5
+"""The fraction of the video's bytes that holds its first loop."""
 Capture = pytest.CaptureFixture[str]
 
 
@@ -70,22 +73,22 @@ def iter_outcomes(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> Iterator
 def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
     tmp_path: Path, capsys: Capture
 ) -> None:
-    video, documents = cut_short(tmp_path / "walk.mp4", 0.33), list[dict[str, Any]]()
+    video, documents = cut_short(tmp_path / "walk.mp4", FIRST_PASS), list[dict[str, Any]]()
     for _ in range(2):
         assert run_import(tmp_path, video, "--date", str(DAY), "--json") == ExitCode.OK
         documents.append(json.loads(capsys.readouterr().out))
     counts = [[each[key] for key in ("added", "known", "finished")] for each in documents]
-    assert counts == [[ARC_VIEWS, 0, 1], [0, ARC_VIEWS, 1]]
+    assert counts == [[PASS_VIEWS, 0, 1], [0, PASS_VIEWS, 1]]
     assert "breaks off" in documents[0]["problems"][-1]["text"]
 
 
 def test_interrupted_import_continues(tmp_path: Path) -> None:
-    video, analyst = cut_short(tmp_path / "walk.mp4", 0.33), FakeAnalyst()
+    video, analyst = cut_short(tmp_path / "walk.mp4", FIRST_PASS), FakeAnalyst()
     with closing(iter_outcomes(tmp_path, video, analyst)) as interrupted:  # type: ignore[type-var]
         list(islice(interrupted, 2))
     outcomes = list(iter_outcomes(tmp_path, video, analyst))
-    assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * 3
-    assert len(analyst.asked) == ARC_VIEWS
+    assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * (PASS_VIEWS - 2)
+    assert len(analyst.asked) == PASS_VIEWS
     with open_store(tmp_path / "data") as store:
         scan = store.choose_season("North").get_scan(8, DAY)
     assert scan.list_pass(scan.captures[0]) == list(scan.captures)
@@ -96,9 +99,16 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
 
 
 def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None:
-    frames = list(read_frames(DEMO, 0, 50))
+    frames = list(read_frames(DEMO, 0, 26))
     video = write_video(tmp_path / "walk.avi", [*frames[:11], *[frames[0]] * 8, *frames])
-    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * (1 + ARC_VIEWS)
+    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * 4
+
+
+def test_one_way_arc_gets_five_views(tmp_path: Path) -> None:
+    """The bottom of the loop, with a rest at each end, is a pass as version 0.5.0 asked for."""
+    first, *middle, last = read_frames(DEMO, 32, 14)
+    video = write_video(tmp_path / "walk.avi", [*[first] * 3, *middle, *[last] * 11], 4)
+    assert [tag_id for tag_id, _ in choose_views(video, CALIBRATION)] == [8] * ARC_VIEWS
 
 
 def test_cluster_with_few_views_is_reported(tmp_path: Path, capsys: Capture) -> None:
@@ -120,7 +130,7 @@ def test_import_stops_if_the_halves_are_no_stereo_pair(tmp_path: Path) -> None:
     analyst = FakeAnalyst(status=Status.RETAKE, flaw=Reason(ReasonCode.MISPAIRED, "They differ."))
     with pytest.raises(VideoError, match="not a stereo pair"):
         list(iter_outcomes(tmp_path, DEMO, analyst))
-    assert len(analyst.asked) < ARC_VIEWS
+    assert len(analyst.asked) < PASS_VIEWS
 
 
 SPOILED: dict[str, Callable[[ImageU8], ImageU8]] = {
@@ -253,7 +263,7 @@ def test_slow_motion_skips_no_frame(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 def test_crash_of_the_decoder_is_an_error_about_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert read_video_info(DEMO).duration_s == 3 * FRAMES_PER_PASS / 8
+    assert read_video_info(DEMO).duration_s == 2 * FRAMES_PER_PASS / 8
     monkeypatch.setattr(recording, "_read_preview", os.abort)
     with RecordedCamera(DEMO, NOON) as camera, pytest.raises(VideoError, match="damaged"):
         camera.preview(0)
@@ -263,4 +273,4 @@ def test_pass_survives_tremor_and_a_neighboring_tag_at_any_speed(tmp_path: Path)
     frames = list(disturb(read_frames(DEMO, 0, FRAMES_PER_PASS)))
     for frames_per_s in (4, 16):
         views = choose_views(write_video(tmp_path / "walk.avi", frames, frames_per_s), CALIBRATION)
-        assert {tag_id for tag_id, _ in views} == {8} and 3 <= len(views) <= ARC_VIEWS
+        assert {tag_id for tag_id, _ in views} == {8} and 7 <= len(views) <= PASS_VIEWS

@@ -16,10 +16,10 @@ from fieldcam.demo.app import DemoRun, iter_gps_notices
 from fieldcam.demo.block import FOLDER, VISITS, create_block
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import Action, DataKind
+from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.worker.supervisor import Supervisor
 
 SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
@@ -35,7 +35,7 @@ def test_each_fruitlet_gets_its_own_size_and_rate(walked_demo: WalkedDemo) -> No
         for filmed in load_truth(visit.video).passes:
             scan = next(scans)
             assert (scan["tag"], scan["date"]) == (filmed.tag_id, str(visit.day))
-            assert (scan["views"], scan["next_step"]) == (ARC_VIEWS, "done")
+            assert scan["next_step"] == "done" and scan["views"] >= PASS_VIEWS - 1
             rows = {row["true_id"]: row for row in scan["fruitlets"] if row["state"] != "fallen"}
             assert rows.keys() == {each.id for each in filmed.fruitlets}
             states.update(row["state"] for row in scan["fruitlets"])
@@ -59,9 +59,12 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     assert growth["recommendation"]["code"] != "none" and growth["not_seen"] == 0
     with open_read_only(walked_demo.folder) as store:
         captures = store.choose_season(None).captures.values()
-    assert {(e.taken.exposure.simulated, e.action, e.taken.left.name[-4:]) for e in captures} == {
-        (True, Action.ACCEPT, ".png")
+    assert {(e.taken.exposure.simulated, e.taken.left.name[-4:]) for e in captures} == {
+        (True, ".png")
     }
+    actions = Counter(each.action for each in captures)
+    # Two views from the far sides fail the check of the stereo pair.
+    assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 2}
 
 
 def test_tutorial_shows_current_output(walked_demo: WalkedDemo) -> None:
@@ -74,7 +77,7 @@ def test_tutorial_shows_current_output(walked_demo: WalkedDemo) -> None:
 
 
 def test_recording_is_small() -> None:
-    assert sum(each.stat().st_size for each in FOLDER.iterdir()) <= 16_000_000
+    assert sum(each.stat().st_size for each in FOLDER.iterdir()) <= 13_000_000
 
 
 @pytest.mark.integration

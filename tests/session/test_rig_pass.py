@@ -18,11 +18,11 @@ from fieldcam.demo.truth import load_truth
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.messages import VerdictReady
-from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.session.visit import VisitReader
 from fieldcam.session.walk import WalkConfig
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, Preview
+from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig
 
 pytestmark = pytest.mark.integration
@@ -58,10 +58,10 @@ def test_rig_alternates_between_dim_previews_and_flash_photos(
         visit = store.ensure_visit(store.ensure_block(BlockCreated("North")), VISITS[0].day)
         with closing(config.start_walk(store, visit, heard)) as walk:
             walk.set_preview(True)
-            for _ in range(ARC_VIEWS):
+            for _ in range(PASS_VIEWS):
                 heard.next(VerdictReady)
         listed = VisitReader(store, visit).now.load_list(filmed.tag_id)
-    assert len(listed.used) == ARC_VIEWS
+    assert len(listed.used) == PASS_VIEWS
     assert sorted(each.diameter_mm or 0 for each in listed.fruitlets) == pytest.approx(
         sorted(each.diameter_mm for each in filmed.fruitlets), abs=0.6
     )

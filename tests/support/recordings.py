@@ -2,7 +2,7 @@
 
 import io
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,9 +19,9 @@ from fieldcam.store.folder import Objects
 from fieldcam.types import ImageU8, WalkRoute
 from fieldcam.vision.tags import detect_tags, render_tag_cells
 
-FRAMES_PER_S, FRAMES_PER_PASS = 8, 66
-SWING = range(11, 44)
-"""The frames of each pass in which the camera swings."""
+FRAMES_PER_S, FRAMES_PER_PASS = 8, 76
+LOOP = range(11, 67)
+"""The frames of each pass in which the camera circles."""
 NEIGHBOR = 500
 TREMOR = 0.006
 """The standard deviation of an unsteady aim, in image widths. It is about 0.3°."""
@@ -98,28 +98,40 @@ def shift_tag_ids(png: bytes, by: int) -> bytes:
     return cv2.imencode(".png", frame)[1].tobytes()
 
 
-def disturb(frames: Iterable[ImageU8]) -> Iterator[ImageU8]:
-    """Shake the frames of whole passes, and swap the tags in the last two thirds of each swing.
+def swap_tags(left: ImageU8, index: int) -> None:
+    """Swap the tags in the (H, W, 3) left image of a pass's frame, after a third of the loop.
 
     The cluster's own tag is covered until the camera leaves. Another comes in from the side,
-    reaches the center as the swing ends, and stays there.
+    reaches the center as the loop ends, and stays there.
     """
+    height, width = left.shape[:2]
+    along = (index - LOOP.start) / len(LOOP)
+    if along <= 1 / 3:
+        return
+    for tag in detect_tags(left):
+        paint_tag(left, tag.corners_px, None)
+    if index < FRAMES_PER_PASS - 3:
+        center = width / 2 + 0.3 * width * max(0.85 - along, -0.05), height / 2
+        corners = center + 0.035 * width * np.array([(-1, 1), (1, 1), (1, -1), (-1, -1)])
+        paint_tag(left, corners, NEIGHBOR, border=1)
+
+
+def shake(images: Sequence[ImageU8], rng: np.random.Generator) -> list[ImageU8]:
+    """Shift the images of one frame alike, as a trembling hand would."""
+    height, width = images[0].shape[:2]
+    x, y = rng.normal(0, TREMOR * width, 2)
+    shift = np.array([[1, 0, x], [0, 1, y]], np.float32)
+    shaken = (
+        cv2.warpAffine(each, shift, (width, height), borderMode=cv2.BORDER_REFLECT)
+        for each in images
+    )
+    return [np.asarray(each, np.uint8) for each in shaken]
+
+
+def disturb(frames: Iterable[ImageU8]) -> Iterator[ImageU8]:
+    """Shake the side-by-side frames of whole passes, and swap their tags."""
     rng = np.random.default_rng(0)
     for index, frame in enumerate(frames):
-        height, width = frame.shape[0], frame.shape[1] // 2
         halves = [np.ascontiguousarray(each) for each in np.hsplit(frame, 2)]
-        along = (index % FRAMES_PER_PASS - SWING.start) / len(SWING)
-        if along > 1 / 3:
-            for tag in detect_tags(halves[0]):
-                paint_tag(halves[0], tag.corners_px, None)
-        if along > 1 / 3 and index % FRAMES_PER_PASS < FRAMES_PER_PASS - 3:
-            center = width / 2 + 0.3 * width * max(0.85 - along, -0.05), height / 2
-            corners = center + 0.035 * width * np.array([(-1, 1), (1, 1), (1, -1), (-1, -1)])
-            paint_tag(halves[0], corners, NEIGHBOR, border=1)
-        x, y = rng.normal(0, TREMOR * width, 2)
-        shift = np.array([[1, 0, x], [0, 1, y]], np.float32)
-        shaken = [
-            cv2.warpAffine(each, shift, (width, height), borderMode=cv2.BORDER_REFLECT)
-            for each in halves
-        ]
-        yield np.asarray(np.hstack(shaken), np.uint8)
+        swap_tags(halves[0], index % FRAMES_PER_PASS)
+        yield np.hstack(shake(halves, rng))

@@ -51,6 +51,8 @@ REMOTE_ANSWERS = {
 PROBLEM_S = 10.0
 HEARING_S = 0.8
 """The time needed to hear a question. A remote's button is ignored until then."""
+STRIP_GROUP = "strip"
+"""The group of the workers that load the best views."""
 NEED_A_PHOTO = ("retake", "one_more", "correct_tag", "other_target", "strike")
 
 
@@ -207,7 +209,7 @@ class WalkScreen(RoutePage):
             return comparison
 
         self._compared = wanted
-        self.load_in_background(load, self._set_comparison, group="strip")
+        self.load_in_background(load, self._set_comparison, group=STRIP_GROUP)
 
     def _set_comparison(self, comparison: Comparison) -> None:
         self._comparison = comparison
