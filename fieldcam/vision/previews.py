@@ -12,7 +12,7 @@ from typing import cast
 import cv2
 import numpy as np
 
-from fieldcam.types import Calibration, Floats, ImageU8, TagPose
+from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, TagPose
 from fieldcam.types.aiming import ImageMotion, PreviewResult
 from fieldcam.vision.tags import SHADOW_CURVES, detect_tags
 
@@ -73,14 +73,15 @@ def estimate_motion(
     if found is None or len(found) < MIN_CORNERS:
         return None
     start, end = _match_corners(first, second, np.asarray(found, np.float32))
-    if _count_coherent(start, end) < MIN_COHERENT_CORNERS:
+    is_coherent = _find_coherent(start, end)
+    if is_coherent.sum() < MIN_COHERENT_CORNERS:
         return None
     scale = FLOW_WIDTH_PX / after.shape[1]
     for tag in tags:
         radius_px = CARD_RADIUS * max(math.dist(tag.center_px, each) for each in tag.corners_px)
         is_clear = np.linalg.norm(end / scale - tag.center_px, axis=1) > radius_px
-        start, end = start[is_clear], end[is_clear]
-    if len(start) < MIN_CORNERS:
+        start, end, is_coherent = start[is_clear], end[is_clear], is_coherent[is_clear]
+    if len(start) < MIN_CORNERS or not is_coherent.any():
         return None
     # The stubs omit that OpenCV returns None for corners on one line.
     homography = cast("Floats | None", cv2.findHomography(start, end)[0])
@@ -88,7 +89,8 @@ def estimate_motion(
         return None
     turned = cv2.perspectiveTransform(start[None], homography)[0]
     from_center_px = np.linalg.norm(start - np.array(first.shape[::-1]) / 2, axis=1)
-    central = np.argsort(from_center_px)[:CENTER_CORNERS]
+    nearest = np.argsort(from_center_px)
+    central = nearest[is_coherent[nearest]][:CENTER_CORNERS]
     # Leaves at other depths slide past a cluster that stays in place. Only the shift that most
     # central corners share is a pan.
     least_px, most_px = np.percentile((end - start)[central], (20, 80), axis=0)
@@ -147,12 +149,12 @@ def _match_corners(first: ImageU8, second: ImageU8, corners: Floats) -> tuple[Fl
     return np.vstack(starts), np.vstack(ends)
 
 
-def _count_coherent(start: Floats, end: Floats) -> int:
-    """Count the (N, 2) corners that have moved like another one nearby."""
+def _find_coherent(start: Floats, end: Floats) -> BoolMask:
+    """Return which of (N, 2) corners have moved like another one nearby."""
     flow = end - start
     is_near = np.linalg.norm(start[:, None] - start, axis=2) < NEIGHBOR_PX
     is_alike = np.linalg.norm(flow[:, None] - flow, axis=2) < SAME_FLOW_PX
-    return int(((is_near & is_alike).sum(axis=1) > 1).sum())
+    return np.asarray((is_near & is_alike).sum(axis=1) > 1)
 
 
 def _track(first: ImageU8, second: ImageU8, corners: Floats, levels: int) -> Floats:
