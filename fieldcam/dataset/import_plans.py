@@ -259,8 +259,9 @@ class ImportPlan:
     def _drop_repeated_views(self, played: PlayedVideo) -> None:
         """Take out the clusters in which a video is a copy of an earlier one of this import."""
         # The two parts of a split pass may end and begin with nearly the same frame.
-        own_passes = {view.pass_number for view in played.views}
-        others = [e for e in self.pairs if e.frame and e.pass_number not in own_passes]
+        others = [each for each in self.pairs if each.frame]
+        if others and played.views and others[-1].pass_number == played.views[0].pass_number:
+            others.pop()
         thumbnails = [each.frame.thumbnail for each in others if each.frame]
         is_shown = match_thumbnails(thumbnails, played.thumbnails)
         shown = [each.file for each, is_match in zip(others, is_shown, strict=True) if is_match]
