@@ -28,6 +28,7 @@ from fieldcam.session.messages import (
     Saved,
     VerdictReady,
 )
+from fieldcam.session.passes import MOVES
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.store.folder import DiskSpace
@@ -48,14 +49,15 @@ from fieldcam.types import (
 from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
 
 pytestmark = pytest.mark.integration
-MOVES = (NextStep.LEFT, NextStep.RIGHT)
 ALL, NUMBER = later(ring()), 3
 """The fruitlets of the second visit, and the number of the one that `without` leaves out."""
 
 
-def view(spheres: Sequence[Sphere], angle_deg: float = 0, tag_id: int = TAG) -> AnalysisResult:
+def view(
+    spheres: Sequence[Sphere], angle_deg: float = 0, tag_id: int = TAG, rise_deg: float = 0
+) -> AnalysisResult:
     """Make a view from an angle to the right. It has no depth map, so no spot looks empty."""
-    result = made_view("", spheres, Pose(orbit_deg=angle_deg)).result
+    result = made_view("", spheres, Pose(orbit_deg=angle_deg, rise_deg=rise_deg)).result
     assert result.tag is not None
     return replace(result, tag=replace(result.tag, id=tag_id), tags_seen=(tag_id,), window=None)
 
@@ -95,11 +97,14 @@ def list_unsettled(state: WalkState) -> list[int]:
 
 
 def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
-    listed, angle_deg = first.shoot(view(without(ring()))).fruitlets, 0
+    listed = first.shoot(view(without(ring()))).fruitlets
+    angle_deg = rise_deg = 0
     for _ in range(2):
         assert listed.next_step in MOVES
-        angle_deg += listed.turn_deg * (1 if listed.next_step is NextStep.RIGHT else -1)
-        listed = first.shoot(view(ring(), angle_deg)).fruitlets
+        right, up = MOVES[listed.next_step]
+        angle_deg += right * listed.turn_deg
+        rise_deg += up * listed.turn_deg
+        listed = first.shoot(view(ring(), angle_deg, rise_deg=rise_deg)).fruitlets
     assert (listed.next_step, len(listed.used)) == (NextStep.DONE, 3)
     assert [each.diameter_mm for each in listed.fruitlets] == [9, 8.5, 7.5, 7, 6.5, 8]
     steps = [e.next_step for e in first.listener.events if isinstance(e, VerdictReady)]
@@ -284,7 +289,7 @@ def test_shutter_retakes_the_rejected_last_photo_of_a_finished_scan(
     first: WalkHarness, command: Request
 ) -> None:
     scan_first_cluster(first)
-    assert build_band(first.after(command, Done)[1], None).tune in (Tune.LEFT, Tune.RIGHT)
+    assert build_band(first.after(command, Done)[1], None).tune in [Tune(each) for each in MOVES]
     state = first.shoot(view(ring(), -35))
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
     assert list_actions(first) == [Action.ACCEPT, Action.ACCEPT, Action.RETAKE, Action.ACCEPT]
