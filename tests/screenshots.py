@@ -101,7 +101,7 @@ def save_screens(folder: Path) -> None:
     sleep(2)
     frames = record(lambda: has_scanned(1, RECORDED))
     # The demo holds the strip for a moment before it goes on to the forecast.
-    end_s = monotonic() + HOLD_S / 2
+    end_s = monotonic() + HOLD_S
     frames += record(lambda: monotonic() > end_s)
     save("walk.jpg", frames[-1][1])
     sleep(12)

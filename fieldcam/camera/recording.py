@@ -27,7 +27,8 @@ TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
 MAX_LAG_S, MAX_WAIT_S = 0.5, 0.5
 """Playback catches up on no more than this delay, and sits out no longer a gap in the video."""
-SLOW_FRAME_S = 0.25
+HELD_FRAME_S = 0.25
+"""The time between previews while the video is held, which leaves the cores to the analysis."""
 IDLE_S = 0.1
 """The time between previews while the video is paused or has ended."""
 Result = TypeVar("Result")
@@ -42,8 +43,6 @@ class Playback:
     """Is called in place of each preview after the last."""
     is_paused: bool = False
     is_real_time: bool = True
-    is_slow: bool = False
-    """Whether to play in slow motion, which leaves the analysis time to catch up."""
     held_until_s: float = -float("inf")
     """The time on the monotonic clock until which the video stands still, as in a pause."""
 
@@ -106,7 +105,7 @@ class RecordedCamera:
         """Return the next frame to look at, or None at the end. A pause repeats the last one."""
         playback = self._playback
         if playback is not None and playback.is_still and self._last is not None:
-            time.sleep(IDLE_S)
+            time.sleep(IDLE_S if playback.is_paused else HELD_FRAME_S)
             return self._last
         if (found := self._call(_read_preview)) is None:
             if playback is not None:
@@ -115,9 +114,8 @@ class RecordedCamera:
             return None
         (time_s, left), (width, height) = found, self.info.frame_px
         if playback is not None and playback.is_real_time:
-            time.sleep(SLOW_FRAME_S * playback.is_slow)
             due_s = time.monotonic() - time_s
-            if playback.is_slow or not -MAX_WAIT_S < due_s - self._origin_s < MAX_LAG_S:
+            if not -MAX_WAIT_S < due_s - self._origin_s < MAX_LAG_S:
                 self._origin_s = due_s
             time.sleep(max(self._origin_s - due_s, 0.0))
         self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)

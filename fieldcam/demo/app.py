@@ -1,5 +1,6 @@
 """The app on a recording: the demo's two visits, or its finished season."""
 
+import math
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -44,8 +45,8 @@ from fieldcam.vision.model_registry import find_models
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or Ctrl+R to start again."
-HOLD_S = 3.0
-"""How long the video stands still once the strip is there, which then stays until the next aim."""
+HOLD_S = 1.5
+"""How long the video stands still once the strip is there. The next aim is two seconds later."""
 
 
 @dataclass(slots=True)
@@ -124,12 +125,11 @@ class DemoApp(FieldcamApp):
     def _handle_walk_message(self, event: messages.Message) -> None:
         """Linger after a pass until its verdict has been read, as an operator would."""
         super()._handle_walk_message(event)
+        playback = self._run.playback
+        if isinstance(event, messages.PassEnded):
+            playback.held_until_s = math.inf
         is_waiting = self.state is not None and self.state.waiting > 0
-        playback, has_ended = self._run.playback, isinstance(event, messages.PassEnded)
-        is_between_passes = playback.is_slow and not isinstance(event, messages.PassStarted)
-        is_lingering = has_ended or is_between_passes
-        playback.is_slow = is_lingering and is_waiting
-        if is_lingering and not is_waiting:
+        if playback.held_until_s == math.inf and not is_waiting:
             self._hold_for_strip()
 
     def _hold_for_strip(self) -> None:

@@ -7,7 +7,6 @@ from contextlib import closing
 from datetime import UTC, date, datetime
 from itertools import islice
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import cv2
@@ -251,15 +250,12 @@ def test_pause_repeats_the_frame_and_the_end_is_announced(tmp_path: Path) -> Non
         assert (list_preview_times(camera), ended) == ([0.125], [True])
 
 
-def test_slow_motion_skips_no_frame(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    slept_s: list[float] = []
-    with RecordedCamera(write_noise(tmp_path / "a.avi", 4, 8), NOON, Playback()) as camera:
-        expected_s = list_preview_times(camera)
-    with RecordedCamera(tmp_path / "a.avi", NOON, Playback(is_slow=True)) as camera:
-        clock = SimpleNamespace(monotonic=lambda: sum(slept_s), sleep=slept_s.append)
-        monkeypatch.setattr("fieldcam.camera.recording.time", clock)
-        assert list_preview_times(camera) == expected_s
-    assert sum(slept_s) >= 2 * expected_s[-1] > 0
+def test_held_video_skips_no_frame(tmp_path: Path) -> None:
+    playback = Playback(held_until_s=float("inf"))
+    with RecordedCamera(write_noise(tmp_path / "a.avi", 3, 8), NOON, playback) as camera:
+        assert camera.preview(0) is camera.preview(0)
+        playback.held_until_s = 0.0
+        assert list_preview_times(camera) == [0.125, 0.25]
 
 
 def test_crash_of_the_decoder_is_an_error_about_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
