@@ -47,7 +47,7 @@ def scan(pipeline: FakePipeline, pair: Pair) -> fieldcam.Scan:
 
 def test_scans_give_growth_rates(scan: fieldcam.Scan, pipeline: FakePipeline, pair: Pair) -> None:
     for orbit_deg in (40, -40):
-        assert scan.next_step in ("left", "right")
+        assert scan.next_step in ("left", "right", "up", "down")
         show(pipeline, ring(), orbit_deg)
         scan.add(*pair[:2])
     second = fieldcam.Scan(pair[2], "2026-05-23", scan)

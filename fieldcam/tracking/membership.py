@@ -119,9 +119,11 @@ def weigh_membership(
     as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[chosen])
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
     # A single spot is a stray, or all that the views show of a neighbor.
-    as_single = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen]) + NEIGHBORS_PER_MM3
+    as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen])
     # The sets are in order, so the reverse order has the complement of each.
-    others = _sum_divisions(as_neighbor, as_single)[::-1]
+    others = _sum_divisions(as_neighbor, as_stray + NEIGHBORS_PER_MM3)[::-1]
+    # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
+    others[0] = _sum_divisions(as_neighbor, as_stray)[-1]
     log_weights = as_tagged + np.log(others.clip(min=np.finfo(float).tiny))
     weights = np.exp(log_weights - log_weights.max())
     probabilities, is_member = np.zeros(len(centers_mm)), np.zeros(len(centers_mm), np.bool_)
