@@ -40,7 +40,7 @@ class Prior(NamedTuple):
 # The first five are rates per fruitlet that both scans list. The misses and strays are so uncertain
 # that the interval reaches almost from "all were missed" to "all are strays".
 MISSED_BEFORE = Prior(0.03, 2.5)
-MISSED_AFTER = Prior(0.02, 2.5)
+MISSED_AFTER = Prior(0.03, 2.5)
 STRAYS = Prior(0.025, 2.5)
 """Those that only one scan lists, per scan."""
 RENUMBERED = Prior(0.018, 0.7)
@@ -54,7 +54,7 @@ STRAY_TWICE = Prior(0.15, 0.7)
 MISS_CALLED_FALLEN = Prior(0.15, 0.7)
 FALL_CALLED_NOT_SEEN = Prior(0.5, 1.0)
 STRAY_CALLED_NOT_SEEN = Prior(0.5, 1.5)
-MISS_CORRELATION = 0.97
+MISS_CORRELATION = 0.93
 """The correlation between the logarithms of the two scans' rates of misses."""
 UNSIZED_ODDS_RATIO = Prior(0.7, 0.6)
 """The odds of persisting without a later size, relative to others of the same earlier size.
