@@ -51,7 +51,7 @@ MISSED_TWICE = Prior(0.25, 0.7)
 """That a fruitlet which one scan missed was missed by the other too."""
 STRAY_TWICE = Prior(0.15, 0.7)
 """That a stray of one scan is listed by the other too, as a neighbor's fruit can be."""
-MISS_CALLED_FALLEN = Prior(0.15, 0.7)
+MISS_CALLED_FALLEN = Prior(0.5, 0.7)
 FALL_CALLED_NOT_SEEN = Prior(0.5, 1.0)
 STRAY_CALLED_NOT_SEEN = Prior(0.5, 1.5)
 MISS_CORRELATION = 0.93

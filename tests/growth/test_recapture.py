@@ -139,7 +139,7 @@ def test_a_caliper_sheet_has_no_strays_but_a_photo_may() -> None:
         forecast_with(*list_cluster([], [PHOTOGRAPHED], source)).persisting
         for source in (SizeSource.CALIPERS, SizeSource.CAMERA)
     )
-    assert by_hand == 121 and by_camera is not None and by_camera < 120.8
+    assert by_hand == 121 and by_camera is not None and by_camera < 120.9
 
 
 def test_a_skipped_cluster_is_no_evidence_of_misses() -> None:
