@@ -141,7 +141,8 @@ def test_zoom_and_overlay_keys_change_only_the_view(state: WalkState) -> None:
 
 def test_click_beside_the_fruit_on_the_walk_screen_measures(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(state)
+        # Today's photo is at the side once the scan needs no more views.
+        await driven.send(replace(state, fruitlets=state.fruitlets.conclude()))
         await driven.click("#side", (1, 1))
 
     assert [
