@@ -122,15 +122,16 @@ def weigh_membership(
     as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen])
     # The sets are in order, so the reverse order has the complement of each.
     others = _sum_divisions(as_neighbor, as_stray + NEIGHBORS_PER_MM3)[::-1]
-    # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
-    others[0] = _sum_divisions(as_neighbor, as_stray)[-1]
-    log_weights = as_tagged + np.log(others.clip(min=np.finfo(float).tiny))
+    tiny = np.finfo(float).tiny
+    log_weights = as_tagged + np.log(others.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
     probabilities, is_member = np.zeros(len(centers_mm)), np.zeros(len(centers_mm), np.bool_)
     probabilities[chosen] = weights[1:] @ members / weights.sum()
     # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
     with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
-    is_member[chosen] = with_best @ members > max(with_best.sum(), weights[0]) / 2
+    # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
+    without_any = weights[0] * _sum_divisions(as_neighbor, as_stray)[-1] / max(others[0], tiny)
+    is_member[chosen] = with_best @ members > max(with_best.sum(), without_any) / 2
     return Membership(probabilities.clip(max=1), is_member)
 
 
