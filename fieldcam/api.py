@@ -340,7 +340,8 @@ class Scan:
         """Analyze one more view, and update the list and the next step.
 
         A view that is unusable, repeated or recognized as another cluster's changes no fruitlet.
-        The next step is then "retake". About one in five of the latter goes unnoticed.
+        While the scan has few views, the next step is then "retake". A view of another cluster
+        sometimes goes unnoticed, unless it shows that cluster's own tag.
 
         Args:
             left: The left image, as for `size`.

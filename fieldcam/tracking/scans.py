@@ -201,7 +201,9 @@ def _choose_step(
     is_rough = used < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
     if final_step is NextStep.DONE and not (is_uncertain or is_rough):
         return NextStep.DONE
-    return None if views[-1] in dict(survey.poses) else NextStep.RETAKE
+    # After a pass, the best new direction is worth more than the one that happened to fail.
+    is_worth_repeating = views[-1] not in dict(survey.poses) and used <= FIRST_VISIT_VIEWS
+    return NextStep.RETAKE if is_worth_repeating else None
 
 
 def _has_doubt(

@@ -2,7 +2,6 @@
 
 from dataclasses import replace
 from math import dist
-from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -175,5 +174,6 @@ def test_look_comes_from_the_half_that_a_loop_left_out(rise_deg: float, step: Ne
     path_deg = [(-50, 0), (-35, rise_deg), (0, rise_deg), (35, rise_deg), (50, 0), (0, 0)]
     poses = (Pose(orbit_deg=orbit, rise_deg=rise) for orbit, rise in path_deg)
     visit = made_visit(0, *(made_view(str(k), unsized, each) for k, each in enumerate(poses)))
-    with patch("fieldcam.tracking.scans.MAX_VIEWS", 10):
-        assert list_last(visit).next_step is step
+    assert list_last(visit).next_step is step
+    repeated = replace(visit.views[0], id="unusable")
+    assert list_last(replace(visit, views=(*visit.views, repeated))).next_step is step
