@@ -56,10 +56,10 @@ NEW_PER_MM3 = 6e-6
 """The density of the fruitlets that a further view reveals."""
 WRONG_SIZES = 0.05
 """The fraction of sizes that are far off, mostly because a partly hidden fruitlet looks small."""
-MIN_FIT_LOG_ODDS = 2.0
-"""The fit that a view without a tag needs against many views. One view demands three times this.
+MIN_FIT_LOG_ODDS = 4.0
+"""The fit that a view without a tag needs against many views. One view demands half as much again.
 
-Either way, under 1% of the views of other clusters reached it.
+About 1% of the views of other clusters reached it, but a crowded cluster can fit by chance.
 """
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
@@ -172,7 +172,7 @@ def _add_view(survey: Survey, view: View) -> Survey:
     elif view.is_followed:
         is_taken = fit > 0  # It is of this cluster, but only its fruit can say where it was taken.
     else:
-        is_taken = fit >= MIN_FIT_LOG_ODDS * (1 + 2 / len(survey.poses))
+        is_taken = fit >= MIN_FIT_LOG_ODDS * (1 + 0.5 / len(survey.poses))
     return _add_matches(survey, view, matching) if is_taken else survey
 
 
