@@ -102,7 +102,7 @@ def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
     Their order changes no spot. If they show two clusters, the one that was seen first counts,
-    unless it has only one view and the other has more.
+    unless it has only one view and the other has more, or the other has four times as many.
     """
     return _fuse_first_group(tuple(list_distinct([view for view in views if is_sound(view)])))
 
@@ -116,7 +116,9 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
     survey = _fuse(views)
     rest = [view for view in views if view not in dict(survey.poses)]
     if any(view.result.tag for view in rest):
-        survey = max(survey, _fuse(rest), key=rank)
+        smaller, larger = sorted((survey, _fuse(rest)), key=lambda each: len(each.poses))
+        is_outweighed = len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses)
+        survey = larger if is_outweighed else max(smaller, larger, key=rank)
     poses, spots = dict(survey.poses), []
     for spot in survey.spots:
         as_taken = sorted(spot.detections, key=lambda each: views.index(each.view))

@@ -223,3 +223,8 @@ def test_followed_view_need_not_prove_that_it_is_of_the_cluster(is_followed: boo
     king, *_ = list_track_ids(track(made_visit(0, FRONT, side)))
     assert king == ((0, 0) if is_followed else (0,))
     assert list_used(side) == (["side"] if is_followed else [])
+
+
+def test_loop_outweighs_two_earlier_views_of_another_cluster() -> None:
+    loop = [made_view(str(k), ring(), pose) for k, pose in enumerate(list_loop_poses())]
+    assert list_used(*made_scan(0, OTHER_CLUSTER, 1, 20).views, *loop) == [each.id for each in loop]
