@@ -394,13 +394,13 @@ class Forecast:
 
     @cached_property
     def completeness(self) -> Completeness | None:
-        """How complete the lists are, or None unless most of the later sizes are a camera's."""
+        """How complete the lists are, or None unless a camera looked for most of the rows."""
         sample, tags = self._sample, self.baseline.clusters & self.end.clusters
         is_counted = np.array([f.fruitlet.tag_id in tags for f in sample.fruitlets])
         is_counted &= [not each.has_fallen for each in sample.fruitlets]
         is_scanned = [f.history.recapture is not Recapture.NO_EVIDENCE for f in sample.fruitlets]
         is_listed = is_counted & (sample.missed_visits == 0)
-        if 2 * (is_listed & is_scanned).sum() <= is_listed.sum():
+        if 2 * (is_counted & is_scanned).sum() <= is_counted.sum():
             return None
         rows, rated = sample.mean_rows, int((sample.is_rated & is_counted).sum())
         on_tree = float(rows.on_tree[0, is_counted].sum())

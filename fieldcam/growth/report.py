@@ -150,14 +150,15 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         forecast.growth,
     )
     yield from check_date_order(forecast)
+    lists = forecast.completeness
     if forecast.set_pct is None and forecast.reference is not None:
         yield ForecastWarning(WarningCode.NO_FORECAST)
+    elif tagged >= MIN_CLUSTERS and lists and round(lists.rated_pct) < MIN_RATED_PCT:
+        yield ForecastWarning(WarningCode.TOO_FEW_RATES, (), lists.rated_pct, MIN_RATED_PCT)
     elif tagged < MIN_CLUSTERS or judged < MIN_JUDGED_CLUSTERS:
         yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
     elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
-    elif (lists := forecast.completeness) and round(lists.rated_pct) < MIN_RATED_PCT:
-        yield ForecastWarning(WarningCode.TOO_FEW_RATES, (), lists.rated_pct, MIN_RATED_PCT)
     start_mm = fmean(each.start_mm for each in rated)
     yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
 

@@ -191,3 +191,21 @@ def test_trees_add_up_and_the_order_of_the_rows_changes_nothing() -> None:
 def test_intervals_cover_the_crop_load_despite_the_measured_errors(case: str) -> None:
     trials = [run_trial(CASES[case], seed) for seed in range(8_600_000, 8_600_100)]
     assert np.mean([each.is_covered for each in trials]) >= 0.85
+
+
+def test_few_rates_in_enough_clusters_are_not_blamed_on_the_clusters() -> None:
+    rated = [made_fruitlet(k, "1", {0: 8.0, 4: 11.0}) for k in range(15)]
+    block = made_block([*rated, *make_rows({0: 8.0, 4: SEEN}, 200, "unsized")], SizeSource.CAMERA)
+    summary = summarize_forecast(compute_growth_report(block, plan=PLAN))
+    assert summary.advice.cause is WarningCode.TOO_FEW_RATES
+
+
+def test_sizes_by_hand_do_not_hide_what_the_camera_lost() -> None:
+    by_hand = Sighting(Presence.SIZED, 11.0, source=SizeSource.CALIPERS)
+    rows = make_rows({0: 8.0, 4: 11.0}, 45, "sized")
+    rows[:25] = [
+        replace(e, sightings={**e.sightings, max(e.sightings): by_hand}) for e in rows[:25]
+    ]
+    rows += make_rows({0: 8.0, 4: NOT_SEEN}, 150, "lost")
+    report = compute_growth_report(made_block(rows, SizeSource.CAMERA), plan=PLAN)
+    assert report.forecast.completeness is not None
