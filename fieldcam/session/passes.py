@@ -362,8 +362,10 @@ class Pass:
             for vertex_deg, length_deg in self._vertices
             if self._length_deg - length_deg >= MIN_LOOP_DEG
         )
+        # Half of a figure eight has come back too, but with no more views than an arc.
+        is_closed = has_come_back and self.views > ARC_VIEWS
         is_leaving = not self.orbit.is_on_target
-        return has_come_back or is_leaving or self.orbit.stopped_s >= MAX_PAUSE_S
+        return is_closed or is_leaving or self.orbit.stopped_s >= MAX_PAUSE_S
 
 
 class Look:

@@ -220,6 +220,14 @@ def test_card_that_swings_before_a_resting_camera_is_no_loop(operator: Operator)
     assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
 
 
+def test_pause_where_a_figure_eight_crosses_itself_does_not_end_it(operator: Operator) -> None:
+    one, other = np.array_split(LOOPS["figure eight"], 2)
+    operator.circle(one, 3.5)
+    assert operator.play(operator.hand.hold(1.0)) is Guide.CIRCLE
+    operator.play(operator.hand.trace(other, 3.5), operator.hand.hold(2))
+    assert len(operator.photos) >= 7
+
+
 @pytest.mark.parametrize("pause", [40, 120, 200, 300])
 def test_pause_of_a_second_does_not_end_a_loop(operator: Operator, pause: int) -> None:
     hand = operator.hand
