@@ -120,8 +120,9 @@ def weigh_membership(
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
     # A single spot is a stray, or all that the views show of a neighbor.
     as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen])
+    in_groups = _sum_divisions(as_neighbor)
     # The sets are in order, so the reverse order has the complement of each.
-    others = _sum_divisions(as_neighbor, as_stray + NEIGHBORS_PER_MM3)[::-1]
+    others = _add_singles(in_groups, as_stray + NEIGHBORS_PER_MM3)[::-1]
     tiny = np.finfo(float).tiny
     log_weights = as_tagged + np.log(others.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
@@ -130,27 +131,28 @@ def weigh_membership(
     # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
     with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
     # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
-    without_any = weights[0] * _sum_divisions(as_neighbor, as_stray)[-1] / max(others[0], tiny)
+    without_any = weights[0] * _add_singles(in_groups, as_stray)[-1] / max(others[0], tiny)
     is_member[chosen] = with_best @ members > max(with_best.sum(), without_any) / 2
     return Membership(probabilities.clip(max=1), is_member)
 
 
-def _sum_divisions(as_group: F64, as_single: F64) -> F64:
-    """Return for each set the sum, over its divisions, of the product of their parts' weights.
-
-    Args:
-        as_group: (2^N,) The weight of each set as one group.
-        as_single: (N,) The weight of each member outside any group.
-    """
-    part, rest = _list_splits(len(as_single))
+def _sum_divisions(as_group: F64) -> F64:
+    """Return for each set the sum, over its divisions into groups, of their weights' product."""
+    part, rest = _list_splits(len(as_group).bit_length() - 1)
     total = into_k = np.eye(1, len(as_group))[0]
     for _ in range(MAX_NEIGHBORS):
         into_k = np.bincount(part | rest, as_group[part] * into_k[rest], len(as_group))
         total = total + into_k
+    return np.asarray(total, np.float64)
+
+
+def _add_singles(in_groups: F64, as_single: F64) -> F64:
+    """Return (2^N,) sums over divisions, if each member may also be alone with an (N,) weight."""
+    total = in_groups.copy()
     for k, weight in enumerate(as_single):
         by_bit = total.reshape(-1, 2, 2**k)  # This is a view, whose middle axis is bit k.
         by_bit[:, 1] += weight * by_bit[:, 0]
-    return np.asarray(total, np.float64)
+    return total
 
 
 @cache

@@ -19,7 +19,8 @@ On rendered loops, it fell in proportion to the part of the fruitlet that the de
 covered.
 """
 _SUNFLOWER = np.sqrt(np.linspace(0.02, 0.98, 24)) * np.exp(2.4j * np.arange(24))
-"""(24,) complex points that are spread evenly over the unit disk."""
+_DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag, np.zeros(len(_SUNFLOWER))], axis=1)
+"""(24, 3) points that are spread evenly over a unit disk that faces the camera."""
 
 
 def estimate_miss_probability(
@@ -59,8 +60,7 @@ def measure_open_fraction(
     camera = result.calibration
     if result.window is None or (centers_mm[:, 2] <= diameter_mm + clear_to_mm).any():
         return np.zeros(len(centers_mm))
-    disk = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag, np.zeros(len(_SUNFLOWER))], axis=1)
-    points_mm = centers_mm[:, None] + disk * diameter_mm / 2
+    points_mm = centers_mm[:, None] + _DISK * diameter_mm / 2
     points_px = camera.project(points_mm)
     seen_px = _sample_disparity(result.window, points_px)
     is_open = ~(seen_px > camera.disparity_px(points_mm[..., 2] - clear_to_mm))
