@@ -226,7 +226,7 @@ class TrackedVisit:
     @property
     def is_present(self) -> bool:
         """Whether the fruitlet was seen on the tree."""
-        return self.sighting.presence in (Presence.SIZED, Presence.SEEN)
+        return self.sighting.is_present
 
 
 @dataclass(frozen=True, slots=True)
