@@ -19,7 +19,7 @@ from fieldcam.types.aiming import (
     PreviewResult,
     compute_bearing,
 )
-from fieldcam.types.scans import PASS_VIEWS, NextStep
+from fieldcam.types.scans import MOVES, PASS_VIEWS, NextStep
 
 ARC_VIEWS, STEP_DEG = 5, 18.0
 """The views of a straight arc of about 80°, and their spacing. Those of a loop are no closer."""
@@ -65,12 +65,6 @@ MAX_PAUSE_S = 1.8
 """A longer stop ends a pass, even if the camera has not come back."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
-MOVES = {
-    NextStep.LEFT: (-1, 0),
-    NextStep.RIGHT: (1, 0),
-    NextStep.UP: (0, 1),
-    NextStep.DOWN: (0, -1),
-}
 
 
 @dataclass(slots=True)

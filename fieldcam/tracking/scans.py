@@ -23,18 +23,12 @@ from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
     MAX_VIEWS,
+    MOVES,
     FruitletList,
     ListedFruitlet,
     NextStep,
 )
 
-DIRECTIONS = {
-    NextStep.RIGHT: (1.0, 0.0, 0.0),
-    NextStep.LEFT: (-1.0, 0.0, 0.0),
-    NextStep.UP: (0.0, -1.0, 0.0),
-    NextStep.DOWN: (0.0, 1.0, 0.0),
-}
-"""Each move in the camera's frame."""
 SEPARATE_DEG = 15.0
 """Views that are closer together hide the same fruitlets."""
 TURNS_DEG = (20, 30, MAX_TURN_DEG)
@@ -196,8 +190,10 @@ def _choose_step(
     used = len(survey.poses)
     if not used or used >= MAX_VIEWS or len(list_distinct(views)) - used >= MAX_UNUSED_VIEWS:
         return final_step
-    # A doubt is worth one view more than a first visit takes, but leads to no question.
-    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_doubt(rows, survey, list(places.values()))
+    # An uncertainty is worth one view more than a first visit takes, but leads to no question.
+    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_uncertainty(
+        rows, survey, list(places.values())
+    )
     is_rough = used < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
     if final_step is NextStep.DONE and not (is_uncertain or is_rough):
         return NextStep.DONE
@@ -206,7 +202,7 @@ def _choose_step(
     return NextStep.RETAKE if is_worth_repeating else None
 
 
-def _has_doubt(
+def _has_uncertainty(
     rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
 ) -> bool:
     """Return whether another view could settle a match, or reveal a fruitlet."""
@@ -268,8 +264,8 @@ def _choose_move(
     bearings = _compute_bearings(survey, places)
     to_last = dict(survey.poses)[last].rotation
     scores_deg = {}
-    for step, in_camera in DIRECTIONS.items():
-        direction = np.array(in_camera) @ to_last
+    for step, (right, up) in MOVES.items():
+        direction = np.array((right, -up, 0.0)) @ to_last  # A camera's y axis points down.
         sides = [estimate_open_side(each, survey, direction) for each in wanted]
         preference_deg = SEPARATE_DEG * float(np.mean(sides)) if sides else 0.0
         for turn_deg in TURNS_DEG:

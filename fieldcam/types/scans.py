@@ -34,7 +34,16 @@ class NextStep(StrEnum):
     @property
     def is_move(self) -> bool:
         """Whether it asks for a view from another direction."""
-        return self in (NextStep.LEFT, NextStep.RIGHT, NextStep.UP, NextStep.DOWN)
+        return self in MOVES
+
+
+MOVES = {
+    NextStep.RIGHT: (1, 0),
+    NextStep.LEFT: (-1, 0),
+    NextStep.UP: (0, 1),
+    NextStep.DOWN: (0, -1),
+}
+"""The unit vector of each move, to the right and up."""
 
 
 class Ambiguity(StrEnum):

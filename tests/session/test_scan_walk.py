@@ -28,7 +28,6 @@ from fieldcam.session.messages import (
     Saved,
     VerdictReady,
 )
-from fieldcam.session.passes import MOVES
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.store.folder import DiskSpace
@@ -46,7 +45,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.scans import MAX_VIEWS, FruitletList, NextStep
+from fieldcam.types.scans import MAX_VIEWS, MOVES, FruitletList, NextStep
 
 pytestmark = pytest.mark.integration
 ALL, NUMBER = later(ring()), 3
