@@ -20,12 +20,12 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
+from fieldcam.tracking.appearance import Looks, compare_visits
 from fieldcam.tracking.missing import FALL_PER_VISIT
 from fieldcam.tracking.surveys import (
     SIZE_SPREAD_MM,
     Spot,
     Survey,
-    compare_appearance,
     list_sizes_mm,
 )
 from fieldcam.tracking.tracks import F64
@@ -34,15 +34,13 @@ from fieldcam.types import Sighting, TagPose
 
 BENT_SD_MM = 3.8
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
-BETWEEN_VISITS = Motion((0,), 0.48, 0.3, 0.48, 18.0)
-SPREAD_PER_DAY, SPREAD_SD_PER_DAY = 0.034, 0.017
-"""The relative daily growth of the distances between fruitlet centers."""
+BETWEEN_VISITS = Motion((0,), 0.42, 0.3, 0.42, 18.0)
+SPREAD_PER_DAY = 0.03
+"""The relative daily growth of the distances between fruitlet centers, give or take half."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
 """The weight, mean and standard deviation of the rates of stalled and of growing fruitlets."""
 NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 1.2e-6, 6e-5, 1e-7
 """The density of unknown fruitlets in the cluster, around it, and where the operator points."""
-APPEARANCE_KEPT = 0.5
-"""The weight of appearance relative to that within a visit, because the approach differs."""
 CHANCE_PER_MM3, MIN_FIT_LOG_ODDS = 9e-6, 1.5
 """The density of another cluster's fruitlets, and the odds that a visit needs against that one."""
 
@@ -60,7 +58,7 @@ class Prediction:
     days: int
     """The age of that size."""
     fall_probability: float
-    appearance: F64 | None
+    looks: Looks
 
 
 def match_visit(
@@ -96,15 +94,19 @@ def match_visit(
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(
         np.outer(seen / (1 - seen), 1 / densities)
     )
-    log_odds += APPEARANCE_KEPT * compare_appearance(predicted, predicted, spots, survey.chosen)
+    log_odds += compare_visits(
+        [each.looks for each in predicted],
+        [spot.looks for spot in spots],
+        [spot.looks for spot in survey.chosen],
+    )
     for column, row in confirmed.items():
         log_odds[:, column] = -np.inf
         if row is not None:
             log_odds[row] = -np.inf
             log_odds[row, column] = MANUAL_LOG_ODDS
     # The limit keeps a mistyped year from overflowing the scale.
-    spread, spread_sd = (min(each * days, 0.7) for each in (SPREAD_PER_DAY, SPREAD_SD_PER_DAY))
-    motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.01 + spread_sd)
+    spread = min(SPREAD_PER_DAY * days, 0.7)
+    motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     return match_points(before, now, log_odds, motion)
 
 

@@ -24,12 +24,12 @@ from fieldcam.tracking.alignment import (
     compute_t_log_density,
     match_points,
 )
+from fieldcam.tracking.appearance import compare_views
 from fieldcam.tracking.surveys import (
     SIZE_SPREAD_MM,
     TOUCHING,
     Spot,
     Survey,
-    compare_appearance,
     list_sizes_mm,
     locate_detections,
     make_spot,
@@ -250,7 +250,7 @@ def _match_view(survey: Survey, view: View) -> Matching:
     support = np.array([spot.support for spot in spots])
     seen_again = SEEN_AGAIN * 2 * support / (support + len(survey.poses))
     log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
-    log_odds += compare_appearance(spots, spots, found, found)
+    log_odds += compare_views([spot.looks for spot in spots], [each.looks for each in found])
     return match_points(known, seen, log_odds, BETWEEN_VIEWS)
 
 

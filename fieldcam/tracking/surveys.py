@@ -8,9 +8,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
-from itertools import product
 from statistics import median
-from typing import Protocol
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -19,6 +17,7 @@ from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
     Pose,
 )
+from fieldcam.tracking.appearance import Looks
 from fieldcam.tracking.membership import Cues, weigh_membership
 from fieldcam.tracking.tracks import F64, Sized, StoredNumber, View, combine_views
 from fieldcam.tracking.visibility import estimate_miss_probability
@@ -50,19 +49,6 @@ nothing. On rendered loops, that separated nearly all strays from well-hidden fr
 SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
-APPEARANCE_WEIGHT, NEUTRAL_COSINE = 6.0, 0.1
-"""The log odds per unit of cosine similarity, and the similarity that says nothing.
-
-On rendered tuning clusters the slope was 8 to 12. It is lowered because it rests on renders.
-"""
-
-
-class Described(Protocol):
-    """Anything that stands for one fruitlet and may know what it looks like."""
-
-    @property
-    def appearance(self) -> F64 | None:
-        """The (C,) features of the detector's backbone, or None if they are unknown."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -86,10 +72,11 @@ class PlacedDetection:
         return 1.0 if is_clear else FAINT_SUPPORT
 
     @property
-    def appearance(self) -> F64 | None:
-        """The backbone's (C,) features, or None if the result has none."""
-        packed = self.fruitlet.appearance
-        return np.frombuffer(packed, "<f2").astype(np.float64) if packed else None
+    def looks(self) -> Looks:
+        """The backbone's features, unless the result has none."""
+        if not self.fruitlet.appearance:
+            return ()
+        return (np.frombuffer(self.fruitlet.appearance, "<f2").astype(np.float64),)
 
 
 @dataclass(frozen=True, eq=False)
@@ -116,10 +103,9 @@ class Spot:
         return self.sighting.diameter_mm or TYPICAL_DIAMETER_MM
 
     @cached_property
-    def appearance(self) -> F64 | None:
-        """The mean of its detections' (C,) features, or None if they have none."""
-        known = [each.appearance for each in self.detections if each.appearance is not None]
-        return np.mean(known, axis=0) if known else None
+    def looks(self) -> Looks:
+        """The backbone's features in each view."""
+        return tuple(look for each in self.detections for look in each.looks)
 
     @cached_property
     def support(self) -> float:
@@ -318,31 +304,3 @@ def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
     return diameters_mm, np.array(
         [max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64
     )
-
-
-def compare_appearance(
-    first: Sequence[Described],
-    first_cluster: Sequence[Described],
-    second: Sequence[Described],
-    second_cluster: Sequence[Described],
-) -> F64:
-    """Return the (N, M) log odds of a match by appearance, which are 0 where that is unknown.
-
-    Light and viewpoint change all fruitlets alike, so each is described by how it differs from the
-    average of its cluster.
-    """
-    log_odds = np.zeros((len(first), len(second)))
-    one, other = _find_traits(first, first_cluster), _find_traits(second, second_cluster)
-    for (row, a), (column, b) in product(one.items(), other.items()):
-        log_odds[row, column] = APPEARANCE_WEIGHT * (a @ b - NEUTRAL_COSINE)
-    return log_odds
-
-
-def _find_traits(items: Sequence[Described], cluster: Sequence[Described]) -> dict[int, F64]:
-    """Return by index the unit vector from a cluster's mean features to each item's."""
-    known = [each.appearance for each in cluster if each.appearance is not None]
-    if len(known) < 2:
-        return {}
-    mean = np.mean(known, axis=0)
-    offsets = {k: e.appearance - mean for k, e in enumerate(items) if e.appearance is not None}
-    return {k: offset / np.linalg.norm(offset) for k, offset in offsets.items() if offset.any()}

@@ -18,6 +18,7 @@ from scipy.optimize import linear_sum_assignment
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
+from fieldcam.tracking.appearance import Looks
 from fieldcam.tracking.association import BENT_SD_MM, Prediction, is_same_cluster, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import fuse_views
@@ -52,8 +53,6 @@ MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
 UNCERTAIN_FALL = 0.5
 """The highest probability of a fall while the cluster may have been matched wrongly."""
-SURE_MEMBERSHIP = 0.95
-"""A membership this likely counts as certain, because a single photo rarely gives more."""
 OVERLOOKED_LOG_ODDS = -0.17
 """The evidence, per view of the last visit, against a new fruitlet that all of them overlooked."""
 SIZE_RANK_CONFIDENCE = 0.5
@@ -131,7 +130,7 @@ class _OpenTrack:
     where: Whereabouts | None = None
     """Its position in the latest survey, or None if no view has shown it."""
     fall_probability: float = 0.0
-    appearance: F64 | None = None
+    looks: Looks = ()
     membership: float = 0.0
     """The probability that it is the cluster's, and not a neighbor's, by its clearest visit.
 
@@ -160,7 +159,7 @@ class _OpenTrack:
         assert self.where is not None
         day, size = self.find_last_size(today)
         place = self.where.center_mm, self.where.covariance_mm2
-        return Prediction(*place, size, (today - day).days, self.fall_probability, self.appearance)
+        return Prediction(*place, size, (today - day).days, self.fall_probability, self.looks)
 
 
 @dataclass(slots=True, eq=False)
@@ -361,7 +360,7 @@ class _Tracker:
         if by_hand or self.is_confirmed:
             track.membership = 1.0
         if track.refs:  # The rate of a neighbor's fruitlet would be wrong, however well it matches.
-            confidence *= min(track.membership / SURE_MEMBERSHIP, 1.0)
+            confidence *= track.membership
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
             spot.refs,
@@ -371,7 +370,9 @@ class _Tracker:
         track.where = Whereabouts(
             spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
         )
-        track.number, track.fall_probability, track.appearance = number, 0.0, spot.appearance
+        track.number = number
+        track.fall_probability = 0.0
+        track.looks = spot.looks
 
     def _miss(self, track: _OpenTrack, day: date, pose: Pose, match_probability: float) -> None:
         """Move an unmatched track into today's frame, and judge whether it has fallen."""

@@ -1,0 +1,82 @@
+"""The evidence that two fruitlets are the same one, from the detector's backbone features.
+
+Light and viewpoint change all fruitlets alike, so each is described by how it differs from the
+average of its cluster. The cosine between two such differences is the evidence.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from fieldcam.tracking.tracks import F64
+
+Looks = tuple[F64, ...]
+"""One fruitlet's (C,) features in each view that has them."""
+NEUTRAL_COSINE = 0.1
+"""The similarity that says nothing."""
+VIEW_LOG_ODDS, VISIT_LOG_ODDS = 6.0, 4.0
+"""The log odds per unit of cosine, between single views of one visit and of two visits.
+
+They are a little below the slopes on rendered clusters, because real fruit may be more alike.
+"""
+SHRINKAGE = 2.0
+"""The noise that is assumed in every direction, relative to the mean that the views show."""
+
+
+def compare_views(first: Sequence[Looks], second: Sequence[Looks]) -> F64:
+    """Return the (N, M) log odds of a match within a visit, which are 0 where a look is missing."""
+    one, other = _find_traits(first, first), _find_traits(second, second)
+    if not (one.size and other.size):
+        return np.zeros((len(first), len(second)))
+    return VIEW_LOG_ODDS * _measure_similarity(one, other, np.zeros((0, one.shape[1])))
+
+
+def compare_visits(
+    before: Sequence[Looks], now: Sequence[Looks], cluster_now: Sequence[Looks]
+) -> F64:
+    """Return the (N, M) log odds of a match between visits, which are 0 where a look is missing.
+
+    The views of one fruitlet show which features depend on the angle and the light, so those count
+    less (within-class covariance normalization, Hatch et al. 2006). The mean of several views is
+    also less noisy than one view.
+
+    Args:
+        before: The N fruitlets of the cluster.
+        now: The M fruitlets that may be theirs.
+        cluster_now: Those of `now` that seem to be the cluster's.
+    """
+    one, other = _find_traits(before, before), _find_traits(now, cluster_now)
+    if not (one.size and other.size):
+        return np.zeros((len(before), len(now)))
+    noise = np.vstack([each - np.mean(each, axis=0) for each in (*before, *now) if each])
+    views = np.minimum.outer([len(each) for each in before], [len(each) for each in now])
+    return np.asarray(VISIT_LOG_ODDS * np.sqrt(views) * _measure_similarity(one, other, noise))
+
+
+def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
+    """Return each fruitlet's (N, C) offset from a cluster's mean, or (N, 0) if there is no mean."""
+    known = [np.mean(each, axis=0) for each in cluster if each]
+    if len(known) < 2:
+        return np.zeros((len(fruitlets), 0))
+    mean = np.mean(known, axis=0)
+    traits = np.zeros((len(fruitlets), len(mean)))
+    for row, looks in enumerate(fruitlets):
+        if looks:
+            traits[row] = np.mean(looks, axis=0) - mean
+    return traits
+
+
+def _measure_similarity(one: F64, other: F64, noise: F64) -> F64:
+    """Return the (N, M) cosines less the neutral one, after whitening by (K, C) noise samples."""
+    traits = np.vstack([one, other])
+    products = traits @ traits.T
+    if noise.any():
+        # There are fewer samples than features, so the Woodbury identity saves time.
+        floor = SHRINKAGE * (noise**2).sum() / noise.shape[1]
+        shared = noise @ traits.T
+        products -= shared.T @ np.linalg.solve(noise @ noise.T + floor * np.eye(len(noise)), shared)
+    lengths = np.sqrt(np.diag(products).clip(min=0))
+    scales = np.outer(lengths[: len(one)], lengths[len(one) :])
+    cosines = np.full(scales.shape, NEUTRAL_COSINE)
+    np.divide(products[: len(one), len(one) :], scales, out=cosines, where=scales > 0)
+    return cosines - NEUTRAL_COSINE
