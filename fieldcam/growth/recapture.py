@@ -39,22 +39,23 @@ class Prior(NamedTuple):
 # The medians follow those that `python -m export evaluate-passes` prints for flash and daylight.
 # The first five are rates per fruitlet that both scans list. The misses and strays are so uncertain
 # that the interval reaches almost from "all were missed" to "all are strays".
-MISSED_BEFORE = Prior(0.03, 2.5)
-MISSED_AFTER = Prior(0.03, 2.5)
-STRAYS = Prior(0.025, 2.5)
+MISSED_BEFORE = Prior(0.06, 2.0)
+MISSED_AFTER = Prior(0.025, 2.5)
+"""It is lower because the fruitlets have grown, and wider because the light may have failed."""
+STRAYS = Prior(0.022, 2.0)
 """Those that only one scan lists, per scan."""
-RENUMBERED = Prior(0.018, 0.7)
+RENUMBERED = Prior(0.028, 0.7)
 """The fruitlets that the last scan lists under a new number."""
 FALLS = Prior(0.13, 1.0)
 # The next five are odds.
 MISSED_TWICE = Prior(0.25, 0.7)
 """That a fruitlet which one scan missed was missed by the other too."""
-STRAY_TWICE = Prior(0.15, 0.7)
+STRAY_TWICE = Prior(0.5, 0.7)
 """That a stray of one scan is listed by the other too, as a neighbor's fruit can be."""
-MISS_CALLED_FALLEN = Prior(0.5, 0.7)
+MISS_CALLED_FALLEN = Prior(0.35, 0.7)
 FALL_CALLED_NOT_SEEN = Prior(0.5, 1.0)
 STRAY_CALLED_NOT_SEEN = Prior(0.5, 1.5)
-MISS_CORRELATION = 0.93
+MISS_CORRELATION = 0.7
 """The correlation between the logarithms of the two scans' rates of misses."""
 UNSIZED_ODDS_RATIO = Prior(0.7, 0.6)
 """The odds of persisting without a later size, relative to others of the same earlier size.

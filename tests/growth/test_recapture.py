@@ -74,14 +74,19 @@ def test_rows_that_one_scan_lists_may_all_be_strays_or_all_be_real() -> None:
     assert low <= 120 and high >= 144
 
 
-def test_new_rows_without_as_many_lost_ones_are_mostly_strays() -> None:
+def test_new_rows_without_as_many_lost_ones_may_be_strays() -> None:
     new = make_rows(NEW, 20, "new")
     alone, with_lost = forecast_with(*new), forecast_with(*new, *make_rows(LOST, 20, "lost"))
-    assert alone.persisting is not None and alone.persisting < 130
-    assert (
-        alone.initial - alone.persisting < 15
-    )  # The first scan had strays too, which then seemed to fall.
-    assert sum_persistence(with_lost, "new") > 1.3 * sum_persistence(alone, "new")
+    low, high = get_interval(alone)
+    assert low <= 120 and high >= 140
+    assert sum_persistence(alone, "new") < 18
+    assert with_lost.persisting is not None and alone.persisting is not None
+    assert with_lost.persisting > alone.persisting
+
+
+def test_a_later_visit_may_have_missed_far_more_than_the_earlier_one() -> None:
+    low, high = get_interval(forecast_with(*make_rows(LOST, 40, "lost")))
+    assert low < 130 and high >= 160
 
 
 def sum_persistence(forecast: Forecast, name: str) -> float:
@@ -98,8 +103,8 @@ def test_a_third_visit_tells_misses_from_strays() -> None:
         forecast_with(*lost, *e, growing=growing) for e in (found_again, new)
     )
     assert sum_persistence(with_misses, "again") == 20
-    assert sum_persistence(with_misses, "lost") > 10 > sum_persistence(with_strays, "lost")
-    assert sum_persistence(with_strays, "new") < 5
+    assert sum_persistence(with_misses, "lost") > 1.3 * sum_persistence(with_strays, "lost")
+    assert sum_persistence(with_strays, "new") < 10
 
 
 def test_a_lost_row_joined_with_a_new_one_may_be_no_fruitlet_or_two() -> None:

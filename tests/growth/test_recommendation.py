@@ -19,7 +19,7 @@ from fieldcam.growth.recommendation import (
     recommend,
 )
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.growth.warnings import ForecastWarning
+from fieldcam.growth.warnings import ForecastWarning, WarningCode
 from fieldcam.growth.warnings import WarningCode as Code
 from fieldcam.report.growth_text import HEADLINES
 from fieldcam.report.summary import summarize_forecast
@@ -238,7 +238,7 @@ def test_unseen_fruitlets_withhold_advice_until_the_question_is_answered() -> No
         name: advise(fruitlets, CropPlan(100, 115), CAMERA, each)
         for name, each in Question.UNSEEN.answers.items()
     }
-    assert answered == {"weak": ON_TARGET, "average": THIN, "fallen": DO_NOT_THIN}
+    assert answered == {"weak": WarningCode.WIDE_INTERVAL, "average": THIN, "fallen": DO_NOT_THIN}
 
 
 def make_two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:

@@ -45,20 +45,20 @@ class ListErrors:
 
 
 FLASH = ListErrors(
-    unlisted=(0.03, 0.015, 0.01),
+    unlisted=(0.05, 0.015, 0.01),
     unsized=(0.02, 0.02, 0.02),
-    unlisted_again=0.33,
-    miss_called_fallen=0.5,
-    fall_called_not_seen=0.32,
+    unlisted_again=0.55,
+    miss_called_fallen=0.25,
+    fall_called_not_seen=0.33,
     renumbered=0.018,
-    uncertain=0.024,
-    strays=0.016,
-    stray_unsized=0.6,
-    stray_again=0.17,
-    stray_called_not_seen=0.33,
+    uncertain=0.006,
+    strays=0.03,
+    stray_unsized=0.46,
+    stray_again=0.46,
+    stray_called_not_seen=0.25,
 )
 DAYLIGHT = replace(
-    FLASH, unlisted=(0.11, 0.04, 0.04), renumbered=0.036, uncertain=0.063, strays=0.036
+    FLASH, unlisted=(0.13, 0.07, 0.035), renumbered=0.037, uncertain=0.052, strays=0.038
 )
 """The rates with few cases behind them are those of both cameras together."""
 
