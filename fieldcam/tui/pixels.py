@@ -22,14 +22,18 @@ SIXEL_COLORS = 224
 KITTY_CHUNK = 4096
 
 
-def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS) -> str:
-    """Encode an (h, w, 3) image, dropping the rows that do not fill a band of six."""
-    image = image[: len(image) // 6 * 6]
-    height, width = image.shape[:2]
+def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS, zoom: int = 1) -> str:
+    """Encode an (h, w, 3) image, dropping the rows that do not fill a band of six.
+
+    It is shown enlarged by `zoom`, which must divide six and adds nothing to the time.
+    """
+    band_rows = 6 // zoom
+    image = image[: len(image) // band_rows * band_rows]
+    height, width = (zoom * side for side in image.shape[:2])
     reduced = Image.fromarray(image).quantize(colors, Image.Quantize.FASTOCTREE)
     palette = np.reshape(reduced.getpalette() or (), (-1, 3))[:colors] * (100 / 255)
     registers = (f"#{k};2;{r:.0f};{g:.0f};{b:.0f}" for k, (r, g, b) in enumerate(palette))
-    lines, columns, sixels, lengths = _find_runs(np.asarray(reduced))
+    lines, columns, sixels, lengths = _find_runs(np.asarray(reduced), zoom)
     # A run is up to four parts, each with its digits. Zeros mark what it does not need.
     is_first = np.diff(lines, prepend=-1) != 0
     gaps = columns - np.where(is_first, 0, np.roll(columns + lengths, 1))
@@ -49,19 +53,20 @@ _NUMBERS = np.array([f"!{n:\0>4}".encode() for n in range(10_000)]).view(np.uint
 _COUNTS = np.where(np.arange(len(_NUMBERS))[:, None] > 1, _NUMBERS, 0).astype(np.uint8)
 
 
-def _find_runs(colors: ImageU8) -> tuple[np.ndarray, ...]:
+def _find_runs(colors: ImageU8, zoom: int) -> tuple[np.ndarray, ...]:
     """Return the runs of equal sixels in an (h, w) image of color registers, in drawing order.
 
     Each run has a line (256 times its band plus its color), a column, six bits and a length.
     """
     rows, columns = (np.arange(n, dtype=np.int64) for n in colors.shape)
-    keys = (rows[:, None] // 6 << 8 | colors) << 20 | columns << 6 | (1 << rows[:, None] % 6)
+    bands, first_bits = np.divmod(zoom * rows[:, None], 6)
+    keys = (bands << 8 | colors) << 20 | columns << 6 | (2**zoom - 1) << first_bits
     keys = np.sort(keys, axis=None)
     starts = np.flatnonzero(np.diff(keys >> 6, prepend=-1))
     cells, sixels = keys[starts] >> 6, np.add.reduceat(keys & 63, starts)
     firsts = np.flatnonzero((np.diff(cells, prepend=-2) != 1) | (np.diff(sixels, prepend=0) != 0))
     lengths = np.diff(firsts, append=len(cells))
-    return cells[firsts] >> 14, cells[firsts] & 0x3FFF, sixels[firsts], lengths
+    return cells[firsts] >> 14, zoom * (cells[firsts] & 0x3FFF), sixels[firsts], zoom * lengths
 
 
 def encode_kitty(image: ImageU8, image_id: int, cells: tuple[int, int]) -> str:

@@ -46,6 +46,12 @@ def test_sixels_reproduce_a_few_colors(height: int, run_px: int) -> None:
     np.testing.assert_allclose(decode_sixel(encode_sixel(image)), image[: height // 6 * 6], atol=2)
 
 
+def test_sixels_can_enlarge_an_image() -> None:
+    image = COLORS[make_noise(10, 7)[..., 0] % len(COLORS)].repeat(2, axis=1)
+    enlarged = image[:9].repeat(2, axis=0).repeat(2, axis=1)
+    np.testing.assert_allclose(decode_sixel(encode_sixel(image, zoom=2)), enlarged, atol=2)
+
+
 def test_sixels_approximate_many_colors() -> None:
     image = make_noise(36, 50)
     assert np.abs(decode_sixel(encode_sixel(image)) - image).mean() < 16

@@ -44,6 +44,8 @@ LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
 """A quantization to 32 levels per channel, so that cells repeat and can be cached."""
 KITTY_CELL_PX = (8, 16)
 """The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
+PASS_ZOOM = 2
+"""During a pass, the live view has coarser pixels, because the networks need the processor."""
 CONSOLE_DELAY_S = 0.05
 """How long the console takes to draw its text, which would erase a picture."""
 Cells = tuple[int, int]
@@ -325,7 +327,10 @@ class PixelPicture(DiagramPicture):
         """Render and encode the picture with all its marks."""
         if self._is_too_slow:
             return super().prepare(sketch, cells)
-        size, line_px = self._measure_px(cells), self._true_cell_px[1]
+        zoom = PASS_ZOOM if isinstance(sketch, LiveSketch) and sketch.is_circling else 1
+        width_px, height_px = self._measure_px(cells)
+        size = width_px // zoom, height_px // zoom
+        line_px = self._true_cell_px[1] / zoom
         image, crop = sketch.render(size)
         marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
         canvas = Canvas(image)
@@ -334,7 +339,8 @@ class PixelPicture(DiagramPicture):
         placed = place_labels(marks.rings, crop, size, 1.24 * line_px)
         draw_labels(canvas, placed)
         marks.draw_badge(canvas)
-        return Drawn(pixels=self._encode(canvas.to_array(), cells), placed=placed, crop=crop)
+        pixels = self._encode(canvas.to_array(), cells, zoom)
+        return Drawn(pixels=pixels, placed=placed, crop=crop) if zoom == 1 else Drawn(pixels=pixels)
 
     def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:
         """Render and encode a strip in the theme's colors."""
@@ -350,12 +356,12 @@ class PixelPicture(DiagramPicture):
             return min(size[0], limit_px[0]), min(size[1], limit_px[1])
         return size
 
-    def _encode(self, image: ImageU8, cells: Cells) -> str | ImageU8:
+    def _encode(self, image: ImageU8, cells: Cells, zoom: int = 1) -> str | ImageU8:
         if self._is_kitty:
             return encode_kitty(image, self._image_id, cells)
         if self._appearance.framebuffer is None:
-            return encode_sixel(image, self._appearance.sixel_colors)
-        return image
+            return encode_sixel(image, self._appearance.sixel_colors, zoom)
+        return image.repeat(zoom, axis=0).repeat(zoom, axis=1)
 
     def present(self, before: Drawn) -> None:
         """Send the picture, or repaint the cells if there is or was text."""
