@@ -1,113 +1,214 @@
-"""Reading of a side-by-side video, frame by frame.
+"""Reading of a video, frame by frame, with FFmpeg's decoders.
 
 A decoder can crash on a damaged file, so this module runs in a subprocess. Which frames it returns
-depends only on their timestamps.
+depends only on their timestamps. It never reads the location that a phone stores in its files.
 """
 
 import math
-import os
-from contextlib import suppress
-from datetime import datetime
+from collections.abc import Iterator
 from pathlib import Path
+from typing import NamedTuple
 
+import av
 import cv2
 import numpy as np
-from pymediainfo import MediaInfo
+from av.video.reformatter import VideoReformatter
 
 from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import VideoError
 from fieldcam.io.images import encode_png, measure_sharpness
+from fieldcam.io.video_dates import find_recording_time
 from fieldcam.types import ImageU8
 from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo, compute_thumbnail
 
 MAX_BURST_FRAMES = 4
-MAX_BAD_PACKETS = 30
-"""The decoder reports a damaged frame as it does the end of the file."""
-FFMPEG_OPTIONS = "protocol_whitelist;file|format_whitelist;mov,matroska,avi,asf,mpegts"
+FFMPEG_OPTIONS = {
+    "protocol_whitelist": "file",
+    "format_whitelist": "mov,matroska,avi,asf,mpegts,flv",
+}
 """Without these, a playlist that is named like a video would open other files and URLs."""
 DECODER_THREADS = 2
-FIRST_YEAR = 2000
-"""A container without a date holds zero, which is a day of 1904 or 1970."""
+MAX_REORDERING_S = 0.5
+"""If the timestamps go back by more, another recording was appended to the file."""
+BLACK_LEVEL = 6
+MAX_PHONE_PX = 1920
+"""A phone's larger frames are reduced to this. The networks gain nothing from more detail."""
+JPEG_QUALITY = 95
+"""A phone's frames are stored as JPEG, which adds little to the losses of their video."""
+PQ, HLG = 16, 18
+"""The codes of the two transfer functions of HDR (ITU-T H.273)."""
+BT2020_TO_BT709 = np.array([(1.66, -0.59, -0.07), (-0.12, 1.13, -0.01), (-0.02, -0.1, 1.12)])
+
+
+class _Frame(NamedTuple):
+    time_s: float
+    pixels: av.VideoFrame
 
 
 class VideoReader:
     """An open video, whose times are in seconds from its first frame."""
 
-    def __init__(self, path: Path, keeps_thumbnails: bool = False) -> None:
-        """Open a video, or raise VideoError."""
+    def __init__(self, path: Path, keeps_thumbnails: bool = False, is_phone: bool = False) -> None:
+        """Open a side-by-side video or a phone's, or raise VideoError."""
         self._keeps_thumbnails = keeps_thumbnails
+        self._is_phone = is_phone
         self.thumbnails: list[bytes] = []
         """If they are kept, those of all frames so far, even of the frames that were skipped."""
-        os.environ["OPENCV_FFMPEG_CAPTURE_OPTIONS"] = FFMPEG_OPTIONS
-        options = [cv2.CAP_PROP_N_THREADS, DECODER_THREADS]
-        self._video = video = cv2.VideoCapture(str(path.absolute()), cv2.CAP_FFMPEG, options)
-        # A calibration describes the sensor's pixels, so a rotation flag is ignored unless the
-        # frames were stored on their side.
-        video.set(cv2.CAP_PROP_ORIENTATION_AUTO, 0)
-        width, height = video.get(cv2.CAP_PROP_FRAME_WIDTH), video.get(cv2.CAP_PROP_FRAME_HEIGHT)
-        video.set(cv2.CAP_PROP_ORIENTATION_AUTO, int(height > width))
-        self._frame: tuple[float, ImageU8] | None = None
-        """The last frame that was returned, in OpenCV's BGR order."""
-        self._next_s = self._first_s = self._grab() if 0 < width * height <= MAX_PIXELS else None
-        if self._next_s is None or (first := self._retrieve()) is None:
+        self.is_damaged = False
+        """Whether a part of the file so far could not be decoded."""
+        self._reformatter = VideoReformatter()
+        self._container = _open_container(path)
+        self._frames = self._iter_frames()
+        self._current: tuple[float, ImageU8] | None = None
+        """The time and the image of the last preview."""
+        self._next = next(self._frames, None)
+        if self._next is None:
+            codec = self._container.streams.video[0].codec_context
             raise VideoError(
-                f"{path.name} is not a video that can be read, or its end is missing.",
-                "Copy it again, or export it as MP4.",
+                f"{path.name} has no frame that can be read{f' as {codec.name}' if codec else ''}.",
+                "Copy it again, or convert it to H.264.",
             )
-        self.info = VideoInfo((first.shape[1], len(first)), *_read_container(path))
+        first = self._to_rgb(self._next.pixels)
+        recorded_at, is_utc = find_recording_time(self._container.metadata, path.name)
+        self.info = VideoInfo(
+            (first.shape[1], first.shape[0]),
+            self._read_duration_s(),
+            recorded_at,
+            is_utc,
+            _measure_picture_px(first),
+        )
 
     def read_preview(self, step: int) -> tuple[float, ImageU8] | None:
-        """Advance to the next interval, and return its time and small (h, w, 3) RGB left image.
+        """Advance to the next interval, and return its time and a small (h, w, 3) RGB image.
 
-        The image has every `step`th pixel. Returns None at the end of the video.
+        The image is `step` times smaller than the left half of the frame, or than a phone's whole
+        frame. Returns None at the end of the video.
         """
-        while self._next_s is not None:
-            frame, time_s = None if self._is_in_interval() else self._retrieve(), self._get_time_s()
-            self._next_s = self._grab()
-            if frame is not None:
-                self._frame = time_s, frame
-                left = frame[::step, : frame.shape[1] // 2 : step, ::-1]
-                return time_s, np.ascontiguousarray(left)
-        return None
+        while self._is_in_interval():
+            self._next = next(self._frames, None)
+        if self._next is None:
+            return None
+        time_s = self._next.time_s
+        image = self._to_rgb(self._next.pixels)
+        self._current = time_s, image
+        self._next = next(self._frames, None)
+        if self._is_phone:
+            small = cv2.resize(image, None, fx=1 / step, fy=1 / step, interpolation=cv2.INTER_AREA)
+            return time_s, np.asarray(small, np.uint8)
+        return time_s, np.ascontiguousarray(image[::step, : image.shape[1] // 2 : step])
 
     def read_photo(self) -> tuple[float, bytes] | None:
-        """Return the time and the PNG file of the sharpest frame in the current interval.
+        """Return the time and the image file of the sharpest frame in the current interval.
 
-        Returns None before the first preview.
+        The file is a PNG, or a JPEG for a phone. Returns None before the first preview.
         """
-        if self._frame is None:
+        if self._current is None:
             return None
-        burst = [self._frame]
-        while self._is_in_interval() and len(burst) < MAX_BURST_FRAMES:
-            if (frame := self._retrieve()) is not None:
-                burst.append((self._get_time_s(), frame))
-            self._next_s = self._grab()
-        rows, columns = self.info.frame_px[1] // 4, self.info.frame_px[0] // 8
+        burst = [self._current]
+        while self._next is not None and self._is_in_interval() and len(burst) < MAX_BURST_FRAMES:
+            burst.append((self._next.time_s, self._to_rgb(self._next.pixels)))
+            self._next = next(self._frames, None)
+        width, height = self.info.frame_px
+        rows = height // 4
+        columns = width // (4 if self._is_phone else 8)
         center = np.s_[rows : 3 * rows, columns : 3 * columns, 1]
         time_s, sharpest = max(burst, key=lambda each: measure_sharpness(each[1][center]))
-        return time_s, encode_png(sharpest[..., ::-1])
+        if not self._is_phone:
+            return time_s, encode_png(sharpest)
+        bgr = cv2.cvtColor(sharpest, cv2.COLOR_RGB2BGR)
+        _, jpeg = cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])
+        return time_s, jpeg.tobytes()
 
     def _is_in_interval(self) -> bool:
         """Return whether the next frame is no later than the interval of the last preview."""
-        if self._frame is None or self._next_s is None:
+        if self._current is None or self._next is None:
             return False
-        return _get_interval(self._get_time_s()) <= _get_interval(self._frame[0])
+        return _get_interval(self._next.time_s) <= _get_interval(self._current[0])
 
-    def _get_time_s(self) -> float:
-        assert self._next_s is not None and self._first_s is not None
-        return round(self._next_s - self._first_s, 6)
+    def _iter_frames(self) -> Iterator[_Frame]:
+        """Yield the frames with times that begin at 0, and that go on if the timestamps restart."""
+        origin_s = None
+        last_s = 0.0
+        for pixels in self._decode():
+            if pixels.pts is None or pixels.width * pixels.height > MAX_PIXELS:
+                continue
+            if origin_s is None:
+                origin_s = pixels.time
+            if pixels.time - origin_s < last_s - MAX_REORDERING_S:
+                origin_s = pixels.time - last_s - 1 / PREVIEWS_PER_S
+            last_s = round(pixels.time - origin_s, 6)
+            if self._keeps_thumbnails:
+                self.thumbnails.append(compute_thumbnail(self._to_rgb(pixels)))
+            yield _Frame(last_s, pixels)
 
-    def _grab(self) -> float | None:
-        """Decode the next frame and return its timestamp, or None at the end."""
-        if not any(self._video.grab() for _ in range(MAX_BAD_PACKETS)):
-            return None
-        if self._keeps_thumbnails and (frame := self._retrieve()) is not None:
-            self.thumbnails.append(compute_thumbnail(frame))
-        return self._video.get(cv2.CAP_PROP_POS_MSEC) / 1000
+    def _decode(self) -> Iterator[av.VideoFrame]:
+        """Yield the frames that can be decoded. Of a spatial video, those are one camera's."""
+        stream = self._container.streams.video[0]
+        if not stream.codec_context:  # FFmpeg has no decoder for it.
+            return
+        stream.thread_type = "AUTO"
+        stream.thread_count = DECODER_THREADS
+        try:
+            for packet in self._container.demux(stream):
+                self.is_damaged |= packet.is_corrupt
+                try:
+                    yield from packet.decode()
+                except av.FFmpegError:
+                    self.is_damaged = True
+        except (av.FFmpegError, IndexError):  # The latter is for a stream that appears midway.
+            self.is_damaged = True
 
-    def _retrieve(self) -> ImageU8 | None:
-        is_retrieved, frame = self._video.retrieve()
-        return np.asarray(frame, np.uint8) if is_retrieved else None
+    def _to_rgb(self, pixels: av.VideoFrame) -> ImageU8:
+        """Convert a frame to (H, W, 3) RGB in the standard dynamic range, and turn it upright."""
+        scale = min(MAX_PHONE_PX / max(pixels.width, pixels.height), 1) if self._is_phone else 1
+        converted = self._reformatter.reformat(
+            pixels,
+            round(scale * pixels.width),
+            round(scale * pixels.height),
+            "rgb24",
+            interpolation="AREA" if scale < 1 else "BICUBIC",
+        )
+        image: np.ndarray = converted.to_ndarray()
+        if pixels.color_trc in TONE_CURVES:
+            image = cv2.transform(cv2.LUT(image, TONE_CURVES[pixels.color_trc]), BT2020_TO_BT709)
+        # A calibration describes the sensor's pixels, so a stereo video's rotation flag is ignored
+        # unless the frames were stored on their side.
+        if self._is_phone or pixels.height > pixels.width:
+            image = np.rot90(image, round(pixels.rotation / 90))
+        return np.ascontiguousarray(image, np.uint8)
+
+    def _read_duration_s(self) -> float | None:
+        stream = self._container.streams.video[0]
+        if stream.duration and stream.time_base:
+            return float(stream.duration * stream.time_base)
+        duration = self._container.duration
+        return duration / av.time_base if duration else None
+
+
+def _open_container(path: Path) -> av.container.InputContainer:
+    """Open a file that has a video stream, or raise VideoError."""
+    try:
+        container = av.open(
+            f"file:{path.absolute()}", options=FFMPEG_OPTIONS, metadata_errors="replace"
+        )
+    except av.FFmpegError as error:
+        if not isinstance(error, OSError) and _is_mp4(path):
+            raise VideoError(
+                f"{path.name} has no index. Its recording was not finished, or its end is lost.",
+                "Copy it again. If that does not help, it needs a repair tool such as untrunc.",
+            ) from error
+        raise VideoError(
+            f"{path.name} is not a video that can be read.",
+            "Copy it again, or convert it to H.264 in an MP4 or MKV file.",
+        ) from error
+    if not container.streams.video:
+        raise VideoError(f"{path.name} contains no video.", "Choose the file that the camera made.")
+    return container
+
+
+def _is_mp4(path: Path) -> bool:
+    with path.open("rb") as file:
+        return file.read(8)[4:] == b"ftyp"
 
 
 def _get_interval(time_s: float) -> int:
@@ -115,17 +216,28 @@ def _get_interval(time_s: float) -> int:
     return math.floor((time_s + 0.002) * PREVIEWS_PER_S)
 
 
-def _read_container(path: Path) -> tuple[float | None, datetime | None]:
-    """Return the duration in seconds and the time of recording, as far as the file states them."""
-    parsed = MediaInfo.parse(path)
-    general, videos = parsed.general_tracks[0], parsed.video_tracks
-    duration_s = recorded_at = None
-    with suppress(TypeError, ValueError, IndexError):
-        duration_s = float(videos[0].duration or general.duration) / 1000
-    # Apple's own tag comes first, because it has the time zone of the orchard.
-    for text in filter(None, (general.comapplequicktimecreationdate, general.encoded_date)):
-        with suppress(ValueError, OverflowError, OSError):
-            found = datetime.fromisoformat(str(text).split(" / ")[0].replace(" UTC", "Z"))
-            found = found.astimezone() if "UTC" in str(text) or not found.tzinfo else found
-            recorded_at = recorded_at or (found if found.year >= FIRST_YEAR else None)
-    return duration_s, recorded_at
+def _measure_picture_px(image: ImageU8) -> tuple[int, int]:
+    """Return the width and height of an image without its black bars, or zeros if all is black."""
+    is_lit = image[..., 1] > BLACK_LEVEL
+    if not is_lit.any():
+        return 0, 0
+    _, _, width, height = cv2.boundingRect(is_lit.astype(np.uint8))
+    return width, height
+
+
+def _make_tone_curves() -> dict[int, ImageU8]:
+    """Return the (256,) tables from each HDR signal to a standard one (ITU-R BT.2100, BT.2408)."""
+    signal = np.linspace(0, 1, 256)
+    bright = (np.exp((signal - 0.55991073) / 0.17883277) + 0.28466892) / 12
+    hybrid = np.where(signal <= 0.5, signal**2 / 3, bright) / 0.265
+    root = signal ** (1 / 78.84375)
+    nits = 10_000 * (np.maximum(root - 0.8359375, 0) / (18.8515625 - 18.6875 * root)) ** 6.277395
+    curves = {}
+    for code, light, gamma in ((HLG, hybrid, 2.2), (PQ, nits / 203, 2.4)):
+        # White paper is at 1. Highlights above it are compressed, so that they keep their edges.
+        compressed = light / (1 + light**3) ** (1 / 3)
+        curves[code] = np.round(255 * compressed ** (1 / gamma)).astype(np.uint8)
+    return curves
+
+
+TONE_CURVES = _make_tone_curves()

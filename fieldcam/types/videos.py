@@ -9,6 +9,8 @@ from fieldcam.types.images import ImageU8
 
 PREVIEWS_PER_S = 8
 """A video is cut into intervals at this rate, and only the first frame of each is looked at."""
+PHONE_NOTICE = "Sizes from a phone are experimental: nobody has compared them with calipers yet."
+TAG_SIZE_REASON = "It is a phone's only scale, and printers shrink pages by up to 6%."
 THUMBNAIL_ROWS, THUMBNAIL_COLUMNS = 24, 32
 THUMBNAIL_BYTES = THUMBNAIL_ROWS * THUMBNAIL_COLUMNS
 
@@ -21,7 +23,11 @@ class VideoInfo:
     """The width and height of a whole frame."""
     duration_s: float | None
     recorded_at: datetime | None
-    """The timezone-aware time that the container states, which is never the file's own."""
+    """The timezone-aware time in its metadata or its name. It is never the file system's."""
+    is_utc: bool = False
+    """Whether that time rests on the container's claim to hold UTC, which some cameras break."""
+    picture_px: tuple[int, int] = (0, 0)
+    """The size of the first frame without any black bars, or zeros if it is all black."""
 
 
 def compute_thumbnail(frame: ImageU8) -> bytes:
