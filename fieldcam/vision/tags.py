@@ -31,6 +31,11 @@ PASSES = 2
 """The second pass uses a centered window, which removes the bias of the first."""
 MARGIN = 0.12
 """The fraction skipped at each end of an edge, where the adjacent edges distort the gradient."""
+REFIT_PASSES = 3
+EDGE_SD_PX = 0.5
+MIN_FITTED_EDGES = 0.75
+MIN_EDGE_CONTRAST = 0.15
+"""The contrast of an edge in a shadow, relative to the others. One with less is covered."""
 FAMILY = "tag36h11"
 HALF_PIXEL = 0.5
 """The library puts the first pixel's center at (0.5, 0.5), and fieldcam at (0, 0)."""
@@ -75,7 +80,7 @@ def refine_corners(gray: ImageU8, corners_px: Floats) -> Floats:
     """
     if not is_refinable(corners_px):
         return corners_px
-    patch, origin = _crop_around(gray, corners_px)
+    patch, origin = _crop_around(gray, corners_px, 2 * REACH_PX)
     refined = corners_px - origin
     for _ in range(PASSES):
         lines = [_fit_edge(patch, refined[i], refined[(i + 1) % 4]) for i in range(4)]
@@ -87,8 +92,8 @@ def refine_corners(gray: ImageU8, corners_px: Floats) -> Floats:
     return refined + origin if moved_px.max() < REACH_PX else corners_px
 
 
-def _crop_around(gray: ImageU8, corners_px: Floats) -> tuple[FloatMap, Floats]:
-    reach = int(2 * REACH_PX) + 1
+def _crop_around(gray: ImageU8, corners_px: Floats, margin_px: float) -> tuple[FloatMap, Floats]:
+    reach = int(margin_px) + 1
     x0, y0 = np.maximum(np.floor(corners_px.min(axis=0)).astype(int) - reach, 0)
     x1, y1 = np.ceil(corners_px.max(axis=0)).astype(int) + reach
     return gray[y0:y1, x0:x1].astype(np.float32), np.array([x0, y0], np.float64)
@@ -132,6 +137,70 @@ def _total_least_squares(points: Floats) -> Floats:
     center = points.mean(axis=0)
     normal = np.linalg.svd(points - center, full_matrices=False)[2][1]
     return np.array([normal[0], normal[1], -normal @ center])
+
+
+def refit_corners(gray: ImageU8, tag: TagPose) -> Floats | None:
+    """Fit a tag's (4, 2) corners to all edges of its pattern in an (H, W) image.
+
+    White glows into black, so the outline of the black square alone is too small, by up to 2.5% in
+    real photos. The inner edges face both ways, which separates that glow from the tag's size.
+
+    Returns:
+        The corners, or None if too few edges are where they should be, as on a bent or hidden card.
+    """
+    edges, normals = _list_cell_edges(tag.id)
+    square = CELLS / 2 * np.array([(-1, 1), (1, 1), (1, -1), (-1, -1)], np.float32)
+    corners_px = np.array(tag.corners_px, np.float32)
+    across = np.linspace(-0.45, 0.45, 37)
+    for _ in range(REFIT_PASSES):
+        to_image = cv2.getPerspectiveTransform(square, corners_px)
+        lines_px = cv2.perspectiveTransform(
+            edges[:, None] + across[:, None] * normals[:, None], to_image
+        )
+        patch, origin = _crop_around(gray, corners_px, np.ptp(corners_px, axis=0).max() / CELLS)
+        profiles = _sample(patch, lines_px - origin)
+        contrasts = profiles[:, -9:].mean(axis=1) - profiles[:, :9].mean(axis=1)
+        is_edge = contrasts > MIN_EDGE_CONTRAST * np.percentile(contrasts, 75)
+        rise = np.diff(profiles, axis=1).clip(min=0) ** 2 + 1e-9
+        cell_px = np.linalg.norm(lines_px[:, -1] - lines_px[:, 0], axis=1) / np.ptp(across)
+        offsets_px = cell_px * (rise @ (across[1:] + across[:-1]) / 2) / rise.sum(axis=1)
+        # An edge's offset is linear in a small homography of the pattern, and in the glow.
+        points = np.column_stack([edges / CELLS, np.ones(len(edges))])
+        outward = (normals * edges).sum(axis=1, keepdims=True)
+        design = np.hstack(
+            [normals[:, :1] * points, normals[:, 1:] * points, outward * points[:, :2]]
+        )
+        design = np.column_stack([cell_px[:, None] * design, np.ones(len(edges))])
+        weights = is_edge.astype(np.float64)
+        for _ in range(5):
+            change = np.linalg.lstsq(design * weights[:, None], offsets_px * weights)[0]
+            misses_px = design @ change - offsets_px
+            weights = is_edge / np.hypot(1, misses_px / EDGE_SD_PX)
+        scaled = np.column_stack([square / CELLS, np.ones(4)])
+        moved = (
+            square
+            + scaled @ change[:6].reshape(2, 3).T
+            + square * (scaled[:, :2] @ change[6:8])[:, None]
+        )
+        corners_px = cv2.perspectiveTransform(moved[None], to_image)[0].astype(np.float32)
+    is_fitted = is_edge & (np.abs(misses_px) < np.maximum(2 * EDGE_SD_PX, cell_px / 15))
+    return corners_px.astype(np.float64) if is_fitted.mean() >= MIN_FITTED_EDGES else None
+
+
+@lru_cache(maxsize=8)
+def _list_cell_edges(tag_id: int) -> tuple[Floats, Floats]:
+    """Return (N, 2) points on a tag's edges, in cells from its center, and normals toward white."""
+    is_white = np.pad(render_tag_cells(tag_id) > 0, 1, constant_values=True).astype(int)
+    points = []
+    normals = []
+    for axis, normal in ((1, np.array([1.0, 0.0])), (0, np.array([0.0, 1.0]))):
+        steps = np.diff(is_white, axis=axis)
+        for row, column in np.argwhere(steps):
+            middle = np.array([column, row]) - (CELLS + 1) / 2 + normal / 2
+            for along in (-0.2, 0.2):
+                points.append(middle + along * normal[::-1])
+                normals.append(steps[row, column] * normal)
+    return np.array(points), np.array(normals)
 
 
 class _SafeDetector(Detector):
@@ -239,7 +308,7 @@ def _make_tag_pose(
     """Refine a detection's corners and, given a calibration, estimate the tag's 3D pose."""
     corners = refine_corners(gray, detection.corners - HALF_PIXEL)
     center = _intersect_diagonals(corners)
-    pose = None if calibration is None else _solve_pose(corners, calibration, tag_size_mm)
+    pose = None if calibration is None else solve_tag_pose(corners, calibration, tag_size_mm)
     translation, rotation = pose or (None, None)
     return TagPose(
         id=int(detection.tag_id),
@@ -261,7 +330,7 @@ def _intersect_diagonals(corners: Floats) -> Floats:
 Pose = tuple[tuple[float, float, float], tuple[tuple[float, float, float], ...]]
 
 
-def _solve_pose(corners: Floats, calibration: Calibration, tag_size_mm: float) -> Pose | None:
+def solve_tag_pose(corners: Floats, calibration: Calibration, tag_size_mm: float) -> Pose | None:
     """Estimate a tag's translation in mm and rotation from its four corners, or None.
 
     Of the two poses that fit a square, the better one is used. The tag frame is x right, y down and

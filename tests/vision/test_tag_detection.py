@@ -14,7 +14,7 @@ from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.io.images import read_image
 from fieldcam.types import Calibration, ImageU8, TagPose
-from fieldcam.vision.tags import choose_tag, detect_tags
+from fieldcam.vision.tags import choose_tag, detect_tags, refit_corners
 
 Array = npt.NDArray[np.float64]
 
@@ -201,3 +201,21 @@ def test_photographs_of_apples_contain_no_tags(real: Path) -> None:
     photographs = sorted((real / "apples_green" / "images").glob("*.jpg"))
     assert len(photographs) == 15
     assert [path.name for path in photographs if detect_tags(read_image(path))] == []
+
+
+def test_refit_removes_the_glow_of_white_into_black() -> None:
+    truth = square(70, (80.3, 78.8), 20)
+    # An overexposed image clips its blurred edges, which moves them toward the black.
+    soft = draw_tag(truth, (160, 160), blur_px=1.3)
+    glowing = np.asarray(cv2.convertScaleAbs(soft, alpha=1.9), np.uint8)
+    (tag,) = detect_tags(glowing)
+    refitted = refit_corners(glowing, tag)
+    assert refitted is not None and np.abs(refitted - truth).max() < 0.15
+    assert np.abs(np.array(tag.corners_px) - truth).max() > 0.4
+
+
+def test_refit_refuses_a_tag_that_is_partly_covered() -> None:
+    image = draw_tag(square(70, (80, 80)), (160, 160))
+    (tag,) = detect_tags(image)
+    image[:, 85:] = np.random.default_rng(0).integers(0, 255, (160, 75))
+    assert refit_corners(image, tag) is None
