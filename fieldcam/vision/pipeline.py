@@ -72,7 +72,7 @@ class Pipeline:
         read_tags: TagReader = detect_tags,
     ) -> None:
         self.stages = Stages(segmenter, matchers, parameters or Parameters(), read_tags)
-        self._models = dict(models or {})
+        self.models = dict(models or {})
 
     @classmethod
     def from_models(cls, models: Models) -> Self:
@@ -168,7 +168,11 @@ class Pipeline:
             pair_quality = beside.submit(measure_pair_quality, pair, task.select_region(tag), tag)
             fruitlets = stages.measure(task, segmented.instances, window, timer)
             with timer.stage("clustering"):
-                fruitlets = stages.cluster(task, tag, segmented.instances, fruitlets)
+                width, height = pair.size_px
+                aim_px = (width / 2, height / 2) if expected.untagged else None
+                fruitlets = stages.cluster(
+                    tag, segmented.instances, fruitlets, settings.method, aim_px
+                )
         for at_px in task.manual_px:
             if manual := measure_manually(stages, task, tag, window, fruitlets, at_px):
                 fruitlets = insert_manual(fruitlets, manual)
@@ -201,7 +205,7 @@ class Pipeline:
             settings=settings,
             expectation=task.expectation,
             timing_ms=timer.timing_ms,
-            models=self._models,
+            models=self.models,
             software_version=__version__,
             processor=detect_cpu_class(),
         )

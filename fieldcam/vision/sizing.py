@@ -388,7 +388,7 @@ def compute_diameter(
     if corrections.perspective:
         offset = (np.array(ray) - (calibration.cx_px, calibration.cy_px)) / focal
         oblique = float(np.sqrt(1 + offset @ offset))
-        short_px = to_ellipse(ray, _correct_obliqueness(fit.shape, offset)).minor_px
+        short_px = measure_width_px(fit, calibration)
     s = fit.radius_at(surface.points_px)
     used = s < RIM if (s < RIM).sum() >= MIN_PIXELS else np.ones(len(s), dtype=np.bool_)
     depth = calibration.range_mm(surface.disparity_px[used])
@@ -454,7 +454,7 @@ def size_fruitlet(
     parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
     surface = Surface.from_observation(observed)
     median = surface.median_px
-    fit = _fit_outline(observed, parameters, corrections)
+    fit = _fit_outline(observed.instance, observed.occluders, parameters, corrections)
     problems = [Flag.CUT_BY_BORDER] if observed.is_cut else []
     problems += [Flag.NO_DEPTH] if median is None else []
     if fit is None:
@@ -474,6 +474,37 @@ def size_fruitlet(
             problems.append(Flag.UNCERTAIN)
     flags = tuple(dict.fromkeys(problems))
     return SizedOutline(None if flags else diameter, sd, ellipse, median, visible, flags)
+
+
+def size_without_depth(
+    instance: Instance, occluders: Mask, px_per_mm: float, parameters: SizingParameters
+) -> tuple[EllipseFit | None, SizedOutline]:
+    """Fit an outline as `size_fruitlet` does, and size it roughly at an assumed image scale.
+
+    Only the ratio of its standard deviation to its diameter does not depend on that scale.
+    """
+    fit = _fit_outline(instance, occluders, parameters, Corrections())
+    if fit is None:
+        return None, SizedOutline(None, None, None, None, 1.0, (Flag.BAD_OUTLINE,))
+    visible = _visible_fraction(instance, fit.ellipse.area_px)
+    diameter_mm = fit.ellipse.minor_px / px_per_mm
+    sd_mm = parameters.uncertainty.sd_mm(
+        diameter_mm, fit.minor_sd_px / px_per_mm, instance.width_sd
+    )
+    problems = list(_outline_flags(fit, visible, instance, parameters))
+    problems += _value_flags(diameter_mm, sd_mm, 0.0, parameters)
+    if not instance.is_detected and sd_mm > parameters.max_undetected_sd_fraction * diameter_mm:
+        problems.append(Flag.UNCERTAIN)
+    flags = tuple(dict.fromkeys(problems))
+    return fit, SizedOutline(
+        None if flags else diameter_mm, sd_mm, fit.ellipse, None, visible, flags
+    )
+
+
+def measure_width_px(fit: EllipseFit, camera: Calibration) -> float:
+    """Return the width that an outline would have if the camera looked straight at it."""
+    offset = (np.array(fit.center_px) - (camera.cx_px, camera.cy_px)) / camera.focal_px
+    return to_ellipse(fit.center_px, _correct_obliqueness(fit.shape, offset)).minor_px
 
 
 def size_span(
@@ -526,19 +557,18 @@ def size_by_paper(observed: Observation) -> SizedOutline:
 
 
 def _fit_outline(
-    observed: Observation, parameters: SizingParameters, corrections: Corrections
+    instance: Instance, occluders: Mask, parameters: SizingParameters, corrections: Corrections
 ) -> EllipseFit | None:
     """Fit an ellipse to a fruitlet's outline, discounting occluded parts if enabled.
 
     The result is None if no ellipse fits.
     """
-    instance = observed.instance
     mask = instance.visible
     outline = trace_zero_contour(instance.visible_logits, mask.x0, mask.y0)
     occluded = NO_POINTS
     is_edge = np.ones(len(outline.points_px), dtype=np.bool_)
     if corrections.own_edge:
-        is_edge = find_true_edge(outline, instance, observed.occluders)
+        is_edge = find_true_edge(outline, instance, occluders)
         if instance.whole_logits is not None:
             silhouette = trace_zero_contour(instance.whole_logits, mask.x0, mask.y0)
             occluded = find_occluded_arc(outline, silhouette)

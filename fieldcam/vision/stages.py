@@ -22,6 +22,7 @@ from fieldcam.types import (
     Method,
     TagPose,
 )
+from fieldcam.types.results import PointPx
 from fieldcam.vision.clustering import (
     HANGING_MM,
     PAPER_CLOUDS,
@@ -116,7 +117,7 @@ class Stages:
     ) -> tuple[Detection, ...]:
         """Compute each instance's point cloud and size. The fruitlets are in no cluster yet."""
         calibration, timer = task.calibration, timer or StageTimer()
-        filters = self._get_parameters(task).clouds
+        filters = self._get_parameters(task.settings.method).clouds
         with timer.stage("clouds"):
             clouds = [compute_cloud(i.visible, window, calibration, filters) for i in instances]
         with timer.stage("sizing"):
@@ -142,13 +143,18 @@ class Stages:
 
     def cluster(
         self,
-        task: AnalysisTask,
         tag: TagPose | None,
         instances: Sequence[Instance],
         fruitlets: Sequence[Detection],
+        method: Method = Method.DEFAULT,
+        aim_px: PointPx | None = None,
     ) -> tuple[Detection, ...]:
-        """Group the measured `instances` into clusters, and mark those of the target cluster."""
-        parameters, is_paper = self._get_parameters(task), task.settings.method is Method.PAPER
+        """Group the measured `instances` into clusters, and mark those of the target cluster.
+
+        That is the one nearest to the tag, or to `aim_px` if that is given.
+        """
+        parameters = self._get_parameters(method)
+        is_paper = method is Method.PAPER
         # A faint detection is only offered to the operator, because it is often a round leaf.
         placed = [
             fruitlet.id
@@ -167,9 +173,12 @@ class Stages:
             certain = parameters.sizing.min_score
             sure = [n for n, k in enumerate(placed) if instances[k].score >= certain]
             found = merge_split_clusters(add_singletons(found, sure), centroids, limits.merge_mm)
-        if task.expectation.untagged and found:
-            members = ([instances[placed[n]] for n in group] for group in found)
-            best = int(np.argmin([task.distance_from_center_px(each) for each in members]))
+        if aim_px is not None and found:
+            centers_px = np.array([instances[k].visible.center_px for k in placed])
+            offsets_px = [
+                math.dist(centers_px[list(group)].mean(axis=0), aim_px) for group in found
+            ]
+            best = int(np.argmin(offsets_px))
         elif tag is not None and (tag_mm := tag.translation_mm) is not None:
             anchor_mm = np.add(tag_mm, 0 if is_paper else HANGING_MM * tag.up).tolist()
             best = find_target_cluster(found, centroids, anchor_mm)
@@ -182,8 +191,8 @@ class Stages:
             for each in fruitlets
         )
 
-    def _get_parameters(self, task: AnalysisTask) -> Parameters:
-        return PAPER if task.settings.method is Method.PAPER else self.parameters
+    def _get_parameters(self, method: Method) -> Parameters:
+        return PAPER if method is Method.PAPER else self.parameters
 
 
 def make_fruitlet(
