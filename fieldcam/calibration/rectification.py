@@ -41,7 +41,7 @@ UNDISTORT_CRITERIA = (cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 50, 0.01)
 
 def demosaic(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     """Convert a raw image to (H, W, 3) RGB."""
-    if pixel_format in (PixelFormat.RGB8, PixelFormat.RGB8_SIDE_BY_SIDE):
+    if pixel_format not in DEMOSAIC:
         return as_rgb(image)
     return np.asarray(cv2.cvtColor(image, DEMOSAIC[pixel_format]), np.uint8)
 

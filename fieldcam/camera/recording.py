@@ -1,4 +1,4 @@
-"""The camera interface for a side-by-side video, which is decoded in a subprocess.
+"""The camera interface for a video, which is decoded in a subprocess.
 
 The video advances only when a preview is asked for. A slow computer therefore plays it more slowly,
 but sees the same frames.
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from fieldcam.io.video import VideoReader
 
 PREVIEW_STEP = 2
+PHONE_PREVIEW_PX = 640
+"""The approximate length of the longer side of a phone's previews."""
 TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
 MAX_LAG_S, MAX_WAIT_S = 0.5, 0.5
@@ -52,9 +54,9 @@ class Playback:
         return self.is_paused or time.monotonic() < self.held_until_s
 
 
-def read_video_info(path: Path) -> VideoInfo:
+def read_video_info(path: Path, is_phone: bool = False) -> VideoInfo:
     """Return a video's frame size, duration and date, or raise VideoError."""
-    with RecordedCamera(path, datetime.now().astimezone()) as camera:
+    with RecordedCamera(path, datetime.now().astimezone(), is_phone=is_phone) as camera:
         return camera.info
 
 
@@ -72,11 +74,13 @@ class RecordedCamera:
         playback: Playback | None = None,
         simulated: bool = False,
         keeps_thumbnails: bool = False,
+        is_phone: bool = False,
     ) -> None:
         """Open a video whose first frame was taken at `started_at`.
 
         Without `playback`, previews come as fast as they are asked for, also after the end.
-        `keeps_thumbnails` is needed for `read_thumbnails`.
+        `keeps_thumbnails` is needed for `read_thumbnails`. A phone's frames hold one image, and
+        all others hold two side by side.
 
         Raises:
             VideoError: If the file cannot be read. Every other method raises it too if the decoder
@@ -85,13 +89,15 @@ class RecordedCamera:
         if not path.is_file():
             raise VideoError(f"{path} is not a file.", "Give the path of a video.")
         self._path, self._started_at, self._simulated = path, started_at, simulated
-        self._playback, self._photos = playback, 0
+        self._playback = playback
+        self._is_phone = is_phone
+        self._photos = 0
         self._last: Preview | None = None
         self._origin_s = -float("inf")
         """The time on the monotonic clock at which the video would have begun."""
         self._process = FunctionProcess()
         try:
-            self.info = self._call(_open, path, keeps_thumbnails)
+            self.info = self._call(_open, path, keeps_thumbnails, is_phone)
         except BaseException:
             self.close()
             raise
@@ -107,29 +113,35 @@ class RecordedCamera:
         if playback is not None and playback.is_still and self._last is not None:
             time.sleep(IDLE_S if playback.is_paused else HELD_FRAME_S)
             return self._last
-        if (found := self._call(_read_preview)) is None:
+        width, height = self.info.frame_px
+        if self._is_phone:
+            step = max(round(max(width, height) / PHONE_PREVIEW_PX), 1)
+        else:
+            step = PREVIEW_STEP
+            width //= 2
+        if (found := self._call(_read_preview, step)) is None:
             if playback is not None:
                 playback.on_end()
                 time.sleep(IDLE_S)
             return None
-        (time_s, left), (width, height) = found, self.info.frame_px
+        time_s, left = found
         if playback is not None and playback.is_real_time:
             due_s = time.monotonic() - time_s
             if not -MAX_WAIT_S < due_s - self._origin_s < MAX_LAG_S:
                 self._origin_s = due_s
             time.sleep(max(self._origin_s - due_s, 0.0))
-        self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)
+        self._last = Preview(left, step, None, (width, height), time_s)
         return self._last
 
     def capture(self, deadline_s: float) -> SideBySideFrame:
-        """Return the sharpest of the frames from the last preview to the next, as a PNG file."""
+        """Return the sharpest of the frames from the last preview to the next, as a file."""
         if (found := self._call(_read_photo)) is None:
             raise IncompleteFrameError("The video has not started yet.")
         self._photos += 1
         return SideBySideFrame(
             found[1],
-            ".png",
-            PixelFormat.RGB8_SIDE_BY_SIDE,
+            ".jpg" if self._is_phone else ".png",
+            PixelFormat.RGB8_PHONE if self._is_phone else PixelFormat.RGB8_SIDE_BY_SIDE,
             taken_at=self._started_at + timedelta(seconds=found[0]),
             timestamp_ns=round(found[0] * 1e9),
             serial="",
@@ -142,6 +154,15 @@ class RecordedCamera:
         while self.preview(0) is not None:
             pass
         return self._call(_get_thumbnails)
+
+    def is_damaged(self) -> bool:
+        """Return whether a part of what has been played could not be decoded."""
+        return self._call(_is_damaged)
+
+    def rewind(self) -> None:
+        """Go back to the start, and keep no more thumbnails."""
+        self._call(_open, self._path, False, self._is_phone)
+        self._last = None
 
     def check_connected(self) -> None:
         """Do nothing, because a video has no cable."""
@@ -175,16 +196,20 @@ _readers: list[VideoReader] = []
 """The subprocess's one video."""
 
 
-def _open(path: Path, keeps_thumbnails: bool) -> VideoInfo:
+def _open(path: Path, keeps_thumbnails: bool, is_phone: bool) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
     from fieldcam.io.video import VideoReader
 
-    _readers[:] = [VideoReader(path, keeps_thumbnails)]
+    _readers[:] = [VideoReader(path, keeps_thumbnails, is_phone)]
     return _readers[0].info
 
 
-def _read_preview() -> tuple[float, ImageU8] | None:
-    return _readers[0].read_preview(PREVIEW_STEP)
+def _read_preview(step: int) -> tuple[float, ImageU8] | None:
+    return _readers[0].read_preview(step)
+
+
+def _is_damaged() -> bool:
+    return _readers[0].is_damaged
 
 
 def _get_thumbnails() -> list[bytes]:

@@ -21,7 +21,16 @@ import msgspec
 from msgspec import Meta
 
 from fieldcam._util.text import format_count, is_valid_name
-from fieldcam.types import Action, Answer, Detection, Exposure, Position, Setting, Status
+from fieldcam.types import (
+    Action,
+    Answer,
+    Detection,
+    Exposure,
+    PixelFormat,
+    Position,
+    Setting,
+    Status,
+)
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.serialization import check_arrays
 from fieldcam.types.videos import THUMBNAIL_BYTES
@@ -38,6 +47,7 @@ Count = Annotated[int, Meta(ge=0, le=10**12)]
 Number = Annotated[int, Meta(ge=1, le=999)]
 Year = Annotated[int, Meta(ge=0, le=9999)]
 Millimeters = Annotated[float, Meta(gt=0, le=10_000)]
+_Angle = Annotated[float, Meta(ge=-360, le=360)]
 _Coordinate = Annotated[int, Meta(ge=-100_000, le=100_000)]
 Pixel = tuple[_Coordinate, _Coordinate]
 """A detection's center x, y in the left image, as its capture's own calibration rectifies it.
@@ -53,13 +63,15 @@ class StoredFile(msgspec.Struct, frozen=True):
     bytes: Count
 
 
-class VideoFrame(msgspec.Struct, frozen=True):
+class VideoFrame(msgspec.Struct, frozen=True, omit_defaults=True):
     """The video that an imported view is a frame of."""
 
     sha256: Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
     """The hash of the video's file, which identifies its import."""
     thumbnail: Annotated[bytes, Meta(min_length=THUMBNAIL_BYTES, max_length=THUMBNAIL_BYTES)]
     """As from `compute_thumbnail`. It identifies the frame in a converted copy of the video."""
+    attitude_deg: tuple[_Angle, _Angle, _Angle] | None = None
+    """As in `PassFrame`, for a phone. It is all that is kept of the frames between the views."""
 
 
 class UndoScope(Enum):
@@ -390,7 +402,7 @@ class VisitNoted(VisitEvent, frozen=True):
 
 
 class Captured(VisitEvent, frozen=True):
-    """A stereo pair was saved. The entry's ID is the capture's, and its time the shutter's."""
+    """A view was saved. The entry's ID is the capture's, and its time the shutter's."""
 
     left: StoredFile
     right: StoredFile
@@ -404,7 +416,7 @@ class Captured(VisitEvent, frozen=True):
     requested_at: Count | None = None
     """The logical time of the request. A key that was pressed during the exposure is later."""
     calibration: StoredFile | None = None
-    """None means the calibration that is current when the capture is analyzed."""
+    """None means the one that is current when the capture is analyzed, unless it is a phone's."""
     position: Position | None = None
     source: Text | None = None
     """The original path of an imported pair."""
@@ -420,6 +432,14 @@ class Captured(VisitEvent, frozen=True):
         at = self.position
         if at and (abs(at.latitude_deg) > 90 or abs(at.longitude_deg) > 180 or at.accuracy_m <= 0):
             raise ValueError("the position is impossible")
+        is_in_pass = self.pass_id is not None and self.frame and self.frame.attitude_deg
+        if self.is_phone and not is_in_pass:
+            raise ValueError("a phone's view lacks its pass")
+
+    @property
+    def is_phone(self) -> bool:
+        """Whether it is one frame of a phone's video, and not a stereo pair."""
+        return self.exposure.pixel_format is PixelFormat.RGB8_PHONE
 
     @property
     def files(self) -> tuple[StoredFile, ...]:

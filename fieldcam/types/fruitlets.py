@@ -28,7 +28,19 @@ class SizeSource(StrEnum):
     """The instrument that measured the sizes."""
 
     CAMERA = "camera"
+    """A stereo camera."""
     CALIPERS = "calipers"
+    PHONE = "phone"
+
+    @property
+    def is_camera(self) -> bool:
+        """Whether it takes photos, in which fruitlets must be found and matched."""
+        return self is not SizeSource.CALIPERS
+
+    @property
+    def shows_falls(self) -> bool:
+        """Whether it can tell a fallen fruitlet from a hidden one, which takes a depth map."""
+        return self is not SizeSource.PHONE
 
 
 @dataclass(frozen=True, slots=True)

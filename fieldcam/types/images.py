@@ -47,6 +47,8 @@ class PixelFormat(StrEnum):
     """One image file holds both sides, so a capture's left and right files are the same."""
     YUYV_SIDE_BY_SIDE = "yuyv_side_by_side"
     """Likewise, but the file is a PGM of the camera's YUYV bytes, which are two per pixel."""
+    RGB8_PHONE = "rgb8_phone"
+    """One frame of a phone's video, which has no calibration. It is both of its capture's files."""
 
     @property
     def is_side_by_side(self) -> bool:
@@ -225,7 +227,8 @@ class WorkingRange:
 class Calibration:
     """A rectified stereo camera with one focal length and one principal point.
 
-    Both rectified cameras share `cx_px`, so disparity is zero at infinity.
+    Both rectified cameras share `cx_px`, so disparity is zero at infinity. A phone has the baseline
+    0, and so no disparity.
     """
 
     width_px: int
@@ -300,6 +303,25 @@ class Exposure:
 
 
 @dataclass(frozen=True, slots=True)
+class PassFrame:
+    """One stored frame of a phone's pass."""
+
+    image: Path
+    time_s: float
+    attitude_deg: tuple[float, float, float]
+    """The rotation vector from the card to the camera, as the frames of the video showed it."""
+
+
+@dataclass(frozen=True, slots=True)
+class SavedPass:
+    """The frames of a phone's pass, which together give each of them its depth."""
+
+    tag_id: int | None
+    """The tag that they show, even if the operator has since moved them to another."""
+    frames: tuple[PassFrame, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class SavedCapture:
     """A raw pair that is durably stored on disk, with all that its analysis needs."""
 
@@ -314,6 +336,8 @@ class SavedCapture:
     """The block's tag size, if it is set."""
     correction: str | None = None
     """The name of `calibration` if it replaces the one that the capture was taken with."""
+    phone_pass: SavedPass | None = None
+    """Set if and only if the capture is a phone's, which needs no calibration."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ from enum import StrEnum
 import numpy as np
 import numpy.typing as npt
 
+from fieldcam.types.fruitlets import SizeSource
 from fieldcam.types.images import Calibration, DisparityWindow, Ellipse, FloatMap, Mask, Points
 
 PointPx = tuple[float, float]
@@ -55,6 +56,12 @@ class ReasonCode(StrEnum):
     CALIBRATION_DRIFT = "calibration_drift"
     OTHER_CAMERA = "other_camera"
     ALREADY_RECTIFIED = "already_rectified"
+    TAG_HIDDEN = "tag_hidden"
+    CARD_SWUNG = "card_swung"
+    TOO_LITTLE_MOVEMENT = "too_little_movement"
+    ZOOMED = "zoomed"
+    UNSIZED = "unsized"
+    """This and the four previous codes are about a phone's whole pass."""
 
 
 HARMLESS_FLAWS = frozenset(
@@ -190,6 +197,11 @@ class Detection:
     """The standard deviation of the diameter, or None if it is unavailable."""
     appearance: bytes = b""
     """The backbone's mean features over the mask as little-endian float16, or empty if unknown."""
+    link: int | None = None
+    """What the detections of one fruitlet share in the views of a `JointFit`.
+
+    Those that have a size all have the same one, which is a single measurement.
+    """
 
     @property
     def reach_px(self) -> float:
@@ -278,9 +290,20 @@ class Expectation:
         return self.tag_id == UNTAGGED_ID
 
 
+@dataclass(frozen=True, slots=True)
+class JointFit:
+    """A view's part in the one fit that gave a phone's whole pass its depth."""
+
+    id: str
+    """What the views of that fit share."""
+    rotation: tuple[tuple[float, float, float], ...]
+    translation_mm: tuple[float, float, float]
+    """With the rows of `rotation`, the map from the card's mean frame to this view's camera."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class AnalysisResult:
-    """The analysis result of one stereo pair of a cluster.
+    """The analysis result of one view of a cluster.
 
     It holds everything that later steps need, so that stored pairs need not be analyzed again.
     """
@@ -308,12 +331,45 @@ class AnalysisResult:
     software_version: str = ""
     processor: str = ""
     """The CPU class that ran the networks. Rounding differs slightly between classes."""
+    joint_fit: JointFit | None = None
+    """Set for a phone's view, which has no `window`, and whose `calibration` was fitted too."""
     schema_version: int = RESULT_SCHEMA_VERSION
 
     @property
     def target(self) -> tuple[Detection, ...]:
         """The fruitlets of the tagged cluster."""
         return tuple(f for f in self.fruitlets if f.in_target)
+
+    @property
+    def source(self) -> SizeSource:
+        """The kind of camera that took the view."""
+        return SizeSource.CAMERA if self.calibration.baseline_mm else SizeSource.PHONE
+
+    def correct_tag_size(self, tag_size_mm: float) -> "AnalysisResult":
+        """Return the result with all that follows from the tag's size scaled to its true one."""
+        factor = tag_size_mm / self.settings.tag_size_mm
+        tag = self.tag
+        if tag is not None and tag.translation_mm is not None:
+            tag = replace(tag, translation_mm=_scale(tag.translation_mm, factor))
+        if self.joint_fit is None:
+            return replace(self, tag=tag)
+        fruitlets = tuple(
+            replace(
+                each,
+                diameter_mm=each.diameter_mm and factor * each.diameter_mm,
+                sd_mm=each.sd_mm and factor * each.sd_mm,
+                range_mm=each.range_mm and factor * each.range_mm,
+                centroid_mm=each.centroid_mm and _scale(each.centroid_mm, factor),
+            )
+            for each in self.fruitlets
+        )
+        fit = replace(self.joint_fit, translation_mm=_scale(self.joint_fit.translation_mm, factor))
+        return replace(self, tag=tag, fruitlets=fruitlets, joint_fit=fit)
+
+
+def _scale(point_mm: tuple[float, float, float], factor: float) -> tuple[float, float, float]:
+    x, y, z = point_mm
+    return factor * x, factor * y, factor * z
 
 
 @dataclass(frozen=True, slots=True)

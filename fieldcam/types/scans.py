@@ -168,7 +168,8 @@ class FruitletList:
     def has_question(self) -> bool:
         """Whether the cluster is ambiguous, or nobody has said what became of a lost fruitlet."""
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
-        return self.ambiguity is not None or (is_lost and self.source is SizeSource.CAMERA)
+        is_unexpected = self.source.is_camera and self.source.shows_falls
+        return self.ambiguity is not None or (is_lost and is_unexpected)
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""
