@@ -1,0 +1,177 @@
+"""Finding the passes in a phone's video, and choosing their views.
+
+The whole video is known, so nothing depends on a steady aim or on the shape of the path. The frames
+between the views give each view's attitude: a hand moves smoothly, so a curve through the tag's
+poses averages out the twisting of its card, and bridges the frames in which it is hidden. Optical
+flow did worse, because fluttering leaves mislead it.
+
+This module loads no OpenCV, because it also runs in the app.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from fieldcam.types import Calibration, Floats, ReasonCode, TagPose
+from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.images import MIN_PX_PER_MM
+
+FOCAL_PER_LONG_SIDE = 0.85
+"""The focal length of a phone's main camera when it films, which is a guess good to about 20%."""
+MAX_VIEWS, MIN_VIEWS = 12, 4
+MIN_STEP_DEG = 6.0
+MIN_SPREAD_DEG = 25.0
+"""From views that are closer together, a fruitlet's range is too uncertain."""
+MAX_UNREAD_S = 5.0
+MIN_AIMED_FRAMES = 6
+"""A tag that is in the middle of fewer previews was only passed by."""
+SAME_SCALE = 1.3
+"""The factor by which a view's tag may be larger or smaller than is usual in its pass.
+
+This leaves out the walk up to the cluster, and the frames on one side of a change of lens.
+"""
+SMOOTHING_FRAMES = 3.5
+STIFFNESS = np.diag([0.0, 0.003, 0.01])
+"""The penalties on the curve's slope and bend, which keep it from running off in a long gap."""
+FLIPPED_POSE = 0.7
+"""The distance between two rotation matrices that are about 30° apart."""
+UNTAGGED_WORTH = 0.7
+"""The worth of a new direction in which the tag is unreadable, which adds nothing to the scale."""
+
+
+REMEDIES = {
+    ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the picture.",
+    ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
+    ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
+    ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
+    ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
+    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
+    ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",
+}
+"""What to say about a pass that gives no sizes."""
+
+
+@dataclass(frozen=True, slots=True)
+class PhonePass:
+    """The views that were chosen of one stay at a cluster."""
+
+    tag_id: int
+    attitudes_deg: Mapping[int, tuple[float, float, float]]
+    """By each view's index among the previews, the rotation vector from the card to the camera."""
+    flaw: ReasonCode | None = None
+    """Why it has no views, if it has none."""
+
+
+def guess_camera(size_px: tuple[int, int]) -> Calibration:
+    """Return a typical phone's camera for images of a width and height. It has no baseline."""
+    width, height = size_px
+    focal_px = FOCAL_PER_LONG_SIDE * max(size_px)
+    return Calibration(width, height, focal_px, (width - 1) / 2, (height - 1) / 2, 0.0)
+
+
+def find_passes(times_s: Sequence[float], seen: Sequence[PreviewResult]) -> list[PhonePass]:
+    """Return the passes of a video in order, given its previews as `guess_camera` sees them."""
+    aimed = [each.aimed.id if each.aimed else None for each in seen]
+    stays = list(_list_stays(times_s, aimed))
+    passes = []
+    for tag_id, stay in stays:
+        counts = Counter(aimed[index] for index in stay if aimed[index] is not None)
+        # A neighbor's tag is the nearest one for as long as the cluster's own is hidden.
+        is_inside = any(other.start < stay.start and stay.stop < other.stop for _, other in stays)
+        if counts[tag_id] >= MIN_AIMED_FRAMES and not is_inside:
+            passes.append(_choose_views(tag_id, stay, seen))
+    return passes
+
+
+def _list_stays(
+    times_s: Sequence[float], aimed: Sequence[int | None]
+) -> Iterator[tuple[int, range]]:
+    """Yield each stretch of previews in which one tag is aimed at again and again."""
+    stays: list[tuple[int, list[int]]] = []
+    latest: dict[int, list[int]] = {}
+    for index, tag_id in enumerate(aimed):
+        if tag_id is None:
+            continue
+        if tag_id not in latest or times_s[index] - times_s[latest[tag_id][-1]] > MAX_UNREAD_S:
+            latest[tag_id] = []
+            stays.append((tag_id, latest[tag_id]))
+        latest[tag_id].append(index)
+    for tag_id, indices in stays:
+        yield tag_id, range(indices[0], indices[-1] + 1)
+
+
+def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -> PhonePass:
+    seen = [previews[index] for index in stay]
+    tags = [each.find_tag(tag_id) for each in seen]
+    camera = seen[0].calibration
+    assert camera is not None  # A tag was aimed at.
+    read = {k: camera.px_per_mm(tag.range_mm) for k, tag in enumerate(tags) if tag and tag.range_mm}
+    px_per_mm = np.interp(range(len(seen)), list(read), list(read.values()))
+    is_near = px_per_mm >= MIN_PX_PER_MM
+    if is_near.sum() < MIN_AIMED_FRAMES:
+        return PhonePass(tag_id, {}, ReasonCode.TOO_FAR)
+    usual = np.sort(px_per_mm[is_near])[is_near.sum() // 2]
+    is_in_scale = is_near & (np.abs(np.log(px_per_mm / usual)) <= math.log(SAME_SCALE))
+    worths = np.array([_judge_frame(each, tag_id) for each in seen])
+    attitudes = estimate_attitudes(tags)
+    bearings = attitudes.inv().apply((0, 0, 1))
+    chosen = _spread_views(bearings, worths * is_in_scale)
+    if chosen:
+        vectors_deg = attitudes.as_rotvec(degrees=True).round(2).tolist()
+        return PhonePass(tag_id, {stay[k]: tuple(vectors_deg[k]) for k in sorted(chosen)})
+    if _spread_views(bearings, worths * is_near):
+        return PhonePass(tag_id, {}, ReasonCode.ZOOMED)
+    if _spread_views(bearings, worths):
+        return PhonePass(tag_id, {}, ReasonCode.TOO_FAR)
+    return PhonePass(tag_id, {}, ReasonCode.TOO_LITTLE_MOVEMENT)
+
+
+def _judge_frame(seen: PreviewResult, tag_id: int) -> float:
+    """Return a preview's worth as a view of a tag's cluster, from 0 to 1."""
+    if seen.aimed is not None:
+        return float(seen.aimed.id == tag_id)
+    return UNTAGGED_WORTH
+
+
+def estimate_attitudes(tags: Sequence[TagPose | None]) -> Rotation:
+    """Return the rotation from a card's mean pose to the camera, in each of consecutive previews.
+
+    It is a robust local regression (Cleveland 1979) of the tag's poses, of which there must be one.
+    """
+    read = np.flatnonzero([tag is not None for tag in tags])
+    poses = np.array([tag.rotation for tag in tags if tag is not None]).reshape(-1, 9)
+    trust = np.ones(len(read))
+    smooth = np.zeros((len(tags), 9))
+    for _ in range(2):
+        for index in range(len(tags)):
+            apart = (read - index) / SMOOTHING_FRAMES
+            # The weights have long tails, so that they also reach across a gap.
+            weights = trust / (1 + apart**2 / 14) ** 8
+            powers = np.vander(apart, 3, increasing=True)
+            weighted = powers.T * weights / weights.sum()
+            smooth[index] = np.linalg.solve(weighted @ powers + STIFFNESS, weighted @ poses)[0]
+        # A small tag has two poses that look alike, and sometimes gets the wrong one.
+        trust = 1 / (1 + (np.linalg.norm(poses - smooth[read], axis=1) / FLIPPED_POSE) ** 4)
+    left, _, right = np.linalg.svd(smooth.reshape(-1, 3, 3))
+    left[..., 2] *= np.linalg.det(left @ right)[:, None]
+    return Rotation.from_matrix(left @ right)
+
+
+def _spread_views(bearings: Floats, worths: Floats) -> list[int]:
+    """Choose among (N, 3) directions by farthest-point sampling, or none if they are too close."""
+    chosen = [int(worths.argmax())]
+    gaps_deg = np.full(len(bearings), np.inf)
+    while len(chosen) < MAX_VIEWS:
+        apart_deg = np.degrees(np.arccos((bearings @ bearings[chosen[-1]]).clip(-1, 1)))
+        gaps_deg = np.minimum(gaps_deg, apart_deg)
+        if (worths * gaps_deg).max() < MIN_STEP_DEG:
+            break
+        chosen.append(int((worths * gaps_deg).argmax()))
+    is_wide = (bearings[chosen] @ bearings[chosen].T).min() <= math.cos(
+        math.radians(MIN_SPREAD_DEG)
+    )
+    return chosen if is_wide and len(chosen) >= MIN_VIEWS else []

@@ -1,0 +1,88 @@
+"""The passes and views that are chosen from the tags in a phone's previews."""
+
+from collections.abc import Sequence
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+from fieldcam.phone.passes import (
+    MAX_VIEWS,
+    PhonePass,
+    estimate_attitudes,
+    find_passes,
+    guess_camera,
+)
+from fieldcam.types import ReasonCode, TagPose
+from fieldcam.types.aiming import PreviewResult
+
+CAMERA = guess_camera((1920, 1080))
+
+
+def circle(reach_deg: float = 45, count: int = 56) -> Rotation:
+    along = np.linspace(0, 2 * np.pi, count)
+    turns = np.column_stack([0.6 * np.cos(along), np.sin(along)])
+    return Rotation.from_euler("xy", reach_deg * turns, degrees=True)
+
+
+def make_tag(attitude: Rotation, tag_id: int = 8, range_mm: float = 250) -> TagPose:
+    rotation = tuple((a, b, c) for a, b, c in attitude.as_matrix().tolist())
+    return TagPose(tag_id, (0, 0), (), (0, 0, range_mm), rotation, 0.0)
+
+
+def film(attitudes: Rotation, tag_id: int = 8, range_mm: float = 250) -> list[TagPose | None]:
+    return [make_tag(attitudes[k], tag_id, range_mm) for k in range(len(attitudes))]
+
+
+def find(tags: Sequence[TagPose | None]) -> list[PhonePass]:
+    seen = [PreviewResult(() if tag is None else (tag,), CAMERA) for tag in tags]
+    return find_passes([k / 8 for k in range(len(tags))], seen)
+
+
+def test_views_are_spread_over_the_whole_loop() -> None:
+    (found,) = find(film(circle()))
+    views = sorted(found.attitudes_deg)
+    assert (found.tag_id, found.flaw, len(views)) == (8, None, MAX_VIEWS)
+    assert np.diff([*views, views[0] + 56]).max() <= 9
+
+
+def test_long_video_has_a_pass_for_each_cluster_and_none_for_a_tag_that_was_passed_by() -> None:
+    walk: list[TagPose | None] = [None] * 50
+    tags = [*film(circle(), 8), *walk, *film(circle(count=3), 30), *walk, *film(circle(), 9)]
+    assert [each.tag_id for each in find(tags)] == [8, 9]
+
+
+def test_neighbor_that_shows_while_the_tag_is_hidden_gets_no_pass_and_no_view() -> None:
+    tags = film(circle())
+    tags[20:30] = film(circle(), 9)[20:30]
+    (found,) = find(tags)
+    assert found.tag_id == 8 and not set(found.attitudes_deg) & set(range(20, 30))
+
+
+def test_approach_to_the_cluster_gives_no_views() -> None:
+    (found,) = find([*film(circle(60, 10), range_mm=400), *film(circle())])
+    assert min(found.attitudes_deg) >= 10
+
+
+@pytest.mark.parametrize(
+    ("tags", "flaw"),
+    [
+        (film(circle(8)), ReasonCode.TOO_LITTLE_MOVEMENT),
+        (film(circle(), range_mm=1500), ReasonCode.TOO_FAR),
+        ([*film(circle(2)), *film(circle(count=20), range_mm=120)], ReasonCode.ZOOMED),
+    ],
+)
+def test_unusable_pass_has_a_reason_and_no_views(
+    tags: list[TagPose | None], flaw: ReasonCode
+) -> None:
+    assert find(tags) == [PhonePass(8, {}, flaw)]
+
+
+def test_attitudes_survive_a_twisting_card_a_flipped_pose_and_a_gap() -> None:
+    true = circle()
+    twists = Rotation.from_euler("y", 20 * np.sin(1.3 * np.arange(56))[:, None], degrees=True)
+    tags = film(true * twists)
+    tags[14] = make_tag(true[14].inv())
+    tags[30:34] = [None] * 4
+    errors_deg = np.degrees((estimate_attitudes(tags) * true.inv()).magnitude())
+    assert errors_deg[3:-3].max() < 10 and np.median(errors_deg) < 3
