@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from datetime import date
 from functools import partial
+from pathlib import Path
 
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam.errors import InputError
@@ -10,7 +11,8 @@ from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.journal import events
 from fieldcam.journal.season import Season
 from fieldcam.session.errors import SetupConfirmationError
-from fieldcam.store.store import Store, StoreReader
+from fieldcam.store.folder import LOG_NAME
+from fieldcam.store.store import Store, StoreReader, open_read_only
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Setting
 
 MAX_LISTED_TREES = 6
@@ -169,8 +171,22 @@ def find_tag_size_mm(store: StoreReader, name: str) -> float:
     return season.tag_size_mm if season else TAG_SIZE_MM
 
 
+def needs_tag_size(data: Path, block: str) -> bool:
+    """Return whether nobody has yet entered the size of a block's tags, or created the block."""
+    if not (data / LOG_NAME).exists():
+        return True
+    with open_read_only(data) as store:
+        return not has_tag_size(store, block)
+
+
+def has_tag_size(store: StoreReader, name: str) -> bool:
+    """Return whether somebody has entered the size of a named block's tags."""
+    season = find_season(store, name)
+    return season is not None and Setting.TAG_SIZE_MM in season.get_settings()
+
+
 def set_tag_size(store: Store, block: events.BlockCreated, size_mm: float) -> None:
     """Set a block's tag size, creating the block if necessary."""
     key = store.ensure_block(block)
-    if size_mm != store.load_season(key).tag_size_mm:
+    if size_mm != store.load_season(key).get_settings().get(Setting.TAG_SIZE_MM):
         store.append(events.SettingChanged(key, Setting.TAG_SIZE_MM, size_mm))

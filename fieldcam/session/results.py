@@ -145,7 +145,7 @@ def plan_analysis(
         CalibrationError: If neither the capture nor `camera` has a usable calibration.
     """
     saved = season.locate_files(capture)
-    if camera is not None:
+    if camera is not None and saved.phone_pass is None:
         if (complete := camera.attach_to(saved)) is None:
             raise CalibrationError(camera.problem)
         saved = complete

@@ -1,7 +1,7 @@
 """The files of a capture: its images as the camera delivered them, and its results."""
 
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
@@ -70,6 +70,16 @@ class CaptureContent:
     saved: SavedCapture
     left: bytes
     right: bytes
+    pass_images: tuple[bytes, ...] = ()
+    """Those of `saved.phone_pass`."""
+
+    def decode_pass(self, decode: Decode) -> list[ImageU8]:
+        """Verify and decode the frames of a phone's pass, raising as `decode_pair` does."""
+        frames = self.saved.phone_pass.frames if self.saved.phone_pass else ()
+        return [
+            _decode_image("phone's", frame.image.name, content, decode)
+            for frame, content in zip(frames, self.pass_images, strict=True)
+        ]
 
     def decode_pair(self, decode: Decode = decode_raw) -> RawPair:
         """Verify and decode both images.
@@ -94,14 +104,15 @@ def read_capture(saved: SavedCapture) -> CaptureContent:
     try:
         left = saved.left.read_bytes()
         right = left if saved.right == saved.left else saved.right.read_bytes()
-        return CaptureContent(saved, left, right)
+        frames = saved.phone_pass.frames if saved.phone_pass else ()
+        return CaptureContent(saved, left, right, tuple(e.image.read_bytes() for e in frames))
     except OSError as error:
         raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
 
 
 def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
     """Read and decode a saved capture. See `CaptureContent.decode_pair` for `decode`."""
-    return read_capture(saved).decode_pair(decode)
+    return read_capture(replace(saved, phone_pass=None)).decode_pair(decode)
 
 
 def _decode_image(side: str, name: str, content: bytes, decode: Decode) -> ImageU8:

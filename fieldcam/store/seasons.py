@@ -50,6 +50,7 @@ from fieldcam.types import (
     Setting,
     Status,
 )
+from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.scans import FruitletList
 
 CACHED_CLUSTERS = 1000
@@ -89,7 +90,25 @@ class StoredSeason(Season):
             None if capture.calibration is None else path(capture.calibration.name),
             self.get_settings().get(Setting.TAG_SIZE_MM),
             capture.correction_name,
+            self._locate_pass(capture) if taken.is_phone else None,
         )
+
+    def _locate_pass(self, capture: Capture) -> SavedPass:
+        """Return all frames of a phone's pass, also those that the operator has set aside."""
+        known = self.withdrawn if capture.is_withdrawn else self.captures
+        frames = []
+        for each in known.values():
+            taken = each.taken
+            is_same_pass = (each.entry.device, taken.pass_id) == (
+                capture.entry.device,
+                capture.taken.pass_id,
+            )
+            if is_same_pass and taken.frame and taken.frame.attitude_deg:
+                image = self.folder.objects.path(taken.left.name)
+                frames.append(
+                    PassFrame(image, taken.exposure.taken_at.timestamp(), taken.frame.attitude_deg)
+                )
+        return SavedPass(capture.taken.tag_expected, tuple(frames))
 
     def load_result(self, result: events.Analyzed) -> AnalysisResult:
         """Load a result without the operator's corrections, or raise CorruptResultError."""
@@ -215,12 +234,7 @@ def _load_view(
     tag_size_mm: float,
 ) -> View:
     """Load a view. The cache returns the same object again, whose fusion is then cached too."""
-    result = read_result(path)
-    tag, factor = result.tag, tag_size_mm / result.settings.tag_size_mm
-    if tag is not None and tag.translation_mm is not None:  # The size may have been corrected.
-        x, y, z = (each * factor for each in tag.translation_mm)
-        result = replace(result, tag=replace(tag, translation_mm=(x, y, z)))
-    view = View(capture, result, is_kept=is_kept)
+    view = View(capture, read_result(path).correct_tag_size(tag_size_mm), is_kept=is_kept)
     if recalibrated is not None:
         view = replace(view, warp=recalibrated.warp)
     return apply_corrections(view, align_corrections(corrections, recalibrated))

@@ -14,9 +14,10 @@ from fieldcam.calibration.rectification import (
     load_cached_camera,
     load_calibrated_camera,
 )
-from fieldcam.errors import CalibrationError
+from fieldcam.errors import CalibrationError, InputError
 from fieldcam.io.images import decode_stored, find_damaged_sides
-from fieldcam.store.captures import CaptureContent, read_capture
+from fieldcam.phone.analysis import analyze_pass
+from fieldcam.store.captures import CaptureContent, load_raw, read_capture
 from fieldcam.types import (
     AnalysisResult,
     Calibration,
@@ -27,6 +28,7 @@ from fieldcam.types import (
     Settings,
     StereoPair,
 )
+from fieldcam.types.images import SavedPass
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
@@ -59,6 +61,11 @@ class VisionBackend:
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Detection | None:
         """Measure the fruit at a point or span of a capture, as `Pipeline.measure_at` does."""
+        if saved.phone_pass is not None:
+            raise InputError(
+                "Measuring a fruit by hand needs stereo depth, which a phone's photo lacks.",
+                "Enter its size by calipers, or film the cluster again.",
+            )
         return self._pipeline.measure_at(self.analyzer.load_pair(saved), result, at_px)
 
     @functools.cached_property
@@ -85,6 +92,7 @@ class CaptureAnalyzer:
         self._pipeline = pipeline
         self._camera = None if camera is None else load_calibrated_camera(camera)
         self._settings = settings
+        self._last_pass: dict[object, list[AnalysisResult]] = {}
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
         """Load and analyze a saved stereo pair, using its block's tag size if one is set.
@@ -103,7 +111,13 @@ class CaptureAnalyzer:
 
         `calibration` is the pair's own calibration file, if any.
         """
-        raw, saved = content.decode_pair(decode_stored), content.saved
+        saved = content.saved
+        if saved.phone_pass is not None:
+            index = [each.image for each in saved.phone_pass.frames].index(saved.left)
+            return replace(
+                self._analyze_pass(content, saved.phone_pass)[index], expectation=expectation
+            )
+        raw = content.decode_pair(decode_stored)
         pair, is_yuyv = demosaic_pair(raw), raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
             "left": (Path(saved.left.name), pair.left if is_yuyv else raw.left),
@@ -122,9 +136,21 @@ class CaptureAnalyzer:
             camera.rectify(pair), camera.calibration, expectation, settings
         )
 
+    def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> list[AnalysisResult]:
+        """Return the results of a phone's whole pass, which its other views then get at once."""
+        settings = self._get_settings(content.saved.tag_size_mm)
+        if (saved, settings) not in self._last_pass:
+            results = analyze_pass(
+                self._pipeline, saved, content.decode_pass(decode_stored), settings
+            )
+            self._last_pass = {(saved, settings): results}
+        return self._last_pass[saved, settings]
+
     def load_pair(self, saved: SavedCapture) -> StereoPair:
-        """Load and rectify a saved pair."""
-        pair = demosaic_pair(read_capture(saved).decode_pair(decode_stored))
+        """Load and rectify a saved pair. A phone's one image is both of its sides."""
+        pair = demosaic_pair(load_raw(saved, decode_stored))
+        if saved.phone_pass is not None:
+            return pair
         return self._get_camera(saved.calibration, pair.size_px).rectify(pair)
 
     def _get_settings(self, tag_size_mm: float | None) -> Settings:

@@ -32,12 +32,13 @@ class PreviewAnalyzer(Protocol):
 class PreviewProcess:
     """A `PreviewAnalyzer` for one thread, whose subprocess starts on demand and after a crash."""
 
-    def __init__(self, config: WorkerConfig) -> None:
+    def __init__(self, config: WorkerConfig, finds_motion: bool = True) -> None:
         self._config = config
+        self._finds_motion = finds_motion
         self._process: FunctionProcess | None = None
         self._before: ImageU8 | None = None
 
-    def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
+    def analyze(self, preview: Preview, calibration: Calibration | Path | None) -> PreviewResult:
         """Return a preview's tags and its motion since the previous one.
 
         Raises:
@@ -45,7 +46,9 @@ class PreviewProcess:
             CalibrationError: If the calibration cannot be used for this camera.
         """
         gray = np.asarray(Image.fromarray(preview.left).convert("L"))
-        before, self._before = self._before, gray
+        before = self._before
+        if self._finds_motion:
+            self._before = gray
         camera, tag_size_mm = calibration or self._config.camera, self._config.settings.tag_size_mm
         arguments = before, gray, preview.downsample, preview.full_px, camera, tag_size_mm
         try:
@@ -78,5 +81,5 @@ def _analyze(
     from fieldcam.vision.previews import analyze_preview
 
     cv2.setNumThreads(1)  # The networks need the cores.
-    camera = None if source is None else load_cached_camera(source, full_px).calibration
+    camera = load_cached_camera(source, full_px).calibration if isinstance(source, Path) else source
     return analyze_preview(before, gray, step, camera, tag_size_mm)

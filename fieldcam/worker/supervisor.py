@@ -414,6 +414,8 @@ class Supervisor:
     def _run_pair(self, process: WorkerProcess, pair: Job, deadline_s: float) -> None:
         """Have the process analyze one pair, and complete its job or record the crash."""
         self._queue.set_state(AnalysisState.BUSY)
+        if (whole := pair.request.saved.phone_pass) is not None:
+            deadline_s = max(deadline_s, len(whole.frames) * self._limits.pair_s)
         try:
             reply = process.ask(pair.request, deadline_s)
             if not isinstance(reply, EncodedResult | FieldcamError):
