@@ -3,6 +3,7 @@
 The views are put in an order that depends only on their content, from the middle of the pass
 outward, and each is aligned with those before it. Each is then taken out and matched again with all
 the others, which corrects the early matches. The survey's frame is the mean of the camera frames.
+Views that were fitted jointly, as a phone's are, already have their poses and matches.
 """
 
 import math
@@ -28,6 +29,7 @@ from fieldcam.tracking.appearance import compare_views
 from fieldcam.tracking.surveys import (
     SIZE_SPREAD_MM,
     TOUCHING,
+    PlacedDetection,
     Spot,
     Survey,
     list_sizes_mm,
@@ -130,13 +132,29 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
 
 def _fuse(views: Sequence[View]) -> Survey:
     ordered = _sort_from_center(views)
-    survey = Survey()
-    for view in ordered:
+    survey = _adopt_joint_fit(ordered)
+    unplaced = [view for view in ordered if view not in dict(survey.poses)]
+    for view in unplaced:
         survey = _add_view(survey, view)
     if len(ordered) > 2:
-        for view in ordered:
+        for view in unplaced:
             survey = _add_view(_remove_view(survey, view), view)
     return _center_frame(Survey(survey.poses, _join_duplicates(survey)))
+
+
+def _adopt_joint_fit(views: Sequence[View]) -> Survey:
+    """Return the survey of the most views that were fitted together, which keeps their links."""
+    fits: dict[str, dict[View, Pose]] = {}
+    for view in views:
+        if (fit := view.result.joint_fit) is not None:
+            pose = Pose(np.zeros(3), np.array(fit.rotation), np.array(fit.translation_mm))
+            fits.setdefault(fit.id, {})[view] = pose
+    poses = max(fits.values(), key=len, default={})
+    linked: dict[object, list[PlacedDetection]] = {}
+    for view in poses:
+        for each in locate_detections(view):
+            linked.setdefault(each.link, []).append(each)
+    return Survey(tuple(poses.items()), tuple(make_spot(each, poses) for each in linked.values()))
 
 
 def _sort_from_center(views: Sequence[View]) -> list[View]:

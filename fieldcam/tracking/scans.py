@@ -17,7 +17,7 @@ from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.surveys import TYPICAL_DIAMETER_MM, Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import Ellipse, Presence, Sighting, SizeSource
+from fieldcam.types import Ellipse, Presence, Sighting
 from fieldcam.types.aiming import measure_angle_deg
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
@@ -121,7 +121,7 @@ def _list_fruitlet(
         is_uncertain = is_impossible or any(map(is_uncertain_match, since))
     source = None
     if today.sighting.diameter_mm is not None:
-        source = today.sighting.source or SizeSource.CAMERA
+        source = today.sighting.source or scan.source
     is_shown = expected is None or had_fallen or any(r.view == expected[0] for r in today.refs)
     return ListedFruitlet(
         number=track.number,

@@ -66,6 +66,14 @@ class PlacedDetection:
         return DetectionRef(self.view.id, self.fruitlet.id)
 
     @property
+    def link(self) -> object:
+        """What it shares with the same fruit in the views that were fitted jointly with its own."""
+        fit = self.view.result.joint_fit
+        if fit is None or self.fruitlet.link is None:
+            return self.ref
+        return fit.id, self.fruitlet.link
+
+    @property
     def support(self) -> float:
         """The worth of this detection as evidence of a fruitlet, which is 1 for a clear one."""
         is_clear = self.fruitlet.cluster is not None or self.fruitlet.in_target
@@ -95,7 +103,16 @@ class Spot:
     @cached_property
     def sighting(self) -> Sighting:
         """Its size from all views."""
-        return combine_views(each.fruitlet for each in self.detections)
+        return combine_views(self.measurements)
+
+    @property
+    def measurements(self) -> list[Detection]:
+        """Its detections that have a size, with only one of those that were sized together."""
+        distinct: dict[object, Detection] = {}
+        for each in self.detections:
+            if each.fruitlet.diameter_mm is not None:
+                distinct.setdefault(each.link, each.fruitlet)
+        return list(distinct.values())
 
     @property
     def diameter_mm(self) -> float:

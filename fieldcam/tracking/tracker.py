@@ -353,7 +353,7 @@ class _Tracker:
             self._see(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
     def _see(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
-        sighting = combine_views((each.fruitlet for each in spot.detections), self.rule)
+        sighting = combine_views(spot.measurements, self.rule)
         size_mm = sighting.diameter_mm or (track.where and track.where.diameter_mm)
         number, by_hand = self.numbers.get(spot, (track.number, False))
         track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))

@@ -206,7 +206,10 @@ class ScanInput:
     @property
     def source(self) -> SizeSource:
         """The instrument that measured the cluster."""
-        return SizeSource.CAMERA if self.calipers is None else SizeSource.CALIPERS
+        if self.calipers is not None:
+            return SizeSource.CALIPERS
+        sources = {view.result.source for view in self.views}
+        return SizeSource.PHONE if sources == {SizeSource.PHONE} else SizeSource.CAMERA
 
 
 @dataclass(frozen=True, slots=True)
