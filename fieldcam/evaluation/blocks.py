@@ -27,7 +27,7 @@ from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.session.caliper_sheet import build_caliper_record
 from fieldcam.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, parse_fruit_number
+from fieldcam.types import BlockRecord, FruitletRecord, parse_fruit_number
 
 SAME_MM = 0.005
 """Differences up to this are due to rounding."""
@@ -74,7 +74,7 @@ def read_caliper_table(
             " matched by name, never by size.",
             "Fill in the `fruit` column.",
         )
-    if table.record.source is SizeSource.CAMERA:
+    if table.record.source.is_camera:
         raise InputError(
             f"{path.name} contains sizes measured by the camera, from `fieldcam export wide`.",
             "Specify a table of caliper sizes.",

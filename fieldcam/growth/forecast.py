@@ -56,6 +56,8 @@ This is for calipers. What became of a fruitlet that a camera lost is estimated 
 """
 MAX_LOST_FRACTION = 0.1
 """The interval allows for the rows that a camera lost. If there are more, the user may be asked."""
+MAX_LOST_OR_FALLEN_FRACTION = 0.3
+"""The same for a camera that cannot tell the two apart."""
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
 
@@ -177,7 +179,7 @@ class _Sample:
         self._is_unseen_by_hand = (self.missed_visits > 0) & ~is_lost
         self._is_unsized = np.array([_is_unsized_by_camera(each) for each in ordered])
         histories = [f.history if f.growth is None else f.history.as_match() for f in ordered]
-        self.errors = CameraErrors(histories, _is_on_tree(assumptions))
+        self.errors = CameraErrors(histories, _is_on_tree(assumptions), source.shows_falls)
         self.mean_rows = self.errors.weigh_rows_on_average()
         self.growth = [each.growth for each in ordered if each.growth is not None]
         self.rates = np.array([each.rate_mm_per_day for each in self.growth])
@@ -210,7 +212,7 @@ class _Sample:
         if rule is Assumption.REFERENCE_GROWING and not (is_group and counts.any()):
             return None
         corrected = round(float(np.nanmean(imputed)), 9)
-        is_corrected = self.source is SizeSource.CAMERA and len(rates) >= REFERENCE_COUNT
+        is_corrected = self.source.is_camera and len(rates) >= REFERENCE_COUNT
         used = corrected if is_corrected else float(measured)
         return Reference(int(count), used, float(measured), corrected)
 
@@ -543,8 +545,9 @@ def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assum
     """Choose how often fruitlets persist that a visit to their cluster failed to find."""
     count = int(np.count_nonzero(sample.missed_visits))
     plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
-    if sample.source is SizeSource.CAMERA:
-        is_unusual = count > MAX_LOST_FRACTION * len(sample.fruitlets)
+    if sample.source.is_camera:
+        limit = MAX_LOST_FRACTION if sample.source.shows_falls else MAX_LOST_OR_FALLEN_FRACTION
+        is_unusual = count > limit * len(sample.fruitlets)
         plausible = [Assumption.UNSEEN_WEAK, *plausible] if is_unusual else [Assumption.UNSEEN_WEAK]
     elif any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks):
         count = 0  # That would repeat the question about blank cells.

@@ -160,19 +160,25 @@ class RowWeights:
 class CameraErrors:
     """Draws from the posterior of a block's misses and strays, one for each bootstrap resample."""
 
-    def __init__(self, histories: Sequence[History], lost_on_tree: bool | None = None) -> None:
+    def __init__(
+        self,
+        histories: Sequence[History],
+        lost_on_tree: bool | None = None,
+        shows_falls: bool = True,
+    ) -> None:
         """Estimate the errors.
 
         Args:
             histories: Those of the block's N rows.
             lost_on_tree: The user's answer to whether the lost rows are on the tree, if any.
+            shows_falls: Whether the camera calls any row fallen. Otherwise all of them are lost.
         """
         counts = Counter(each.recapture for each in histories)
         counts[Recapture.NEW] += counts[Recapture.PAIRED]
         counts[Recapture.LOST] += counts[Recapture.PAIRED]
         listings = [each.listings for each in histories if each.recapture is Recapture.BOTH]
         known_earlier = sum(each > 2 for each in listings) / max(len(listings), 1)
-        rates = _draw_posterior(counts, known_earlier)
+        rates = _draw_posterior(_draw_priors(shows_falls), counts, known_earlier)
         new_is_stray = rates.strays / rates.count_new(known_earlier)
         new_was_missed = rates.count_missed_new(known_earlier) / rates.count_new(known_earlier)
         lost_was_missed = rates.count_missed_lost() / rates.count_lost()
@@ -263,7 +269,7 @@ class _Rates(NamedTuple):
 
 
 @cache
-def _draw_priors() -> _Rates:
+def _draw_priors(shows_falls: bool) -> _Rates:
     rng = np.random.default_rng(bootstrap.SEED + 2)
 
     def draw(prior: Prior, shared: Floats | None = None) -> Floats:
@@ -273,7 +279,7 @@ def _draw_priors() -> _Rates:
         return np.asarray(prior.median * np.exp(prior.log_sd * normal))
 
     of_both_scans = rng.normal(size=CANDIDATES)
-    return _Rates(
+    rates = _Rates(
         draw(MISSED_BEFORE, of_both_scans),
         draw(MISSED_AFTER, of_both_scans),
         draw(STRAYS),
@@ -286,17 +292,23 @@ def _draw_priors() -> _Rates:
         draw(STRAY_CALLED_NOT_SEEN),
         draw(UNSIZED_ODDS_RATIO),
     )
+    if shows_falls:
+        return rates
+    always = np.full(CANDIDATES, 1e6)
+    return rates._replace(
+        miss_called_fallen=1 / always, fall_called_not_seen=always, stray_called_not_seen=always
+    )
 
 
-def _draw_posterior(counts: Counter[Recapture], known_earlier: float) -> _Rates:
+def _draw_posterior(rates: _Rates, counts: Counter[Recapture], known_earlier: float) -> _Rates:
     """Resample the priors by the likelihood of the numbers of rows of each kind.
 
     Args:
+        rates: The draws from the priors.
         counts: The block's rows.
         known_earlier: The fraction of the fruitlets that were known to be real before the last two
             scans. If one of these is missed and found again, it is not mistaken for a stray.
     """
-    rates = _draw_priors()
     # The answered rows were lost too. Leaving them out would make the camera seem better.
     observed_and_expected = (
         (counts[Recapture.NEW], rates.count_new(known_earlier)),

@@ -16,7 +16,7 @@ from fieldcam.growth.intervals import visits_between
 from fieldcam.growth.rates import REFERENCE_COUNT, GrowthFlag, find_endpoints, is_present
 from fieldcam.growth.typos import pair_sizes
 from fieldcam.growth.visits import EARLIEST_YEAR, MAX_INTERVAL, group_visits
-from fieldcam.types import BlockRecord, Setting, SizeSource
+from fieldcam.types import BlockRecord, Setting
 
 MAX_SHRUNK_MM = 1.0
 """A larger shrinkage of a cluster's median fruitlet exceeds any measurement error."""
@@ -146,7 +146,7 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
         tag
         for tag, fruitlets in clusters.items()
         if (block.table.is_numbered and _has_shrunk(fruitlets))
-        or (block.source is SizeSource.CAMERA and _shows_other_fruit(fruitlets, forecast))
+        or (block.source.is_camera and _shows_other_fruit(fruitlets, forecast))
     ]
     yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, mixed_up)
     earlier = {tag for v in group_visits(block) if v.first < end.first for tag in v.clusters}

@@ -25,7 +25,6 @@ from fieldcam.report.page import (
 from fieldcam.report.plots import plot_rate_histogram, plot_trend
 from fieldcam.report.summary import ClusterSummary, CropVerdict, ForecastSummary
 from fieldcam.report.tree_map import plot_tree_map
-from fieldcam.types import SizeSource
 
 VERDICT_CLASSES = {
     CropVerdict.TOO_MANY: "bad",
@@ -36,7 +35,6 @@ VERDICT_CLASSES = {
 """The CSS class for each verdict."""
 PRINTED_CLUSTERS = 6
 """The number of clusters printed, as set by the `first-on-paper` CSS rule."""
-MEASURED_BY = {SizeSource.CAMERA: "camera", SizeSource.CALIPERS: "calipers"}
 
 
 def render_forecast_page(summary: ForecastSummary) -> str:
@@ -70,7 +68,7 @@ def _format_subtitle(summary: ForecastSummary) -> str:
     end = _format_visit(summary.prediction.end)
     text = (
         f"Growth from {_format_visit(summary.prediction.start)} to {end}"
-        f" ({summary.days:g} days), measured by {MEASURED_BY[summary.measured_by]}."
+        f" ({summary.days:g} days), measured by {summary.measured_by}."
         f" Baseline visit on {_format_visit(summary.baseline)}:"
         f" {format_count(len(summary.baseline.clusters), 'cluster')},"
         f" {format_count(summary.counts.initial, 'fruitlet')}."

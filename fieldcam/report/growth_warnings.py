@@ -79,7 +79,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "If it was retagged, give it its old number.",
     ),
     Code.MIXED_INSTRUMENTS: (
-        "Tag {items} has both camera and caliper sizes.",
+        "Tag {items} was measured with two different instruments.",
         "Use one instrument on both visits.",
     ),
     Code.NO_BLOOM_COUNT: ("", "Enter the bloom count (flower clusters per tree) and the target."),

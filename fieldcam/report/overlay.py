@@ -219,6 +219,8 @@ def _draw_footer(canvas: Canvas, result: AnalysisResult, footnote: str, unit: fl
     width, height = canvas.size
     area = _draw_panel(canvas, Rect(0, height - FOOTER_PX * unit, width, height))
     made = f"method {result.settings.method}, stereo {result.settings.stereo}"
+    if result.window is None:
+        made = "no stereo depth"
     if result.software_version:
         made += f", fieldcam {result.software_version}"
     _draw_text_row(canvas, (PADDING_PX * unit, area.y + 5 * unit), footnote, made, 15 * unit)

@@ -10,7 +10,7 @@ from fieldcam.growth.visits import group_visits
 from fieldcam.io.output import format_csv
 from fieldcam.report.growth_warnings import format_flag
 from fieldcam.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 Cell = Callable[[FruitletRecord], str]
 
@@ -49,7 +49,7 @@ def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
     for day in record.visits:
         if any(_format_confidence(day, each) for each in record.fruitlets):
             yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
-    if record.source is SizeSource.CAMERA:
+    if record.source.is_camera:
         yield MEASURED_BY, lambda each: record.source
     if any(_format_flags(record, each) for each in record.fruitlets):
         yield FLAGS_COLUMN, partial(_format_flags, record)

@@ -607,8 +607,8 @@ def _make_cell(
 ) -> CaliperCell:
     """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
     location, address = row.cell_location(column.name), (row.number, row.columns[column.name])
-    by_camera = row.cells.get(MEASURED_BY, "") == SizeSource.CAMERA
-    source = SizeSource.CAMERA if by_camera else SizeSource.CALIPERS
+    stated = row.cells.get(MEASURED_BY, "")
+    source = next((each for each in SizeSource if each == stated), SizeSource.CALIPERS)
     return CaliperCell(
         location, address, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )
