@@ -55,7 +55,10 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
                 rows += build_detection_rows(season, capture, numbered) if capture.result else ()
             for row in rows:
                 own = {"fruitlet": row["number"], "in_target": row["number"] is not None}
-                source = {"measured_by": row["diameter_mm"] and "camera"}
+                source = {
+                    "measured_by": row["diameter_mm"]
+                    and ("phone" if capture.taken.is_phone else "camera")
+                }
                 yield cells | row | own | listed.get((row["date"], row["number"]), {}) | source
             yield from [] if rows else [cells]
         yield from _iter_rows_without_view(season, tag_id, scans) if tag_id is not None else ()

@@ -20,6 +20,7 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
 from fieldcam.types import Action, BlockRecord, EntryId, Position, TreeLocation
+from fieldcam.types.videos import PHONE_NOTICE
 
 MAX_SPREAD_M = 30.0
 """A larger spread means that the positions are wrong or belong to different trees."""
@@ -151,6 +152,8 @@ def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterato
 def _iter_notes(season: StoredSeason) -> Iterator[str]:
     if season.is_simulated:
         yield "The captures are simulated."
+    if any(each.taken.is_phone for each in season.captures.values()):
+        yield PHONE_NOTICE
     used = (each.calibration for each in season.captures.values())
     for name in dict.fromkeys(each.name for each in used if each):
         if check := season.catalog.find_accuracy_check(name):

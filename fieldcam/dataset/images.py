@@ -36,7 +36,7 @@ def load_rectified_pair(
     pair = demosaic_pair(load_raw(saved, decode_stored))
     if saved.calibration is not None:
         return load_cached_camera(saved.calibration, pair.size_px).rectify(pair)
-    if season.is_simulated:  # Simulated images are rendered rectified.
+    if season.is_simulated or capture.taken.is_phone:  # These need no rectifying.
         return pair
     in_use = find_current_calibration(season.folder.path)
     camera = None if in_use is None else load_cached_camera(in_use, pair.size_px)

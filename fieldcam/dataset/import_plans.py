@@ -8,8 +8,8 @@ import shutil
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from datetime import date, timedelta
-from itertools import groupby
+from datetime import UTC, date, timedelta
+from itertools import groupby, islice
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -17,8 +17,9 @@ from tempfile import TemporaryDirectory
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.dataset.importer import ImportOptions, IncomingPair, match_passes
-from fieldcam.dataset.videos import PlayedVideo, Video, ViewChooser
+from fieldcam.dataset.importer import ImportOptions, IncomingPair, match_passes, stage_pairs
+from fieldcam.dataset.videos import PlayedVideo, Refusal, Video, list_problems
+from fieldcam.dataset.view_choice import choose_views
 from fieldcam.dataset.withdrawal import (
     ImportedCapture,
     check_whole_passes,
@@ -30,7 +31,7 @@ from fieldcam.dataset.withdrawal import (
 from fieldcam.errors import AnalysisError, ContradictionError, InputError, WorkerStoppedError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.io.capture_folders import CaptureFile, FolderProblem, recording_day
-from fieldcam.session.blocks import check_season, find_season, find_tag_size_mm
+from fieldcam.session.blocks import check_season, find_season, find_tag_size_mm, has_tag_size
 from fieldcam.session.results import CaptureAnalyzer
 from fieldcam.store.folder import CALIBRATION_SUFFIX, Objects
 from fieldcam.store.store import Store
@@ -38,20 +39,21 @@ from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
     Calibration,
     Expectation,
-    Exposure,
-    SavedCapture,
     ScanState,
     Status,
     Stop,
     WalkRoute,
 )
 from fieldcam.types.scans import PASS_VIEWS, Ambiguity
+from fieldcam.types.videos import TAG_SIZE_REASON
 
 SCRATCH_FOLDER = "incoming"
 MAX_AGE = timedelta(days=366)
 """A video that states an earlier date is probably from a recorder whose clock was never set."""
+DAYLIGHT_HOURS = range(6, 21)
 MAX_SIZE_CHANGE_MM = 0.8
 """The median difference between two passes of one day is about 0.2 mm. This is a day's growth."""
+
 TRIAL_SCANS = 3
 """If this many scans of a replacement are all worse than before, so are the others."""
 
@@ -91,6 +93,8 @@ class ImportPlan:
     replaced: list[ImportedCapture] = field(default_factory=list)
     """The captures to withdraw first."""
     problems: list[FolderProblem] = field(default_factory=list)
+    refusals: list[Refusal] = field(default_factory=list)
+    """The phone's passes that gave no views."""
     warnings: list[str] = field(default_factory=list)
     """The contradictions on which the user has insisted, and a change of the tag size."""
 
@@ -105,6 +109,12 @@ class ImportPlan:
             InputError: If the videos are unusable, or outside the block's season.
         """
         self._check_tag_size()
+        is_measured = self.options.tag_size_mm or has_tag_size(self.store, self.block)
+        if videos[0].is_phone and not is_measured:
+            raise InputError(
+                f"The size of the tags in block {self.block} is not known yet. {TAG_SIZE_REASON}",
+                "Measure the side of a tag's black square with calipers, and add --tag-size-mm.",
+            )
         imported = list_imported(self.store)
         for video in videos:  # These checks come first, because playing takes minutes.
             own = [each for each in imported if each.sha256 == video.sha256]
@@ -114,9 +124,11 @@ class ImportPlan:
                 self._check_date(video)
         if not self.options.replaces:
             self.check_season({each.day for each in videos})
-        chooser = ViewChooser(self._build_route(), self.scratch, self._tag_size_mm, on_progress)
-        played = chooser.play(videos)
-        self.problems += [FolderProblem(*each) for each in chooser.list_problems()]
+        played = choose_views(
+            videos, self._build_route(), self.scratch, self._tag_size_mm, on_progress
+        )
+        self.problems += list_problems(played)
+        self.refusals = [each for video in played for each in video.refusals]
         candidates = imported
         if not self.options.replaces:  # Each view of version 0.5.0 costs the decoding of its image.
             tags = {view.file.tag_id for each in played for view in each.views}
@@ -210,6 +222,17 @@ class ImportPlan:
                 " clock may not have been set.",
                 "Give the day of the walk with --date.",
             )
+        written = recorded_at.astimezone(UTC)
+        is_by_night = recorded_at.hour not in DAYLIGHT_HOURS and written.hour in DAYLIGHT_HOURS
+        if video.info.is_utc and is_by_night and written.date() != stated:
+            if video.is_date_given and video.day == written.date():
+                return
+            if not video.is_date_given:
+                self._object(
+                    f"{video.path.name} states that it was recorded at {recorded_at:%H:%M}, which"
+                    f" belongs to {stated}. It may mean {written:%H:%M on %Y-%m-%d}.",
+                    "Give the day of the walk with --date.",
+                )
         is_near = abs(stated - video.day) <= MAX_SEASON and not is_new_year
         if video.day not in (stated, recorded_at.date()) and (is_credible or is_near):
             self._object(
@@ -218,13 +241,15 @@ class ImportPlan:
             )
 
     def _check_same_import(
-        self, name: str, earlier: Iterable[ImportedCapture], day: date, calibration: Path
+        self, name: str, earlier: Iterable[ImportedCapture], day: date, calibration: Path | None
     ) -> None:
         """Raise ContradictionError unless stored captures have the given day and calibration."""
         for each in earlier:
             if not each.is_in(self.block, day):
                 difference = f"as {each.place}"
-            elif not self._has_calibration(each, calibration):
+            elif each.capture.taken.is_phone != (calibration is None):
+                difference = "with --phone" if calibration else "without --phone"
+            elif calibration and not self._has_calibration(each, calibration):
                 difference = f"with another calibration than {calibration.name}"
             else:
                 continue
@@ -330,7 +355,7 @@ class ImportPlan:
             is_trial = tag_id in sound_tags and len(trials) < TRIAL_SCANS
             if not (kept or is_trial):
                 continue
-            views = self._analyze(list(group)[:PASS_VIEWS])
+            views = self._analyze(list(group))
             if is_trial:
                 trials.append(views)
             if kept and (difference := _compare_passes(ScanInput(day, kept), views)):
@@ -348,16 +373,11 @@ class ImportPlan:
                 "Check the calibration and the tag size.",
             )
 
-    def _analyze(self, pairs: Iterable[IncomingPair]) -> list[View]:
-        """Analyze pairs without storing anything. Those whose analysis fails are left out."""
+    def _analyze(self, pairs: Sequence[IncomingPair]) -> list[View]:
+        """Analyze a scan's first pairs without storing anything, leaving out any that fail."""
         views = []
-        for each in pairs:
-            files = each.read()
-            left = self.scratch.save(files.left.content, files.left.suffix)
-            right = self.scratch.save(files.right.content, files.right.suffix)
-            calibration = self.scratch.save(files.calibration, CALIBRATION_SUFFIX)
-            exposure = Exposure(files.pixel_format, each.file.local_time)
-            saved = SavedCapture(left.stem, left, right, exposure, calibration, self._tag_size_mm)
+        staged = stage_pairs(pairs, self.scratch, self._tag_size_mm)
+        for each, saved in islice(zip(pairs, staged, strict=True), PASS_VIEWS):
             expected = Expectation(each.file.tag_id, is_followed=each.image is not None)
             try:
                 views.append(

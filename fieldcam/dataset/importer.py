@@ -6,6 +6,7 @@ pair that has no result is analyzed on the next run. `import_plans.py` checks an
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from enum import StrEnum
@@ -15,6 +16,7 @@ from pathlib import Path
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import AnalysisError, CorruptResultError, InputError, WorkerStoppedError
 from fieldcam.io.capture_folders import CaptureFile
+from fieldcam.io.images_raw import read_image_file
 from fieldcam.io.pair_files import PairFiles, read_pair_files
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
@@ -31,17 +33,20 @@ from fieldcam.session.results import (
 )
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.captures import check_data_kind, save_file
+from fieldcam.store.folder import CALIBRATION_SUFFIX, Objects
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
     Exposure,
+    Reason,
     SavedCapture,
     ScanState,
     Status,
     Verdict,
     cluster_name,
 )
+from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.scans import Ambiguity, FruitletList
 
 
@@ -74,7 +79,7 @@ class IncomingPair:
     file: CaptureFile
     """The paths of a view name its moment in the video, and do not exist."""
     image: Path | None = None
-    """The side-by-side image of a view, which is named by its hash."""
+    """The image of a view, which is named by its hash."""
     frame: events.VideoFrame | None = None
     pass_number: int | None = None
     """What the views of one pass share within this import."""
@@ -83,7 +88,15 @@ class IncomingPair:
         """Load its files, raising InputError if it could not be analyzed."""
         if self.image is None:
             return read_pair_files(self.file)
+        if self.is_phone:
+            frame = read_image_file(self.image)
+            return PairFiles(frame, frame, None)
         return read_pair_files(replace(self.file, left=self.image, right=self.image))
+
+    @property
+    def is_phone(self) -> bool:
+        """Whether it is a view of a phone's video, which alone has no calibration."""
+        return self.image is not None and self.file.calibration is None
 
     @property
     def scan(self) -> tuple[date, int]:
@@ -145,7 +158,9 @@ class PairWriter:
             Exposure(pair.pixel_format, file.local_time),
             file.tag_id,
             view,
-            calibration=self.store.save_calibration(pair.calibration),
+            calibration=None
+            if pair.calibration is None
+            else self.store.save_calibration(pair.calibration),
             source=escape_surrogates(str(file.left.absolute())),
             pass_id=self._choose_pass_id(incoming.pass_number),
             frame=incoming.frame,
@@ -204,6 +219,8 @@ class ImportedScan:
     """The number of its photos, including those of other imports and the rejected ones."""
     left_out: Counter[str]
     """How many of them do not count, by the reason."""
+    flaw: Reason | None = None
+    """What is wrong with its last photo, if the verdict on that is RETAKE."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,20 +269,60 @@ def _import_views(
     intake: PairWriter, reader: CaptureAnalyzer, sources: Iterable[IncomingPair]
 ) -> Iterator[ImportOutcome]:
     """Store and analyze the pairs of one scan."""
-    for source in sources:
-        file = source.file
+    for source, stored in _store_views(intake, sources):
         try:
-            pair = source.read()
-        except InputError as error:
-            yield ImportOutcome(file, StorageOutcome.SKIPPED, problem=str(error))
-            continue
-        stored = intake.add(source, pair)
-        try:
-            yield _analyze_pair(intake, reader, file, stored, (AnalysisError,))
+            yield _analyze_pair(intake, reader, source.file, stored, (AnalysisError,))
         except WorkerStoppedError:
             raise
         except AnalysisError:  # The machine may have been busy.
-            yield _analyze_pair(intake, reader, file, stored)
+            yield _analyze_pair(intake, reader, source.file, stored)
+
+
+def _store_views(
+    intake: PairWriter, sources: Iterable[IncomingPair]
+) -> Iterator[tuple[IncomingPair, StoredPair]]:
+    """Store each stereo pair when it is asked for, and a phone's pass whole or not at all."""
+
+    def store(source: IncomingPair) -> tuple[IncomingPair, StoredPair]:
+        try:
+            pair = source.read()
+        except InputError as error:
+            return source, StoredPair(StorageOutcome.SKIPPED, problem=str(error))
+        return source, intake.add(source, pair)
+
+    def store_all(together: Sequence[IncomingPair]) -> list[tuple[IncomingPair, StoredPair]]:
+        return list(map(store, together))
+
+    for (is_phone, _), group in groupby(sources, lambda each: (each.is_phone, each.pass_number)):
+        if is_phone:
+            yield from intake.store.transact(store_all, list(group))
+        else:
+            yield from map(store, group)
+
+
+def stage_pairs(
+    pairs: Sequence[IncomingPair], scratch: Objects, tag_size_mm: float
+) -> list[SavedCapture]:
+    """Put pairs into a temporary place from which they can be analyzed without being stored."""
+    frames: dict[int | None, list[PassFrame]] = {}
+    for each in pairs:
+        if each.image and each.frame and each.frame.attitude_deg:
+            frame = PassFrame(each.image, each.file.local_time.timestamp(), each.frame.attitude_deg)
+            frames.setdefault(each.pass_number, []).append(frame)
+    staged = []
+    for each in pairs:
+        files = each.read()
+        left = scratch.save(files.left.content, files.left.suffix)
+        right = scratch.save(files.right.content, files.right.suffix)
+        exposure = Exposure(files.pixel_format, each.file.local_time)
+        saved = SavedCapture(left.stem, left, right, exposure, tag_size_mm=tag_size_mm)
+        if files.calibration is None:
+            whole = SavedPass(each.file.tag_id, tuple(frames[each.pass_number]))
+            staged.append(replace(saved, phone_pass=whole))
+        else:
+            calibration = scratch.save(files.calibration, CALIBRATION_SUFFIX)
+            staged.append(replace(saved, calibration=calibration))
+    return staged
 
 
 def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -> ImportedScan:
@@ -288,7 +345,11 @@ def _finish_scan(intake: PairWriter, file: CaptureFile, accepts_confirm: bool) -
             # The texts of one flaw differ in their figures, so the first stands for all.
             cause = each.result.reasons if each.result and each.is_flawed else text
             left_out[texts.setdefault(cause, text)] += 1
-    return ImportedScan(file, listed, scan.state, len(scan.captures), left_out)
+    flaw = None
+    if scan.captures and (last := scan.captures[-1].result) and last.status is Status.RETAKE:
+        with suppress(CorruptResultError):
+            flaw = next(iter(season.load_result(last).verdict.reasons), None)
+    return ImportedScan(file, listed, scan.state, len(scan.captures), left_out, flaw)
 
 
 def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[events.Numbered]:

@@ -28,6 +28,8 @@ class BlockProgress:
     """Each cluster's tree and tag, in walking order. A spreadsheet has none."""
     problem: str = ""
     """Why the measurements cannot be read."""
+    last_photos: date | None = None
+    """The last visit that has photos, if any has."""
 
 
 def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
@@ -46,8 +48,16 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
             ]
             sprayed_on = season.sprays[-1].sprayed_on if season.sprays else None
             route = tuple((season.tree_of.get(tag_id) or "", tag_id) for tag_id in season.route)
+            last_photos = max((each.day for each in visits if each.captures), default=None)
             found.append(
-                BlockProgress(block.label, max(days, default=None), sprayed_on, advice, route)
+                BlockProgress(
+                    block.label,
+                    max(days, default=None),
+                    sprayed_on,
+                    advice,
+                    route,
+                    last_photos=last_photos,
+                )
             )
     return tuple(found)
 

@@ -132,9 +132,11 @@ def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path
         exposure = capture.taken.exposure
         own = exposure.left_serial, exposure.right_serial
         size_px = _find_image_size(season, capture)
-        if size_px is not None and size_px not in calibrated_px:
+        if size_px is not None and size_px not in calibrated_px and not capture.taken.is_phone:
             calibrated_px[size_px] = load_camera(file, size_px).size_px
-        if size_px is not None and size_px != calibrated_px[size_px]:
+        if capture.taken.is_phone:
+            misfits[capture] = "is for a stereo camera, but the photos are from a phone"
+        elif size_px is not None and size_px != calibrated_px[size_px]:
             wanted, found = ("{} x {}".format(*each) for each in (calibrated_px[size_px], size_px))
             misfits[capture] = f"is for images of {wanted} pixels, but the photos have {found}"
         elif serials is not None and all(own) and own != serials:

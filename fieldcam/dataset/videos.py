@@ -1,42 +1,25 @@
-"""The videos of a walk: finding and checking them, and choosing their views.
+"""The videos of a walk: finding and checking them, and what can be wrong with them."""
 
-The walk's own state machine chooses the views. Its choice depends only on the frames, the
-calibration and the planned route.
-"""
-
+import math
 import re
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta
 from hashlib import file_digest
 from pathlib import Path
 
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.history import find_current_calibration
-from fieldcam.camera.recording import RecordedCamera, read_video_info
-from fieldcam.dataset.decoder import load_stored_image
+from fieldcam.camera.recording import read_video_info
 from fieldcam.dataset.importer import ImportedScan, ImportOutcome, IncomingPair
-from fieldcam.errors import CalibrationError, VideoError
-from fieldcam.io.capture_folders import CaptureFile, list_visible, recording_day
-from fieldcam.journal.events import VideoFrame
-from fieldcam.session.capture import CaptureMachine, MoveTo, PhotoRole, TakePhoto, TakePreview
-from fieldcam.session.messages import PassEnded
-from fieldcam.store.folder import Objects
+from fieldcam.errors import CalibrationError, InputError, VideoError
+from fieldcam.io.capture_folders import FolderProblem, list_visible, recording_day
 from fieldcam.types import (
-    TAG_SIZE_MM,
-    Preview,
+    Reason,
     ReasonCode,
-    Settings,
-    SideBySideFrame,
-    WalkRoute,
 )
-from fieldcam.types.aiming import Guide, PreviewResult
-from fieldcam.types.scans import FruitletList
-from fieldcam.types.state import WorkerConfig
-from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo, compute_thumbnail
-from fieldcam.worker.previews import PreviewProcess
+from fieldcam.types.aiming import Guide
+from fieldcam.types.videos import VideoInfo
 
 VIDEO_SUFFIXES = frozenset(
     {".asf", ".avi", ".m2ts", ".m4v", ".mkv", ".mov", ".mp4", ".mts", ".ts", ".webm", ".wmv"}
@@ -47,7 +30,10 @@ MAX_GAP_S = 5.0
 """A video that begins this near the end of another continues it. Recorders split long files."""
 MAX_SHORTFALL_S = 1.5
 """A video that ends this long before its stated duration is truncated."""
-MIRROR_CHECK_EVERY_S = 1.0
+MIN_PHONE_PX = 700
+"""The shorter side of 720p is just enough. Messengers reduce videos to less."""
+MAX_PHONE_ASPECT = 2.5
+PHONE_HINT = "For a phone's video, add --phone."
 STEREO_FAULTS = {ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
 MAX_STEREO_FAULTS = 3
 """If a video's first views all have one of those faults, the rest would only fill the disk."""
@@ -65,7 +51,8 @@ class Video:
 
     path: Path
     info: VideoInfo
-    calibration: Path
+    calibration: Path | None
+    """None for a phone's video."""
     started_at: datetime
     sha256: str
     is_date_given: bool
@@ -75,6 +62,11 @@ class Video:
     def day(self) -> date:
         """The day of its visit."""
         return recording_day(self.started_at)
+
+    @property
+    def is_phone(self) -> bool:
+        """Whether it is from one uncalibrated camera."""
+        return self.calibration is None
 
     def continues(self, previous: "Video") -> bool:
         """Return whether it may be the next part of one recording, as far as the files say."""
@@ -115,7 +107,14 @@ def sort_videos(videos: Iterable[Video]) -> list[Video]:
     return sorted(distinct.values(), key=lambda each: each.day)
 
 
-def check_video(path: Path, calibration: Path | None, day: date | None, data: Path) -> Video:
+def check_video(
+    path: Path,
+    calibration: Path | None,
+    day: date | None,
+    data: Path,
+    is_phone: bool = False,
+    undated: date | None = None,
+) -> Video:
     """Check a video before anything is stored.
 
     Args:
@@ -123,27 +122,24 @@ def check_video(path: Path, calibration: Path | None, day: date | None, data: Pa
         calibration: The camera's calibration file. The default is that of the data folder.
         day: The day of the walk. The default is the date that the container states.
         data: The data folder.
+        is_phone: Whether it is a phone's video, which takes no calibration.
+        undated: The day of a video that states none, if that is not an error.
 
     Raises:
         VideoError: If the video is unreadable, has no date, or does not fit the calibration.
         CalibrationError: If there is no usable calibration.
     """
-    info = read_video_info(path)
-    (width, height), stated = info.frame_px, info.recorded_at
-    if (calibration := calibration or find_current_calibration(data)) is None:
-        raise CalibrationError(
-            f"There is no calibration for {path.name}.",
-            "Give its file with --calibration, or run `fieldcam calibrate` first.",
+    info = read_video_info(path, is_phone)
+    if is_phone:
+        calibration = None
+        _check_phone_frames(path, info)
+    else:
+        calibration = _check_stereo_frames(
+            path, info, calibration or find_current_calibration(data)
         )
-    half_px = load_camera(calibration, (width // 2, height)).size_px
-    if info.frame_px != (2 * half_px[0], half_px[1]):
-        is_single = width * half_px[1] == height * half_px[0] or width < 2 * height
-        raise VideoError(
-            f"{path.name} {'is not side by side. It has' if is_single else 'has'} frames of"
-            f" {width} x {height} pixels, but the calibration is for two images of {half_px[0]} x"
-            f" {half_px[1]}.",
-            f"Record at {2 * half_px[0]} x {half_px[1]}, or calibrate at the video's resolution.",
-        )
+    stated = info.recorded_at
+    if stated is None:
+        day = day or undated
     if day is not None and (stated is None or recording_day(stated) != day):
         stated = datetime.combine(day, time(12)).astimezone()
     if stated is None:
@@ -159,9 +155,115 @@ def check_video(path: Path, calibration: Path | None, day: date | None, data: Pa
     return Video(path, info, calibration, stated, hash_video(path), day is not None)
 
 
+def find_phone_videos(sources: Sequence[Path]) -> list[Path]:
+    """Return the files among some paths and the videos in the folders, or raise InputError.
+
+    A folder without videos may instead hold a folder of them for each visit.
+    """
+    found = []
+    for source in sources:
+        if not source.exists():
+            raise InputError(f"{source} does not exist.", "Choose a video or a folder of videos.")
+        own = list_videos(source) if source.is_dir() else [source]
+        if not own:
+            folders = sorted(each for each in list_visible(source) if each.is_dir())
+            own = [path for each in folders for path in list_videos(each)]
+        if not own:
+            raise InputError(f"{source} contains no videos.", "Choose the folder that holds them.")
+        found += own
+    return found
+
+
+def check_phone_videos(
+    paths: Sequence[Path], day: date | None, data: Path
+) -> tuple[list[Video], list[str]]:
+    """Return the usable videos in order, and what is wrong with the others.
+
+    One bad clip must not hold up a folder of seventy.
+
+    Raises:
+        VideoError: If none is usable.
+    """
+    videos = []
+    errors = []
+    for path in paths:
+        try:
+            videos.append(check_video(path, None, day, data, is_phone=True))
+        except VideoError as error:
+            errors.append(error)
+    if not videos:
+        raise errors[0]
+    return sort_videos(videos), list(map(str, errors))
+
+
+def _check_phone_frames(path: Path, info: VideoInfo) -> None:
+    width, height = info.frame_px
+    if width > MAX_PHONE_ASPECT * height:
+        raise VideoError(
+            f"{path.name} is as wide as a stereo camera's video, with two images side by side.",
+            "Leave out --phone, and give its calibration with --calibration.",
+        )
+    if min(width, height) < MIN_PHONE_PX:
+        raise VideoError(
+            f"{path.name} has only {width} x {height} pixels. A messenger may have shrunk it.",
+            "Copy the original with a cable, or send it as a file. Film in 1080p or 4K.",
+        )
+
+
+def _check_stereo_frames(path: Path, info: VideoInfo, calibration: Path | None) -> Path:
+    """Return the calibration, or raise as `check_video` does unless the frames fit it."""
+    width, height = info.frame_px
+    if calibration is None:
+        remedy = "Give its file with --calibration, or run `fieldcam calibrate` first."
+        raise CalibrationError(
+            f"There is no calibration for {path.name}.",
+            f"{PHONE_HINT} {remedy}" if width < 2 * height else remedy,
+        )
+    half_width, half_height = load_camera(calibration, (width // 2, height)).size_px
+    if info.frame_px == (2 * half_width, half_height):
+        return calibration
+    wanted = f"{2 * half_width} x {half_height}"
+    picture_width, picture_height = info.picture_px
+    has_stereo_shape = math.isclose(
+        picture_width * half_height, 2 * half_width * picture_height, rel_tol=0.03
+    )
+    has_bars = picture_width < 0.97 * width or picture_height < 0.97 * height
+    if picture_width and has_bars and has_stereo_shape:
+        raise VideoError(
+            f"{path.name} has black bars around a picture that was fitted into {width} x {height}.",
+            f"Set the recorder's canvas and its output to {wanted}, and record again.",
+        )
+    sizes = (
+        f"frames of {width} x {height} pixels, but the calibration is for two images of"
+        f" {half_width} x {half_height}."
+    )
+    if width * half_height == height * half_width or width < 2 * height:
+        raise VideoError(
+            f"{path.name} is not side by side. It has {sizes}",
+            f"{PHONE_HINT} Record a stereo camera at {wanted}.",
+        )
+    raise VideoError(
+        f"{path.name} has {sizes}", f"Record at {wanted}, or calibrate at the video's resolution."
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Refusal:
+    """Why a cluster should be filmed again."""
+
+    day: date
+    tag_id: int
+    reason: Reason
+
+    @property
+    def label(self) -> str:
+        """A line such as `Tag 12, May 21: The card swung. Hold it still.`."""
+        return f"Tag {self.tag_id}, {self.day:%b} {self.day.day}: {self.reason.text}"
+
+
 @dataclass(slots=True)
 class PlayedVideo:
-    """What a `ViewChooser` has seen of one video."""
+    """What choosing its views has shown of one video."""
 
     video: Video
     views: list[IncomingPair] = field(default_factory=list)
@@ -169,152 +271,41 @@ class PlayedVideo:
     """Those of all of its frames."""
     guides: dict[int, Guide] = field(default_factory=dict)
     """The last guide while the camera pointed at each tag."""
+    refusals: list[Refusal] = field(default_factory=list)
+    """A phone's passes that gave no views."""
     end_s: float = 0.0
+    is_damaged: bool = False
     has_read_tag: bool = False
     mirror_checked_s: float = 0.0
 
 
-@dataclass(slots=True)
-class ViewChooser:
-    """One run of a walk's videos through the walk's state machine."""
-
-    route: WalkRoute
-    """The route, with every cluster still to do."""
-    scratch: Objects
-    """Where the views' images wait until they are stored."""
-    tag_size_mm: float = TAG_SIZE_MM
-    on_progress: Callable[[float], None] = lambda time_s: None
-    """Receives the time of each frame that is looked at, from the start of the first video."""
-    played: list[PlayedVideo] = field(default_factory=list)
-    _views: Counter[tuple[date, int]] = field(default_factory=Counter)
-    """The number of views that were chosen, by day and tag."""
-    _passes: int = 0
-    _current: int | None = None
-
-    def play(self, videos: Sequence[Video]) -> list[PlayedVideo]:
-        """Choose the views of videos that are in order and have one calibration.
-
-        Raises:
-            VideoError: If a video is mirrored or crashes the decoder, or if none shows a pass.
-        """
-        config = WorkerConfig(videos[0].calibration, Settings(tag_size_mm=self.tag_size_mm))
-        with closing(PreviewProcess(config)) as previews, closing(PreviewProcess(config)) as mirror:
-            machine = self._start_machine()
-            for video in videos:
-                if self.played and not video.continues(self.played[-1].video):
-                    machine = self._start_machine()
-                self._play_video(video, machine, previews, mirror)
-        if not self._views:
-            raise self._explain_no_pass()
-        return self.played
-
-    def list_problems(self) -> list[tuple[Path, str]]:
-        """Return what the run has shown to be wrong with each video."""
-        problems = []
-        for each in self.played:
-            texts = [
-                f"Tag {tag_id} has no pass, because it {MISSED_BECAUSE[guide]}."
-                for tag_id, guide in sorted(each.guides.items())
-                if not self._views[each.video.day, tag_id]
-            ]
-            if self._views and not each.views:
-                texts.append("It shows no pass.")
-            duration_s = each.video.info.duration_s
-            if duration_s is not None and duration_s - each.end_s > MAX_SHORTFALL_S:
-                texts.append(
-                    f"The video breaks off after {each.end_s:.0f} of its {duration_s:.0f} seconds."
-                    " Copy it again and import it again to add the rest."
-                )
-            problems += [(each.video.path, text) for text in texts]
-        return problems
-
-    def _start_machine(self) -> CaptureMachine:
-        self._current = None
-        machine = CaptureMachine(self.route)
-        machine.note_camera(is_ready=True)
-        machine.set_live(True)
-        return machine
-
-    def _play_video(
-        self,
-        video: Video,
-        machine: CaptureMachine,
-        previews: PreviewProcess,
-        mirror: PreviewProcess,
-    ) -> None:
-        offset_s = sum(each.end_s + 1 / PREVIEWS_PER_S for each in self.played)
-        played = PlayedVideo(video)
-        self.played.append(played)
-        with RecordedCamera(video.path, video.started_at, keeps_thumbnails=True) as camera:
-            for order in machine.pop_orders():
-                match order:
-                    case TakePreview():
-                        if machine.subject != self._current:
-                            self._note_walk(machine)
-                        if (preview := camera.preview(0)) is None:
-                            machine.note_preview(None)  # The next part then gets its order.
-                            break
-                        seen = previews.analyze(preview, None)
-                        _check_mirror(played, preview, seen, mirror)
-                        cue = machine.note_preview(seen, offset_s + preview.time_s)
-                        if cue and seen.aimed and cue.guide in MISSED_BECAUSE:
-                            played.guides[seen.aimed.id] = cue.guide
-                        played.end_s = preview.time_s
-                        self.on_progress(offset_s + preview.time_s)
-                    case TakePhoto(int(tag_id)):
-                        if machine.role is PhotoRole.STARTS_PASS:
-                            self._passes += 1
-                        played.views.append(self._save_view(video, tag_id, camera.capture(0)))
-                        machine.note_outcome(is_saved=True)
-                    case MoveTo(tag_id):
-                        self._current = tag_id
-                        self._note_walk(machine)
-                    case PassEnded(tag_id):
-                        # Nobody heard a verdict, so the cluster gets no more until it is left.
-                        machine.note_walk(self.route, tag_id, FruitletList(), frozenset([tag_id]))
-            played.thumbnails = camera.read_thumbnails()
-
-    def _note_walk(self, machine: CaptureMachine) -> None:
-        machine.note_walk(self.route, self._current, FruitletList(), frozenset())
-
-    def _save_view(self, video: Video, tag_id: int, frame: SideBySideFrame) -> IncomingPair:
-        self._views[video.day, tag_id] += 1
-        view = self._views[video.day, tag_id]
-        source = video.path.with_name(f"{video.path.name}{MOMENT}{frame.timestamp_ns / 1e9:.2f}")
-        file = CaptureFile(
-            video.day, tag_id, view, source, source, video.calibration, frame.taken_at
-        )
-        image = self.scratch.save(frame.content, frame.suffix)
-        origin = VideoFrame(video.sha256, compute_thumbnail(load_stored_image(image)))
-        return IncomingPair(file, image, origin, self._passes)
-
-    def _explain_no_pass(self) -> VideoError:
-        problems = [text for _, text in self.list_problems()]
-        if not problems and any(each.has_read_tag for each in self.played):
-            problems.append(
-                "No tag was near the center of the left half. Check that it is the left camera's."
+def list_problems(played: Sequence[PlayedVideo]) -> list[FolderProblem]:
+    """Return what choosing their views has shown to be wrong with some videos."""
+    passed = {view.scan for each in played for view in each.views}
+    problems = []
+    for each in played:
+        texts = [
+            f"Tag {tag_id} has no pass, because it {MISSED_BECAUSE[guide]}."
+            for tag_id, guide in sorted(each.guides.items())
+            if (each.video.day, tag_id) not in passed
+        ]
+        if passed and not (each.views or each.refusals):
+            texts.append(
+                "It shows no pass." if each.has_read_tag else "No tag could be read in it."
             )
-        first, *others = (each.video.path.name for each in self.played)
-        heading = "None of the videos shows a pass." if others else f"{first} shows no pass."
-        return VideoError(
-            f"{heading} {' '.join(problems) or 'No tag could be read.'}",
-            "Aim at each tag for a second, and then circle its cluster.",
-        )
-
-
-def _check_mirror(
-    played: PlayedVideo, preview: Preview, seen: PreviewResult, mirror: PreviewProcess
-) -> None:
-    """Raise VideoError if a tag is readable in a mirror, before any was readable as it is."""
-    played.has_read_tag |= bool(seen.tags)
-    if played.has_read_tag or preview.time_s < played.mirror_checked_s + MIRROR_CHECK_EVERY_S:
-        return
-    played.mirror_checked_s = preview.time_s
-    if mirror.analyze(replace(preview, left=preview.left[:, ::-1]), None).tags:
-        raise VideoError(
-            f"{played.video.path.name} is mirrored.",
-            "Turn off mirroring in the camera app, or flip the video horizontally.",
-        )
+        duration_s = each.video.info.duration_s
+        if duration_s is not None and duration_s - each.end_s > MAX_SHORTFALL_S:
+            texts.append(
+                f"The video breaks off after {each.end_s:.0f} of its {duration_s:.0f} seconds."
+                " Copy it again and import it again to add the rest."
+            )
+        elif duration_s is None or each.is_damaged:
+            texts.append(
+                f"The video was not closed properly or is damaged, and ends after {each.end_s:.0f}"
+                " seconds. Check that no cluster is missing."
+            )
+        problems += [FolderProblem(each.video.path, text) for text in texts]
+    return problems
 
 
 def stop_unless_stereo(

@@ -191,7 +191,9 @@ def find_video_import(
         if own and sum(each.capture.taken.visit in visits for each in imported) == len(own):
             found += own  # No other file had a part in it, which saves decoding the video.
             continue
-        with RecordedCamera(path, datetime.now().astimezone(), keeps_thumbnails=True) as camera:
+        is_phone = all(each.capture.taken.is_phone for each in own or imported)
+        now = datetime.now().astimezone()
+        with RecordedCamera(path, now, keeps_thumbnails=True, is_phone=is_phone) as camera:
             earlier = find_earlier_views(imported, sha256, camera.read_thumbnails())
         same = earlier.own
         if own or any(each.sha256 is None for each in same):

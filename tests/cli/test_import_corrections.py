@@ -134,7 +134,7 @@ def state_date(monkeypatch: pytest.MonkeyPatch, video: Path, day: date) -> None:
     """Make every video state a day, which an AVI file cannot."""
     noon = datetime(day.year, day.month, day.day, 12, tzinfo=UTC)
     info = replace(read_video_info(video), recorded_at=noon)
-    monkeypatch.setattr("fieldcam.dataset.videos.read_video_info", lambda path: info)
+    monkeypatch.setattr("fieldcam.dataset.videos.read_video_info", lambda *_: info)
 
 
 def test_withdrawal_leaves_only_the_files_and_can_be_imported_again(

@@ -13,7 +13,8 @@ import cv2
 import numpy as np
 
 from fieldcam.cli import main
-from fieldcam.dataset.videos import ViewChooser, check_video
+from fieldcam.dataset import view_choice
+from fieldcam.dataset.videos import check_video
 from fieldcam.demo.block import VISITS
 from fieldcam.store.folder import Objects
 from fieldcam.types import ImageU8, WalkRoute
@@ -74,7 +75,7 @@ def choose_views(video: Path, calibration: Path) -> list[tuple[int, float]]:
     """Return the tag and time of each view that an import would take, on an open route."""
     checked = check_video(video, calibration, VISITS[0].day, video.parent)
     with TemporaryDirectory() as scratch:
-        (played,) = ViewChooser(WalkRoute(()), Objects(Path(scratch))).play([checked])
+        (played,) = view_choice.choose_views([checked], WalkRoute(()), Objects(Path(scratch)))
     files = (each.file for each in played.views)
     return [(e.tag_id, (e.local_time - checked.started_at).total_seconds()) for e in files]
 

@@ -1,0 +1,257 @@
+"""Choosing the views of a walk's videos, which depends only on their frames and the planned route.
+
+A stereo camera's views are chosen by the walk's own state machine, as if the video were live. A
+phone's are chosen from all of a video's frames at once, and then fetched in a second run.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from datetime import date
+
+from fieldcam.camera.recording import RecordedCamera
+from fieldcam.dataset.decoder import load_stored_image
+from fieldcam.dataset.importer import IncomingPair
+from fieldcam.dataset.videos import (
+    MISSED_BECAUSE,
+    MOMENT,
+    PlayedVideo,
+    Refusal,
+    Video,
+    list_problems,
+)
+from fieldcam.errors import VideoError
+from fieldcam.io.capture_folders import CaptureFile
+from fieldcam.journal.events import VideoFrame
+from fieldcam.phone.passes import REMEDIES, PhonePass, find_passes, guess_camera
+from fieldcam.session.capture import CaptureMachine, MoveTo, PhotoRole, TakePhoto, TakePreview
+from fieldcam.session.messages import PassEnded
+from fieldcam.store.folder import Objects
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    Calibration,
+    Preview,
+    Reason,
+    Settings,
+    SideBySideFrame,
+    WalkRoute,
+)
+from fieldcam.types.aiming import Guide, PreviewResult
+from fieldcam.types.scans import FruitletList
+from fieldcam.types.state import WorkerConfig
+from fieldcam.types.videos import PREVIEWS_PER_S, compute_thumbnail
+from fieldcam.worker.previews import PreviewProcess
+
+MIRROR_CHECK_EVERY_S = 1.0
+MAX_DOUBLED_FRACTION = 0.5
+"""If a tag is in view twice in more of its frames, the video is a stereo camera's."""
+
+
+def choose_views(
+    videos: Sequence[Video],
+    route: WalkRoute,
+    scratch: Objects,
+    tag_size_mm: float = TAG_SIZE_MM,
+    on_progress: Callable[[float], None] = lambda time_s: None,
+) -> list[PlayedVideo]:
+    """Choose the views of videos that are in order and from one camera.
+
+    Args:
+        videos: At least one video.
+        route: The route, with every cluster still to do.
+        scratch: Where the views' images wait until they are stored.
+        tag_size_mm: The side of a tag's black square.
+        on_progress: Receives the time of each frame that is looked at, from the very first.
+
+    Raises:
+        VideoError: If a video is mirrored or crashes the decoder, or if none shows a pass.
+    """
+    config = WorkerConfig(videos[0].calibration, Settings(tag_size_mm=tag_size_mm))
+    with (
+        closing(PreviewProcess(config, finds_motion=not videos[0].is_phone)) as previews,
+        closing(PreviewProcess(WorkerConfig(None), finds_motion=False)) as mirror,
+    ):
+        chooser = _Chooser(route, scratch, previews, mirror, on_progress)
+        for video in videos:
+            chooser.play(video)
+    if not any(each.views or each.refusals for each in chooser.played):
+        raise _explain_no_pass(chooser.played)
+    return chooser.played
+
+
+@dataclass(slots=True)
+class _Chooser:
+    """One run through a walk's videos."""
+
+    route: WalkRoute
+    scratch: Objects
+    previews: PreviewProcess
+    mirror: PreviewProcess
+    on_progress: Callable[[float], None]
+    played: list[PlayedVideo] = field(default_factory=list)
+    _machine: CaptureMachine | None = None
+    _views: Counter[tuple[date, int]] = field(default_factory=Counter)
+    """The number of views that were chosen, by day and tag."""
+    _passes: int = 0
+    _current: int | None = None
+    _offset_s: float = 0.0
+    """The length of the videos before the current one."""
+
+    def play(self, video: Video) -> None:
+        if self.played and not video.continues(self.played[-1].video):
+            self._machine = None
+        played = PlayedVideo(video)
+        self.played.append(played)
+        with RecordedCamera(
+            video.path, video.started_at, keeps_thumbnails=True, is_phone=video.is_phone
+        ) as camera:
+            if video.is_phone:
+                self._play_phone(played, camera)
+            else:
+                self._play_stereo(played, camera)
+        self._offset_s += played.end_s + 1 / PREVIEWS_PER_S
+
+    def _play_stereo(self, played: PlayedVideo, camera: RecordedCamera) -> None:
+        machine = self._machine = self._machine or self._start_machine()
+        for order in machine.pop_orders():
+            match order:
+                case TakePreview():
+                    if machine.subject != self._current:
+                        self._note_walk(machine)
+                    if (preview := camera.preview(0)) is None:
+                        machine.note_preview(None)  # The next part then gets its order.
+                        break
+                    seen = self._look_at(played, preview, None)
+                    cue = machine.note_preview(seen, self._offset_s + preview.time_s)
+                    if cue and seen.aimed and cue.guide in MISSED_BECAUSE:
+                        played.guides[seen.aimed.id] = cue.guide
+                case TakePhoto(int(tag_id)):
+                    if machine.role is PhotoRole.STARTS_PASS:
+                        self._passes += 1
+                    self._save_view(played, tag_id, camera.capture(0))
+                    machine.note_outcome(is_saved=True)
+                case MoveTo(tag_id):
+                    self._current = tag_id
+                    self._note_walk(machine)
+                case PassEnded(tag_id):
+                    # Nobody heard a verdict, so the cluster gets no more until it is left.
+                    machine.note_walk(self.route, tag_id, FruitletList(), frozenset([tag_id]))
+        played.thumbnails = camera.read_thumbnails()
+        played.is_damaged = camera.is_damaged()
+
+    def _start_machine(self) -> CaptureMachine:
+        self._current = None
+        machine = CaptureMachine(self.route)
+        machine.note_camera(is_ready=True)
+        machine.set_live(True)
+        return machine
+
+    def _note_walk(self, machine: CaptureMachine) -> None:
+        machine.note_walk(self.route, self._current, FruitletList(), frozenset())
+
+    def _play_phone(self, played: PlayedVideo, camera: RecordedCamera) -> None:
+        guessed = guess_camera(camera.info.frame_px)
+        times_s = []
+        seen = []
+        with ThreadPoolExecutor(1) as decoder:  # The next frame is decoded meanwhile.
+            ahead = decoder.submit(camera.preview, 0)
+            while (preview := ahead.result()) is not None:
+                ahead = decoder.submit(camera.preview, 0)
+                times_s.append(preview.time_s)
+                seen.append(self._look_at(played, preview, guessed))
+        _check_single(played.video, seen)
+        played.thumbnails = camera.read_thumbnails()
+        played.is_damaged = camera.is_damaged()
+
+        wanted: dict[int, tuple[PhonePass, int]] = {}
+        for each in find_passes(times_s, seen):
+            self._passes += 1
+            if self.route.planned and self.route.find_stop(each.tag_id) is None:
+                played.guides[each.tag_id] = Guide.FOREIGN_TAG
+            elif each.flaw is not None:
+                played.refusals.append(
+                    Refusal(played.video.day, each.tag_id, Reason(each.flaw, REMEDIES[each.flaw]))
+                )
+            else:
+                wanted |= dict.fromkeys(each.attitudes_deg, (each, self._passes))
+        camera.rewind()
+        for index in range(max(wanted, default=-1) + 1):
+            camera.preview(0)
+            if index in wanted:
+                found, number = wanted[index]
+                self._save_view(
+                    played, found.tag_id, camera.capture(0), number, found.attitudes_deg[index]
+                )
+
+    def _look_at(
+        self, played: PlayedVideo, preview: Preview, camera: Calibration | None
+    ) -> PreviewResult:
+        seen = self.previews.analyze(preview, camera)
+        _check_mirror(played, preview, seen, self.mirror)
+        played.end_s = preview.time_s
+        self.on_progress(self._offset_s + preview.time_s)
+        return seen
+
+    def _save_view(
+        self,
+        played: PlayedVideo,
+        tag_id: int,
+        frame: SideBySideFrame,
+        pass_number: int | None = None,
+        attitude_deg: tuple[float, float, float] | None = None,
+    ) -> None:
+        video = played.video
+        self._views[video.day, tag_id] += 1
+        view = self._views[video.day, tag_id]
+        source = video.path.with_name(f"{video.path.name}{MOMENT}{frame.timestamp_ns / 1e9:.2f}")
+        file = CaptureFile(
+            video.day, tag_id, view, source, source, video.calibration, frame.taken_at
+        )
+        image = self.scratch.save(frame.content, frame.suffix)
+        origin = VideoFrame(video.sha256, compute_thumbnail(load_stored_image(image)), attitude_deg)
+        played.views.append(IncomingPair(file, image, origin, pass_number or self._passes))
+
+
+def _explain_no_pass(played: Sequence[PlayedVideo]) -> VideoError:
+    problems = [each.text for each in list_problems(played)]
+    is_phone = played[0].video.is_phone
+    if not problems and any(each.has_read_tag for each in played):
+        problems.append(
+            "No tag stayed near the center of the picture."
+            if is_phone
+            else "No tag was near the center of the left half. Check that it is the left camera's."
+        )
+    first, *others = (each.video.path.name for each in played)
+    heading = "None of the videos shows a pass." if others else f"{first} shows no pass."
+    remedy = "Aim at each tag for a second, and then circle its cluster."
+    if is_phone:
+        remedy = "Circle each cluster at 20 to 30 cm, with all of its tag in the picture."
+    return VideoError(f"{heading} {' '.join(problems) or 'No tag could be read.'}", remedy)
+
+
+def _check_single(video: Video, seen: Sequence[PreviewResult]) -> None:
+    """Raise VideoError if a video that is said to be a phone's shows its tags twice."""
+    ids = [[tag.id for tag in each.tags] for each in seen if each.tags]
+    doubled = sum(len(set(each)) < len(each) for each in ids)
+    if doubled > MAX_DOUBLED_FRACTION * len(ids):
+        raise VideoError(
+            f"{video.path.name} shows each tag twice, so it is a stereo camera's video.",
+            "Leave out --phone, and give its calibration with --calibration.",
+        )
+
+
+def _check_mirror(
+    played: PlayedVideo, preview: Preview, seen: PreviewResult, mirror: PreviewProcess
+) -> None:
+    """Raise VideoError if a tag is readable in a mirror, before any was readable as it is."""
+    played.has_read_tag |= bool(seen.tags)
+    if played.has_read_tag or preview.time_s < played.mirror_checked_s + MIRROR_CHECK_EVERY_S:
+        return
+    played.mirror_checked_s = preview.time_s
+    if mirror.analyze(replace(preview, left=preview.left[:, ::-1]), None).tags:
+        raise VideoError(
+            f"{played.video.path.name} is mirrored.",
+            "Turn off mirroring in the camera app, or flip the video horizontally.",
+        )
