@@ -1,9 +1,10 @@
-"""Size apple fruitlets with a stereo camera, and predict fruit set for thinning decisions.
+"""Size apple fruitlets with a phone or a stereo camera, and predict fruit set for thinning.
 
-The public API has four entry points:
+The public API has five entry points:
 
 - `size` measures the fruitlets in one stereo pair.
 - `Scan` follows a cluster's fruitlets through several views and visits.
+- `scan_video` measures each tagged cluster in a video.
 - `read_calipers` reads a caliper table, from which a forecast can be computed.
 - `open` opens a data folder, read-only, for its measurements and forecasts.
 
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
         SizeResult,
         open,
         read_calipers,
+        scan_video,
         size,
     )
 
@@ -47,6 +49,7 @@ __all__ = [
     "SizeResult",
     "open",
     "read_calipers",
+    "scan_video",
     "size",
 ]
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import math
 import os
+import warnings
 from base64 import b64encode
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -53,6 +54,7 @@ from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.dataset.forecast import Progress
+    from fieldcam.dataset.video_scans import VideoScan
     from fieldcam.report.summary import ForecastSummary
     from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.store.store import StoreReader
@@ -279,7 +281,8 @@ class Scan:
     """The views of one cluster on one visit, and their fruitlet list. It stores nothing.
 
     Args:
-        calibration: The camera's calibration file, as for `size`.
+        calibration: The camera's calibration file, as for `size`. A phone's scan, which comes from
+            `scan_video`, has None.
         day: The date of the visit.
         previous: The cluster's scan on the visit before, with the views that it has now.
         tag: The cluster's tag ID. By default it is that of `previous`, or else the first one read.
@@ -303,13 +306,13 @@ class Scan:
 
     def __init__(
         self,
-        calibration: StrPath,
+        calibration: StrPath | None,
         day: Day,
         previous: Scan | None = None,
         *,
         tag: int | None = None,
     ) -> None:
-        self.calibration = _check_path("calibration", calibration)
+        self.calibration = None if calibration is None else _check_path("calibration", calibration)
         self.day = _check_day("day", day)
         self.tag = _check_count("tag", tag, HIGHEST_TAG_ID)
         self._earlier: tuple[ScanInput, ...] = ()
@@ -329,6 +332,7 @@ class Scan:
             self._earlier = previous.visits
             self.tag = previous.tag if self.tag is None else self.tag
         self._views: tuple[View, ...] = ()
+        self._filmed: VideoScan | None = None
         self._listed = self._compute_list()
 
     def add(
@@ -416,9 +420,75 @@ class Scan:
         return records
 
     @property
+    def problems(self) -> tuple[Reason, ...]:
+        """Why a scan from `scan_video` should be filmed again, each with a `code` and a `text`."""
+        from fieldcam.dataset.phone_import import explain_scan
+
+        if self._filmed is None:
+            return ()
+        reason = explain_scan(self._listed, self._filmed.flaw)
+        return () if reason is None else (reason,)
+
+    def to_dict(self) -> Record:
+        """Return the cluster's entry in the document that `fieldcam scan --json` prints."""
+        from fieldcam.io.output import round_optional
+
+        fruitlets = [
+            {
+                "number": each.number,
+                "state": each.presence.value,
+                "diameter_mm": round_optional(each.diameter_mm, 3),
+                "sd_mm": round_optional(each.sd_mm, 3),
+            }
+            for each in self._listed.fruitlets
+        ]
+        return {
+            "tag": self.tag,
+            "views": len(self._listed.used),
+            "problems": [{"code": each.code.value, "text": each.text} for each in self.problems],
+            "fruitlets": fruitlets,
+        }
+
+    def overlay(self, footnote: str = "") -> ImageU8 | None:
+        """Draw the sizes on the best view of a scan from `scan_video`, as (H, W, 3) uint8 RGB.
+
+        Returns None for any other scan, and for one without a view.
+        """
+        from fieldcam.io.images import decode_stored
+        from fieldcam.report.overlay import draw_overlay
+
+        if self._filmed is None or self._filmed.photo is None:
+            return None
+        view, png = self._filmed.photo
+        rows = {ref: row for row in self._listed.fruitlets for ref in row.refs}
+        shown = []
+        for each in view.fruitlets:
+            if (row := rows.get(DetectionRef(view.id, each.id))) is not None:
+                flags = () if row.diameter_mm else each.flags
+                shown.append(
+                    replace(
+                        each,
+                        id=row.number,
+                        in_target=True,
+                        diameter_mm=row.diameter_mm,
+                        sd_mm=row.sd_mm,
+                        flags=flags,
+                    )
+                )
+            else:
+                shown.append(replace(each, in_target=False))
+        result = replace(view.result, fruitlets=tuple(shown))
+        return draw_overlay(decode_stored(png, "view.png"), result, footnote)
+
+    @property
     def visits(self) -> tuple[ScanInput, ...]:
         """The internal records of this and the earlier visits. Their fields may change."""
         return (*self._earlier, ScanInput(self.day, self._views)) if self._views else self._earlier
+
+    def _take_video(self, filmed: VideoScan) -> None:
+        self._filmed = filmed
+        self._views = filmed.views
+        self._listed = self._compute_list().conclude()
 
     def _compute_list(self) -> FruitletList:
         from fieldcam.tracking.scans import list_fruitlets
@@ -438,6 +508,65 @@ class Scan:
         texts = ([f"{v:.2f}" if isinstance(v, float) else v or "" for v in row] for row in rows)
         lines = "".join(f"<tr>{''.join(f'<td>{text}</td>' for text in row)}</tr>" for row in texts)
         return f"<table><caption>{escape(repr(self))}</caption>{lines}</table>"
+
+
+def scan_video(
+    video: StrPath,
+    *,
+    phone: bool = False,
+    calibration: StrPath | None = None,
+    tag_size_mm: float = TAG_SIZE_MM,
+    day: Day | None = None,
+    previous: Iterable[Scan] = (),
+    data: StrPath | None = None,
+) -> list[Scan]:
+    """Measure each tagged cluster that a video circles. It stores nothing.
+
+    Args:
+        video: A phone's video, or a side-by-side one from a stereo camera.
+        phone: Whether it is a phone's. That mode is experimental.
+        calibration: The stereo camera's calibration file. Give either this or `phone`.
+        tag_size_mm: The side of the tag's black square. It is a phone's only scale, so measure it.
+        day: The date of the visit. By default, it is the one that the video states, or else today.
+        previous: The scans of the visit before, from which the new ones get their growth rates.
+        data: As for `size`.
+
+    Returns:
+        The scans by ascending tag. A cluster that could not be measured has `problems`.
+
+    Raises:
+        InputError: If an argument is invalid, or the video is unusable or shows no tagged cluster.
+
+    Warns:
+        UserWarning: If the file is damaged, or a tag in a stereo video has no pass.
+    """
+    from fieldcam.dataset.video_scans import scan_clusters
+    from fieldcam.dataset.videos import check_video
+    from fieldcam.store.folder import find_data_path
+
+    if phone not in (True, False) or phone == (calibration is not None):
+        raise InputError(
+            "The video needs either --phone or --calibration (in Python, phone or calibration).",
+            "A stereo camera needs its calibration, and a phone needs none.",
+        )
+    earlier = {}
+    for each in previous:
+        if not isinstance(each, Scan):
+            raise InputError(f"previous must hold scans, not {type(each).__name__}.")
+        earlier[each.tag] = each
+    camera = None if calibration is None else _check_path("calibration", calibration)
+    size_mm = _check_positive("tag_size_mm", tag_size_mm)
+    given = None if day is None else _check_day("day", day)
+    checked = check_video(
+        _check_path("video", video), camera, given, Path(), phone, undated=date.today()
+    )
+    networks = find_models(find_data_path(None if data is None else _check_path("data", data)))
+    scans = []
+    for filmed in scan_clusters(checked, _load_pipeline(networks), size_mm, warnings.warn):
+        scan = Scan(camera, checked.day, earlier.get(filmed.tag_id), tag=filmed.tag_id)
+        scan._take_video(filmed)  # noqa: SLF001 (both are this module's)
+        scans.append(scan)
+    return scans
 
 
 @dataclass(frozen=True, slots=True)
