@@ -13,6 +13,11 @@ from fieldcam.cli.console import emit
 COMMANDS = {
     "Everyone": {
         "growth": ("growth:growth", "Predict fruit set and recommend whether to thin again."),
+        "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
+        "import": (
+            "imports:import_captures",
+            "Store and analyze the videos of a walk, or a folder of captures.",
+        ),
         "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
         "sync": ("sync:sync", "Push captures to a remote, or pull from one."),
         "backup": (
@@ -46,10 +51,6 @@ COMMANDS = {
     },
     "Data": {
         "block": ("blocks:app", "List, rename, merge and split blocks."),
-        "import": (
-            "imports:import_captures",
-            "Store and analyze the videos of a walk, or a folder of captures.",
-        ),
         "office": ("office:app", "Collect the data that several laptops sync."),
     },
     "Setup": {
@@ -80,7 +81,7 @@ COMMON_HEADINGS = ("Everyone", "With a camera")
 """The headings that `--help` shows. `--help-all` shows the others too."""
 DATA_HELP = "The data folder (default: FIELDCAM_DATA, or the user's data folder)."
 DESCRIPTION = """\
-Measure apple fruitlets with calipers or a stereo camera, and predict fruit set.
+Measure apple fruitlets with calipers, a phone or a stereo camera, and predict fruit set.
 
 Run `fieldcam` without a command to open the app.
 

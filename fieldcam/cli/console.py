@@ -79,8 +79,13 @@ def is_interactive() -> bool:
 
 def confirm(question: str) -> bool:
     """Ask for confirmation of an irreversible action, which requires typing "yes"."""
-    narrate(f"{question} Type yes:")
-    return sys.stdin.readline().strip().lower() == "yes"
+    return ask(f"{question} Type yes:").lower() == "yes"
+
+
+def ask(question: str) -> str:
+    """Ask on stderr, and return the line that is typed."""
+    narrate(question)
+    return sys.stdin.readline().strip()
 
 
 def _sanitize_lines(text: str) -> str:

@@ -184,7 +184,9 @@ def _write_folder(out: Path, block: str | None, data: Path | None, files_of: Fil
         if len(skipped) == len(captures):
             raise InputError(f"No photo could be exported: {skipped[0]}")
         if not written:
-            raise InputError("None of the accepted photos has depth data.")
+            raise InputError(
+                "None of the accepted photos has depth data.", "That needs a stereo camera."
+            )
     for each in skipped:
         narrate(f"Skipped {each}")
     narrate(f"Wrote {format_count(written, 'file')} to {out}.")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from datetime import date
 from itertools import groupby
 from pathlib import Path
@@ -13,18 +14,20 @@ from typing import TYPE_CHECKING, Annotated
 from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, Switch, create_group
-from fieldcam._util.text import format_count
+from fieldcam._util.text import format_count, parse_decimal
 from fieldcam.cli.common import load_verified_models
-from fieldcam.cli.console import emit, emit_json, narrate, open_progress
+from fieldcam.cli.console import ask, emit, emit_json, is_interactive, narrate, open_progress
 from fieldcam.cli.options import DataFolder, Day, Name, TagSize
 from fieldcam.errors import InputError
-from fieldcam.types import Presence, ReasonCode, ScanState, Status
+from fieldcam.types import Presence, ReasonCode, ScanState, Setting, Status
+from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity
+from fieldcam.types.videos import PHONE_NOTICE, TAG_SIZE_REASON
 
 if TYPE_CHECKING:
     from fieldcam.dataset.import_plans import ImportPlan
     from fieldcam.dataset.importer import ImportedScan, ImportOptions, ImportOutcome
-    from fieldcam.dataset.videos import Video
+    from fieldcam.dataset.videos import Refusal, Video
     from fieldcam.dataset.withdrawal import Withdrawal
     from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
 
@@ -56,6 +59,7 @@ def import_captures(
     /,
     *more: Path,
     block: Name | None = None,
+    phone: Switch = False,
     calibration: Path | None = None,
     day: Annotated[Day | None, Parameter(name="--date")] = None,
     replace: Switch = False,
@@ -69,11 +73,13 @@ def import_captures(
     """Store and analyze the videos of a walk, or a folder of captures.
 
     Args:
-        source: A side-by-side video, a folder of videos, or a folder of captures.
+        source: A video, a folder of videos, or a folder of captures.
         more: More videos or folders of videos.
         block: The block to import into: one variety in one orchard in one season. Only --withdraw
             needs none.
-        calibration: The calibration of the videos' camera (default: the data folder's).
+        phone: The videos are from a phone, and not side by side. A block's first such import needs
+            the measured size of its tags. This mode is experimental.
+        calibration: The calibration of the stereo camera (default: the data folder's).
         day: The day on which the videos were recorded (default: the date stored in each).
         replace: Withdraw the earlier import of these files, and import them as the options say now.
         withdraw: Only take back the earlier import of these files. Its photos stay on disk.
@@ -82,12 +88,20 @@ def import_captures(
         accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
     """
     from fieldcam.dataset.importer import ImportOptions
-    from fieldcam.dataset.videos import check_video, sort_videos
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.dataset.videos import (
+        check_phone_videos,
+        check_video,
+        find_phone_videos,
+        sort_videos,
+    )
+    from fieldcam.session.blocks import needs_tag_size
+    from fieldcam.store.folder import remember_camera, resolve_data_path
 
     if replace and withdraw:
         raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
-    found = _find_sources([source, *more])
+    if phone and calibration:
+        raise InputError("--phone and --calibration exclude each other.", "A phone needs none.")
+    found = find_phone_videos([source, *more]) if phone else _find_sources([source, *more])
     path = resolve_data_path(data)
     if withdraw:
         _withdraw(found, block, force, as_json, path)
@@ -95,9 +109,18 @@ def import_captures(
     if block is None:
         raise InputError("The import needs a block.", "Name it, as in --block North.")
     options = ImportOptions(accept_confirm, tag_size_mm, replace, force)
-    if isinstance(found, list):
+    folder = source if source.is_dir() else source.parent
+    if isinstance(found, list) and phone:
+        videos, unusable = check_phone_videos(found, day, path)
+        for each in unusable:
+            narrate(f"Skipped a video. {each}")
+        if tag_size_mm is None and is_interactive() and needs_tag_size(path, block):
+            options = ImportOptions(accept_confirm, _ask_for_tag_size_mm(), replace, force)
+        _import(videos, folder, block, options, as_json, path, unusable)
+        remember_camera(path, has_camera=False)
+    elif isinstance(found, list):
         videos = sort_videos(check_video(each, calibration, day, path) for each in found)
-        _import(videos, source if source.is_dir() else source.parent, block, options, as_json, path)
+        _import(videos, folder, block, options, as_json, path)
     elif calibration or day:
         raise InputError(
             "--calibration and --date are only for a video.",
@@ -105,6 +128,17 @@ def import_captures(
         )
     else:
         _import(found, source, block, options, as_json, path)
+
+
+def _ask_for_tag_size_mm() -> float:
+    narrate(f"Measure the side of a tag's black square with calipers. {TAG_SIZE_REASON}")
+    plausible = SETTING_RANGES[Setting.TAG_SIZE_MM]
+    while answer := ask("Its length in mm:"):
+        with suppress(InputError):
+            if not (warning := plausible.format_warning(size_mm := parse_decimal(answer))):
+                return size_mm
+            narrate(warning)
+    raise InputError("Nothing was imported.", "Measure a tag, and run this again.")
 
 
 def _find_sources(sources: Sequence[Path]) -> CaptureFolder | list[Path]:
@@ -170,10 +204,16 @@ def _import(
     options: ImportOptions,
     as_json: bool,
     data: Path,
+    unusable: Sequence[str] = (),
 ) -> None:
-    """Plan an import, carry it out and print its summary, with paths relative to `folder`."""
+    """Plan an import, carry it out and print its summary, with paths relative to `folder`.
+
+    `unusable` says what is wrong with the videos that were left out.
+    """
     from fieldcam.dataset.import_plans import ImportPlan, open_scratch
+    from fieldcam.dataset.phone_import import list_refusals
     from fieldcam.dataset.withdrawal import withdraw
+    from fieldcam.io.capture_folders import FolderProblem
     from fieldcam.session.walk import start_analysis
     from fieldcam.store.tables import open_with_tables
     from fieldcam.types import DataKind
@@ -193,29 +233,41 @@ def _import(
         if options.replaces and not withdrawals:
             narrate("There is no earlier import to replace.")
         outcomes, scans = _split_results(_run_plan(plan, is_video=isinstance(found, list)))
+        is_phone = isinstance(found, list) and found[0].is_phone
+        refusals = list_refusals(plan, scans) if is_phone else []
+    plan.problems += [FolderProblem(folder, text) for text in unusable]
     problems = _collect_problems(plan.problems, outcomes)
-    again = _list_unusable(scans, outcomes)
+    again = [] if is_phone else _list_unusable(scans, outcomes)
+    notice = f"{PHONE_NOTICE} {models.notice}" if is_phone else models.notice
     questions = [] if options.accepts_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
     counts = _count_outcomes(plan.problems, outcomes, scans)
     if as_json:
-        narrate(models.notice)
+        narrate(notice)
         listed = {
             "clusters": list(map(_describe_scan, scans)),
             "withdrawn": list(map(_describe_withdrawal, withdrawals)),
             "to_confirm": _to_entries(questions),
             "unsized": _to_entries(_list_unsized(scans)),
             "to_retake": _to_entries(again),
+            "to_film_again": list(map(_describe_refusal, refusals)),
             "problems": _to_entries(problems),
         }
         emit_json({"block": block, **counts, **listed})
     else:
-        lines = [*_format_counts(block, counts), *_format_scans(scans)]
+        lines = [
+            *_format_counts(block, counts, "view" if is_phone else "pair"),
+            *_format_scans(scans),
+        ]
         lines += _format_section("Need a decision", folder, questions)
         if questions:
             lines += ["", DECIDE_HINT]
         lines += _format_section("Need a retake", folder, again)
         lines += _format_section("Problems", folder, problems)
-        emit("\n".join([*lines, "", models.notice]))
+        if refusals:
+            lines += ["", "Film again:", *(f"  {each.label}" for each in refusals)]
+        emit("\n".join([*lines, "", notice]))
+    if not outcomes and refusals:
+        raise InputError("No cluster could be measured.", "Film them again as the list says.")
     if counts["skipped"] == counts["pairs"]:
         raise InputError(f"None of the pairs in {folder} could be imported.")
 
@@ -228,8 +280,10 @@ def _fill_plan(plan: ImportPlan, found: CaptureFolder | list[Video]) -> None:
 
     if isinstance(found, list):
         total_s = int(sum(each.info.duration_s or 0 for each in found))
-        for video in found:
-            narrate(f"Reading {video.path.name} for the visit of {video.day}.")
+        for day, group in groupby(found, key=lambda each: each.day):
+            first, *others = (each.path.name for each in group)
+            more = f" and {format_count(len(others), 'other video')}" if others else ""
+            narrate(f"Reading {first}{more} for the visit of {day}.")
         with open_progress("second") as update:
             # A video that was not closed properly does not state its duration.
             plan.add_videos(found, lambda time_s: update(int(time_s), max(total_s, int(time_s), 1)))
@@ -361,10 +415,10 @@ def _count_outcomes(
     }
 
 
-def _format_counts(block: str, counts: dict[str, int]) -> Iterator[str]:
+def _format_counts(block: str, counts: dict[str, int], noun: str) -> Iterator[str]:
     """Yield summary lines with the numbers of pairs stored and analyzed, and of scans."""
     yield (
-        f"Block {block}: {format_count(counts['pairs'], 'pair')}; {counts['added']}"
+        f"Block {block}: {format_count(counts['pairs'], noun)}; {counts['added']}"
         f" added, {counts['known']} already stored, {counts['skipped']} skipped."
     )
     yield (
@@ -375,7 +429,7 @@ def _format_counts(block: str, counts: dict[str, int]) -> Iterator[str]:
     if counts["unread"]:
         yield (
             "Stored but not analyzed after two attempts:"
-            f" {format_count(counts['unread'], 'pair')}. Import again when the"
+            f" {format_count(counts['unread'], noun)}. Import again when the"
             " machine is less busy."
         )
     if counts["repaired"]:
@@ -445,6 +499,16 @@ def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
                 parts.append(STATE_LABELS[scan.state])
             yield f"  Tag {scan.file.tag_id}: {', '.join(parts)}"
             yield from (f"    {note}" for note in _list_notes(scan))
+
+
+def _describe_refusal(refusal: Refusal) -> dict[str, object]:
+    reason = refusal.reason
+    return {
+        "date": refusal.day.isoformat(),
+        "tag": refusal.tag_id,
+        "code": reason.code.value,
+        "text": reason.text,
+    }
 
 
 def _describe_withdrawal(withdrawal: Withdrawal) -> dict[str, object]:

@@ -1,0 +1,103 @@
+"""`fieldcam scan`: the sizes in one video, without storing anything."""
+
+import warnings
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Annotated
+
+import numpy as np
+from cyclopts import Parameter
+
+import fieldcam
+from fieldcam._util.command_line import Json, Switch
+from fieldcam._util.text import format_count
+from fieldcam.cli.common import load_verified_models
+from fieldcam.cli.console import emit_either, narrate
+from fieldcam.cli.options import DataFolder, parse_plausible
+from fieldcam.types import TAG_SIZE_MM, Setting
+from fieldcam.types.plausibility import SETTING_RANGES
+from fieldcam.types.videos import PHONE_NOTICE
+
+ASSUMED_SIZE = (
+    f"Assumed that the tag's black square is {TAG_SIZE_MM} mm wide. All sizes follow from that, so"
+    " measure it with calipers and add --tag-size-mm."
+)
+MAX_OVERLAYS = 12
+
+
+def scan(
+    video: Path,
+    /,
+    *,
+    phone: Switch = False,
+    calibration: Path | None = None,
+    tag_size_mm: Annotated[
+        float | None, parse_plausible(SETTING_RANGES[Setting.TAG_SIZE_MM], "MM")
+    ] = None,
+    as_json: Json = False,
+    overlay: Annotated[Path | None, Parameter(metavar="PNG")] = None,
+    data: DataFolder = None,
+) -> None:
+    """Measure each tagged cluster in a video, and store nothing.
+
+    Args:
+        video: A video that circles each cluster once.
+        phone: The video is from a phone. This mode is experimental.
+        calibration: The calibration of the stereo camera that made the video.
+        tag_size_mm: The measured side of the tag's black square (default: 27.95).
+        overlay: Draw the sizes on each cluster's best view, one below the other.
+    """
+    from fieldcam.io.images import check_png_target
+
+    if overlay is not None:
+        check_png_target(overlay)
+    notices = [load_verified_models(data).notice]
+    if phone:
+        notices.insert(0, PHONE_NOTICE)
+    if phone and tag_size_mm is None:
+        notices.insert(0, ASSUMED_SIZE)
+    narrate(f"Reading {video.name}. This takes a little longer than playing it.")
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", UserWarning)
+        scans = fieldcam.scan_video(
+            video,
+            phone=phone,
+            calibration=calibration,
+            tag_size_mm=tag_size_mm or TAG_SIZE_MM,
+            data=data,
+        )
+    for each in caught:
+        narrate(f"Warning: {each.message}")
+    if as_json:
+        narrate("\n".join(notices))
+    lines = [line for each in scans for line in _format_scan(each)]
+    emit_either(as_json, {"clusters": [each.to_dict() for each in scans]}, [*lines, *notices])
+    if overlay is not None:
+        _write_overlay(overlay, scans, PHONE_NOTICE if phone else notices[-1])
+
+
+def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
+    document = found.to_dict()
+    yield f"Tag {document['tag']}, {format_count(document['views'], 'view')}:"
+    for each in document["fruitlets"]:
+        if each["diameter_mm"] is None:
+            yield f"  {each['number']}  no size"
+        else:
+            yield f"  {each['number']}  {each['diameter_mm']:5.2f} ± {each['sd_mm']:.2f} mm"
+    if found.ambiguity is not None:
+        yield "  Other fruit is near the tag too. Check the cluster with --overlay."
+    yield from (f"  {each.text}" for each in found.problems)
+    yield ""
+
+
+def _write_overlay(path: Path, scans: Sequence["fieldcam.Scan"], footnote: str) -> None:
+    from fieldcam.io.images import write_png
+
+    drawn = (each.overlay(footnote) for each in scans[:MAX_OVERLAYS])
+    pictures = [each for each in drawn if each is not None]
+    if not pictures:
+        narrate(f"There is no view to draw, so {path.name} was not written.")
+        return
+    write_png(path, np.vstack(pictures))
+    if len(scans) > MAX_OVERLAYS:
+        narrate(f"{path.name} shows only the first {MAX_OVERLAYS} clusters.")
