@@ -38,6 +38,7 @@ from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.walk_screen import STRIP_GROUP, WalkScreen
+from fieldcam.tui.start_options import Task
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
 from fieldcam.vision.model_registry import find_models
@@ -109,7 +110,8 @@ class DemoApp(FieldcamApp):
         """Say nothing, because a demo depends neither on sound nor on staying awake."""
 
     def _begin_walk(self) -> None:
-        self.opens_on_advice, self._is_changing = self._is_over, False
+        self.opening_task = Task.ADVICE if self._is_over else Task.CAMERA
+        self._is_changing = False
         super()._begin_walk()
 
     def on_mount(self) -> None:

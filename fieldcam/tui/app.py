@@ -21,6 +21,7 @@ from fieldcam.session import messages
 from fieldcam.session.interface import Walk
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.state import WalkState
+from fieldcam.store.folder import remember_camera
 from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog
@@ -45,10 +46,10 @@ from fieldcam.tui.screens.growth_screen import GrowthScreen
 from fieldcam.tui.screens.help_screen import HelpScreen
 from fieldcam.tui.screens.route_screen import RouteScreen
 from fieldcam.tui.screens.setup_screen import SetUpScreen
-from fieldcam.tui.screens.start_screen import StartScreen, Task
+from fieldcam.tui.screens.start_screen import StartScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Silence, Sound, Tune
-from fieldcam.tui.start_options import StartOptions, StartWalk
+from fieldcam.tui.start_options import Chosen, StartOptions, StartWalk, Task
 from fieldcam.tui.text.notices import Notice, to_notice
 from fieldcam.tui.text.setup import Subject
 from fieldcam.tui.widgets.basic import PlainScrollBar
@@ -61,6 +62,7 @@ WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_ana
 CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute", "start")
 BLOCK_ACTIONS = ("end", "set_up", "command_palette")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
+LOOKING_TASKS = (Task.ADVICE, Task.CHECK)
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
@@ -70,8 +72,8 @@ ScrollBar.renderer = PlainScrollBar
 class FieldcamApp(BaseApp[None]):
     """The app, for the camera, for calipers and for spreadsheets."""
 
-    opens_on_advice = False
-    """Whether the Growth screen opens as soon as a walk has started."""
+    opening_task = Task.CAMERA
+    """What the walk was started for. To see the advice or check clusters, their screen opens."""
     BINDINGS: ClassVar[list[BindingType]] = [
         *make_configurable(
             Binding("o", "route", "Route", tooltip="Route: go to any cluster"),
@@ -176,7 +178,7 @@ class FieldcamApp(BaseApp[None]):
         self._close_screens()
         self.push_screen(StartScreen(self._start_options.data, self._start_options.today))
 
-    def on_start_screen_chosen(self, event: StartScreen.Chosen) -> None:
+    def on_chosen(self, event: Chosen) -> None:
         """Leave the Start screen for the task that was chosen."""
         assert self._setup is not None
         if event.task is Task.DEMO:
@@ -190,11 +192,13 @@ class FieldcamApp(BaseApp[None]):
                 self._setup.resume_operator()
             if event.block is not None:
                 self._setup.choose_block(event.block)
+            if event.day is not None:
+                self._setup.open_visit(event.day)
         except FieldcamError as error:
             self._announce(Notice(str(error), bad=True))
             return
         self._use_camera(event.task is Task.CAMERA)
-        self.opens_on_advice = event.task is Task.ADVICE
+        self.opening_task = event.task
         self.navigation_guard.reset()
         self._close_screens()
         if event.task is Task.SET_UP:
@@ -205,7 +209,7 @@ class FieldcamApp(BaseApp[None]):
     def _use_camera(self, has_camera: bool) -> None:
         """Work with or without the camera, also after the next start."""
         assert self._start_options is not None
-        self._start_options.remember_camera(has_camera)
+        remember_camera(self._start_options.data, has_camera)
         if has_camera != self.has_camera:
             self.has_camera = has_camera
             self.equip(has_camera)
@@ -265,6 +269,8 @@ class FieldcamApp(BaseApp[None]):
         """Return whether an action exists with the present equipment."""
         if action == "start" and self._start_options is None:
             return False
+        if action == "cluster" and self.state is not None and self.state.season.captures:
+            return True
         return self.has_camera or action not in CAMERA_ACTIONS
 
     def intercept_key(self, key: str) -> bool:
@@ -308,10 +314,10 @@ class FieldcamApp(BaseApp[None]):
             self.push_screen(ClusterScreen(self.walk, self.state, tag_id))
 
     def action_leave_page(self) -> None:
-        """Close the Growth or Calipers screen. Without a camera, that can end the walk."""
+        """Close the Growth, Route or Calipers screen. Without a camera, that can end the walk."""
         if self.has_camera:
             self.pop_screen()
-        elif self.screen is self.base_page or self.opens_on_advice:
+        elif self.screen is self.base_page or self.opening_task in LOOKING_TASKS:
             self.action_start()
         else:
             self.back_to_walk()
@@ -437,11 +443,13 @@ class FieldcamApp(BaseApp[None]):
             self.walk = self._start_options.start_calipers(self._post_walk_message)
             self.base_page = CaliperScreen(self.walk, has_camera=False)
         self.push_screen(self.base_page)
-        if self.opens_on_advice:
+        if self.opening_task is Task.ADVICE:
             self.action_growth()
+        elif self.opening_task is Task.CHECK:
+            self.action_route()
         if self._setup is not None:
             self._walk_key = self._setup.walk_key
-            if self._setup.operator is None and not self.opens_on_advice:
+            if self._setup.operator is None and self.opening_task not in LOOKING_TASKS:
                 SetupDialogs(
                     self, self._setup, self._setup.get_state(), self._apply_change
                 ).ask_operator()

@@ -20,6 +20,7 @@ from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.folder import remember_camera
 from fieldcam.store.recovery import check_images, recover, run_startup_check
 from fieldcam.store.store import Store
 from fieldcam.store.tables import open_with_tables
@@ -84,7 +85,7 @@ def _run_on_folder(path: Path, models: Models | None, problems: Sequence[str]) -
         start_calipers = partial(_start_walk, WalkConfig(_open_no_camera, analysis), store, setup)
         start_options = StartOptions(path, start_calipers, has_camera)
         if has_camera:
-            start_options.remember_camera(True)
+            remember_camera(path, has_camera=True)
             setup.resume()
         return run_app(start_camera, lines, models=models, setup=setup, start_options=start_options)
 

@@ -1,23 +1,44 @@
 """The data folder behind the Start screen, and whether its user works with a camera."""
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
+from enum import Enum, auto
 from pathlib import Path
 
+from textual.message import Message
+
 from fieldcam._util import system
-from fieldcam._util.atomic import write_durably
 from fieldcam.camera.discovery import check_camera_present
-from fieldcam.errors import DeviceError, StorageError, UnsupportedSystemError
+from fieldcam.errors import DeviceError, UnsupportedSystemError
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import Listener
-from fieldcam.store.folder import LOG_NAME, find_database
+from fieldcam.store.folder import LOG_NAME, NO_CAMERA_NAME, find_database
 
-NO_CAMERA_NAME = "no-camera"
-"""The file whose presence in a data folder means that its user last worked without a camera."""
 StartWalk = Callable[[Listener], Walk]
 """Starts a walk that sends its messages to the listener."""
+
+
+class Task(Enum):
+    """What the Start screen is left for. The first four are for a block, without the camera."""
+
+    MEASURE = auto()
+    ADVICE = auto()
+    SET_UP = auto()
+    CHECK = auto()
+    CAMERA = auto()
+    DEMO = auto()
+
+
+@dataclass
+class Chosen(Message):
+    """The user chose a task that is done on other screens."""
+
+    task: Task
+    block: str | None = None
+    """The name of a stored block, if the task is about one."""
+    day: date | None = None
+    """The visit to open, if it is not today's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,15 +50,6 @@ class StartOptions:
     opens_with_camera: bool = False
     """Whether the app skips the Start screen, and resumes the camera's walk."""
     today: Callable[[], date] = date.today
-
-    def remember_camera(self, has_camera: bool) -> None:
-        """Record for the next start whether the user works with a camera."""
-        marker = self.data / NO_CAMERA_NAME
-        with suppress(OSError, StorageError):  # On a full disk, the advice must still open.
-            if has_camera:
-                marker.unlink(missing_ok=True)
-            elif not marker.exists():
-                write_durably(marker, b"")
 
 
 def expects_camera(data: Path) -> bool:

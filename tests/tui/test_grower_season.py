@@ -4,82 +4,36 @@ import asyncio
 import os
 import re
 import shlex
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from datetime import date, timedelta
 from pathlib import Path
-from typing import Any, NoReturn
 
 import numpy as np
 import pytest
 from msgspec.structs import replace as replace_fields
 from openpyxl import load_workbook
+from support.growers import Grower, open_app, use
 from support.screens import SMALL, settled, text_of
-from textual.events import Paste
-from textual.pilot import Pilot
-from textual.widgets import Input
 
 from fieldcam._util import system
 from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
-from fieldcam.errors import CameraUnpluggedError, InputError
+from fieldcam.errors import InputError
 from fieldcam.session.errors import SetupConfirmationError
-from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
+from fieldcam.store.folder import NO_CAMERA_NAME
 from fieldcam.store.store import open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.tui.screens.walk_screen import WalkScreen
-from fieldcam.tui.start_options import NO_CAMERA_NAME, StartOptions
 from fieldcam.tui.text.start import format_due
 from fieldcam.types import DataKind
-from fieldcam.types.state import WorkerConfig
 
 pytestmark = pytest.mark.integration
 FIRST, SECOND = date(2026, 5, 18), date(2026, 5, 22)
 OPENED: list[Path] = []
 """The pages that a browser would have shown."""
-
-
-class Grower:
-    """Someone at the keyboard, who waits for what they expect to see."""
-
-    def __init__(self, pilot: Pilot[Any]) -> None:
-        self._pilot = pilot
-
-    async def see(self, text: str) -> str:
-        async with asyncio.timeout(120):
-            while text not in (shown := text_of(self._pilot.app)):
-                await asyncio.sleep(0.02)
-        await self._pilot.pause()
-        # Only the Start screen offers the camera.
-        words = re.sub("c Camera|Walk with a stereo camera", "", shown).lower()
-        assert "camera" not in words and "photo" not in words
-        return shown
-
-    def drop(self, path: Path) -> None:
-        self._pilot.app.post_message(Paste(path.as_uri()))
-
-    async def press(self, on_seeing: str, *keys: str) -> None:
-        await self.see(on_seeing)
-        await self._pilot.press(*keys)
-
-    async def fill_in(self, on_seeing: str, *texts: str) -> None:
-        await self.see(on_seeing)
-        for text in texts:
-            self._pilot.app.screen.query_one("Input:focus", Input).value = text
-            await self._pilot.press("enter")
-
-
-def use(data: Path, today: date, script: Callable[[Grower], Awaitable[object]]) -> None:
-    async def run(app: FieldcamApp) -> None:
-        async with app.run_test(size=SMALL) as pilot:
-            await script(Grower(pilot))
-
-    with open_app(data, today) as app:
-        asyncio.run(run(app))
 
 
 @pytest.fixture
@@ -88,28 +42,6 @@ def data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr("fieldcam._util.system.open_in_browser", OPENED.append)
     with open_store(tmp_path / "Zoë's data", DataKind.FIELD) as store:
         return store.folder.path
-
-
-def fail_to_open() -> NoReturn:
-    raise CameraUnpluggedError("No camera.")
-
-
-@contextmanager
-def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
-    with open_store(data, DataKind.FIELD) as store:
-        setup = WalkSetup(store, lambda: today)
-
-        def begin(listener: Listener) -> LiveWalk:
-            assert setup.visit is not None
-            config = WalkConfig(fail_to_open, WorkerConfig(None))
-            return config.start_walk(store, setup.visit, listener, setup)
-
-        app = FieldcamApp(
-            begin, setup=setup, start_options=StartOptions(data, begin, today=lambda: today)
-        )
-        yield app
-        if app.walk is not None:
-            app.walk.close()
 
 
 def measure(path: Path, visit: int, heading: date | None) -> None:

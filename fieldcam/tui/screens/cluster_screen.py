@@ -316,7 +316,7 @@ def _list_notes(history: ClusterHistory) -> dict[int, str]:
     for each in history.fruitlets.fruitlets:
         parts = list(each.marks)
         checked = history.calipers.get(each.number)
-        if each.source is SizeSource.CAMERA and checked and checked.diameter_mm:
+        if each.source and each.source.is_camera and checked and checked.diameter_mm:
             parts.append(f"caliper {checked.diameter_mm:.2f}")
         if each.source is SizeSource.CALIPERS and each.camera_mm:
             parts.append(f"camera {each.camera_mm:.2f}")

@@ -87,7 +87,7 @@ class RouteScreen(Page):
     about = "Select a cluster with the arrow keys. Enter goes there, and V shows its photos."
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape,o", "app.pop_screen", "Back", tooltip="Back to the walk"),
+        Binding("escape,o", "app.leave_page", "Back", tooltip="Back to the walk"),
         Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
         Binding("v", "photos", "Photos", tooltip="The cluster's photos and questions"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),

@@ -1,11 +1,10 @@
-"""The Start screen, which says what is due, and leads to the camera, calipers or a spreadsheet."""
+"""The Start screen, which says what is due, and leads to each way of measuring."""
 
 import asyncio
 import shutil
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
 from datetime import date
-from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 from typing import ClassVar
@@ -14,7 +13,6 @@ from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.message import Message
 from textual.widgets import OptionList
 
 from fieldcam._util import system
@@ -24,10 +22,13 @@ from fieldcam.dataset.spreadsheets import Spreadsheet, load_spreadsheets, save_s
 from fieldcam.errors import InputError
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.base_app import Dropped
+from fieldcam.tui.dialogs import phone
 from fieldcam.tui.dialogs import spreadsheets as dialogs
 from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
 from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.screens.import_screen import ImportScreen
 from fieldcam.tui.screens.spreadsheet_screen import SpreadsheetScreen
+from fieldcam.tui.start_options import Chosen, Task
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.start import format_due
 from fieldcam.tui.text.walk import Band
@@ -35,21 +36,11 @@ from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
 
 MAX_SPREADSHEETS = 20
 HINT = "Choose with the arrow keys and press Enter."
-WELCOME = "To begin, write a blank spreadsheet, fill it in on two visits, and open it here."
+WELCOME = "Film your clusters on two visits, or fill in a blank spreadsheet. Then open it here."
 LINUX_ONLY = (
     "Taking photos needs a Linux laptop. This computer can still measure saved photos, collect"
     " the laptops' data, and forecast from caliper sizes."
 )
-
-
-class Task(Enum):
-    """What the Start screen is left for. The first three are for a block, with calipers."""
-
-    MEASURE = auto()
-    ADVICE = auto()
-    SET_UP = auto()
-    CAMERA = auto()
-    DEMO = auto()
 
 
 class StartScreen(FullScreen):
@@ -60,19 +51,12 @@ class StartScreen(FullScreen):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("o", "open", "Open", tooltip="Open a spreadsheet"),
         Binding("b", "blank", "Blank", tooltip="Write a blank spreadsheet"),
+        Binding("v", "videos", "Videos", tooltip="Measure a phone's videos"),
         Binding("n", "new_block", "New block", tooltip="Set up a block to measure here"),
         Binding("c", "camera", "Camera", tooltip="Walk with a stereo camera"),
         Binding("d", "app.switch_theme", "Theme", show=False, tooltip="Day or night colors"),
         Binding("q", "app.quit", "Quit", tooltip="Quit"),
     ]
-
-    @dataclass
-    class Chosen(Message):
-        """The user chose a task that is done on other screens."""
-
-        task: Task
-        block: str | None = None
-        """The name of a stored block, if the task is about one."""
 
     def __init__(self, data: Path, today: Callable[[], date]) -> None:
         super().__init__()
@@ -106,7 +90,7 @@ class StartScreen(FullScreen):
             self._blocks = await asyncio.to_thread(load_stored_progress, self._data)
         except Exception as error:  # The other choices still work.
             self.call_later(self.show_notice, Notice(str(as_fieldcam_error(error)), bad=True))
-        seasons += [(each, partial(self._choose_task, each.name)) for each in self._blocks]
+        seasons += [(each, partial(self._choose_task, each)) for each in self._blocks]
         self.call_later(self._show_seasons, seasons, today)  # A closing screen drops this call.
 
     def _show_seasons(
@@ -120,10 +104,11 @@ class StartScreen(FullScreen):
             (Text("Open a spreadsheet of measurements"), self.action_open),
             (Text("Write a blank spreadsheet"), self.action_blank),
             (Text("Set up a block, to type or send sizes in the orchard"), self.action_new_block),
+            (Text("Measure a phone's videos (experimental)"), self.action_videos),
             (Text("Walk with a stereo camera"), self.action_camera),
         ]
         if not lines:
-            demo = partial(self.post_message, self.Chosen(Task.DEMO))
+            demo = partial(self.post_message, Chosen(Task.DEMO))
             others.append((Text("Play the demo, a rendered walk with data of its own"), demo))
         self._actions = [action for _, action in (*lines, *others)]
         choices = self.query_one(OptionList).clear_options()
@@ -144,20 +129,38 @@ class StartScreen(FullScreen):
         self._open(None)
 
     def on_dropped(self, event: Dropped) -> None:
-        """Open a spreadsheet that was dropped on the window."""
+        """Import the videos, or open the spreadsheet, that was dropped on the window."""
+        with suppress(InputError):
+            self._import(phone.parse_videos(event.text))
+            return
         try:
             self._open(dialogs.parse_spreadsheet(event.text))
         except InputError as error:
             self.show_notice(Notice(str(error), bad=True))
 
+    def action_videos(self) -> None:
+        """Ask for a phone's videos and import them."""
+        self._import(None)
+
+    @work(exclusive=True, group="open")
+    async def _import(self, videos: Sequence[Path] | None) -> None:
+        app = self.app
+        today = self._today()
+        if not (videos := videos or await phone.ask_for_videos(app)):
+            return
+        names = [each.name for each in self._blocks]
+        if request := await phone.ask_for_block(app, videos, self._data, names, today):
+            await app.push_screen_wait(ImportScreen(self._data, request, today))
+            self._reload()
+
     def action_new_block(self) -> None:
         """Leave for the Setup screen."""
-        self.post_message(self.Chosen(Task.SET_UP))
+        self.post_message(Chosen(Task.SET_UP))
 
     def action_camera(self) -> None:
         """Leave for the camera's walk, on a system that has the drivers."""
         if system.IS_LINUX:
-            self.post_message(self.Chosen(Task.CAMERA))
+            self.post_message(Chosen(Task.CAMERA))
         else:
             self.app.push_screen(NoticeDialog([LINUX_ONLY]))
 
@@ -168,10 +171,18 @@ class StartScreen(FullScreen):
             self.show_notice(Notice(f"Wrote {path}. Fill it in, and then open it here."))
 
     @work
-    async def _choose_task(self, block: str) -> None:
-        lines = ["Measure today", "See the advice", "Change the bloom count, target or sprays"]
-        if (index := await self.app.push_screen_wait(ChoiceDialog(block, lines))) is not None:
-            self.post_message(self.Chosen(list(Task)[index], block))
+    async def _choose_task(self, block: BlockProgress) -> None:
+        tasks = {
+            "Measure today": Chosen(Task.MEASURE, block.name),
+            "See the advice": Chosen(Task.ADVICE, block.name),
+            "Change the bloom count, target or sprays": Chosen(Task.SET_UP, block.name),
+        }
+        if block.last_photos is not None:
+            tasks["Check the clusters' photos"] = Chosen(Task.CHECK, block.name, block.last_photos)
+        if (
+            index := await self.app.push_screen_wait(ChoiceDialog(block.name, list(tasks)))
+        ) is not None:
+            self.post_message(list(tasks.values())[index])
 
     @work(exclusive=True, group="open")
     async def _open(self, sheet: Spreadsheet | None) -> None:

@@ -9,7 +9,7 @@ from fieldcam.session.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_end_band
 from fieldcam.tui.widgets.basic import Cell
-from fieldcam.types import Presence, SizeSource
+from fieldcam.types import Presence
 
 HEADINGS = ("<#", "before", "<", "  today", "change")
 KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."
@@ -42,7 +42,9 @@ def format_sheet_row(row: SheetRow) -> list[Cell]:
         when = "fell earlier"
     elif row.last is not None:
         before = f"{row.last.diameter_mm:.2f}"
-        when = format_day(row.last.day) + " camera" * (row.last.source is SizeSource.CAMERA)
+        when = format_day(row.last.day)
+        if row.last.source.is_camera:
+            when += f" {row.last.source}"
     if (entered := row.entered) is not None and entered.diameter_mm is None:
         today = ABSENCES[entered.presence]
     elif entered is not None and entered.diameter_mm is not None:

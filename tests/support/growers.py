@@ -1,0 +1,94 @@
+"""A grower who uses the app without a stereo camera."""
+
+import asyncio
+import re
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from datetime import date
+from pathlib import Path
+from typing import Any, NoReturn
+
+from textual.events import Paste
+from textual.pilot import Pilot
+from textual.widgets import Input
+
+from fieldcam.errors import CameraUnpluggedError
+from fieldcam.session.messages import Listener
+from fieldcam.session.setup import WalkSetup
+from fieldcam.session.walk import LiveWalk, WalkConfig
+from fieldcam.store.store import open_store
+from fieldcam.tui.app import FieldcamApp
+from fieldcam.tui.start_options import StartOptions
+from fieldcam.types import DataKind
+from fieldcam.types.state import WorkerConfig
+from support.screens import SMALL, text_of
+
+
+class Grower:
+    """Someone at the keyboard, who waits for what they expect to see."""
+
+    def __init__(self, pilot: Pilot[Any], shows_photos: bool = False) -> None:
+        self._pilot = pilot
+        self._shows_photos = shows_photos
+
+    async def see(self, text: str) -> str:
+        deadline_s = time.monotonic() + 120
+        while text not in (shown := text_of(self._pilot.app)):
+            assert time.monotonic() < deadline_s, shown
+            await asyncio.sleep(0.05)
+        await self._pilot.pause()
+        # Only the Start screen offers the camera.
+        words = re.sub("c Camera|Walk with a stereo camera", "", shown).lower()
+        assert "camera" not in words
+        assert self._shows_photos or "photo" not in words
+        return shown
+
+    def drop(self, path: Path) -> None:
+        self._pilot.app.post_message(Paste(path.as_uri()))
+
+    async def press(self, on_seeing: str, *keys: str) -> None:
+        await self.see(on_seeing)
+        await self._pilot.press(*keys)
+
+    async def fill_in(self, on_seeing: str, *texts: str) -> None:
+        await self.see(on_seeing)
+        for text in texts:
+            self._pilot.app.screen.query_one("Input:focus", Input).value = text
+            await self._pilot.press("enter")
+
+
+def use(
+    data: Path,
+    today: date,
+    script: Callable[[Grower], Awaitable[object]],
+    shows_photos: bool = False,
+) -> None:
+    async def run(app: FieldcamApp) -> None:
+        async with app.run_test(size=SMALL) as pilot:
+            await script(Grower(pilot, shows_photos))
+
+    with open_app(data, today) as app:
+        asyncio.run(run(app))
+
+
+def fail_to_open() -> NoReturn:
+    raise CameraUnpluggedError("No camera.")
+
+
+@contextmanager
+def open_app(data: Path, today: date) -> Iterator[FieldcamApp]:
+    with open_store(data, DataKind.FIELD) as store:
+        setup = WalkSetup(store, lambda: today)
+
+        def begin(listener: Listener) -> LiveWalk:
+            assert setup.visit is not None
+            config = WalkConfig(fail_to_open, WorkerConfig(None))
+            return config.start_walk(store, setup.visit, listener, setup)
+
+        app = FieldcamApp(
+            begin, setup=setup, start_options=StartOptions(data, begin, today=lambda: today)
+        )
+        yield app
+        if app.walk is not None:
+            app.walk.close()
