@@ -13,6 +13,7 @@ from fieldcam.errors import InputError
 COMMANDS = {
     "render-orchard": "data.render_orchard:render_orchard",
     "render-windows": "data.render_windows:render_windows",
+    "render-phone": "data.render_phone:render_phone",
     "record-walk": "data.record_walk:record_walk",
     "download-frames": "data.frames:rebuild_frames",
     "make-masks": "torch_commands:make_masks",
@@ -30,6 +31,7 @@ COMMANDS = {
     "evaluate-cameras": "evaluate.cameras:evaluate_cameras",
     "evaluate-verdict": "evaluate.verdict:evaluate_verdict",
     "evaluate-passes": "evaluate.passes:evaluate_passes",
+    "evaluate-phone": "evaluate.phone:evaluate_phone",
     "evaluate-ablation": "evaluate.ablation:evaluate_ablation",
     "evaluate-adapt": "torch_commands:evaluate_adapt",
     "evaluate-motion": "evaluate.motion:evaluate_motion",

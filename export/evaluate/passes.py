@@ -119,7 +119,7 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
     days, lists, exact = (to_study_date(DAYS[0]), to_study_date(DAYS[1])), {}, []
     for tag_id, cluster in enumerate(clusters):
         lists[tag_id] = list_visits(
-            track_fruitlets([replace(e, is_finished=True) for e in cluster.scans])
+            track_fruitlets([replace(e, is_finished=True) for e in cluster.scans if e.views])
         )
         before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
         for key, size_mm in before_mm.items():
@@ -138,7 +138,7 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
     if found.persisting is None or not true.persisting:
         return "No forecast: too few fruitlets have a rate."
     found_fruit, true_fruit = (
-        [sum_fruit(each.by_tag[tag])[0] for tag in lists] for each in (found, true)
+        [sum_fruit(each.by_tag.get(tag, ()))[0] for tag in lists] for each in (found, true)
     )
     ratio, low, high = estimate_ratio(found_fruit, true_fruit)
     return (

@@ -162,17 +162,7 @@ class SimulatedPass:
         return expose(self.shot, left, right, self.calibration)
 
     def _move_light(self, pose: CameraPose) -> SceneLight:
-        """Return the light as seen from a pose. Only the lamps move with the camera."""
-        light, turn = self.shot.light, pose.rotation @ self.shot.pose.rotation.T
-        pitch, yaw, _ = Rotation.from_matrix(turn).as_rotvec()
-        height, width = light.backdrop.shape[:2]
-        shift = np.array([[1, 0, yaw * width], [0, 1, -pitch * height]], np.float32)
-        backdrop = cv2.warpAffine(
-            light.backdrop, shift, (width, height), borderMode=cv2.BORDER_REFLECT
-        )
-        if (sun := light.sun) is not None:
-            sun = replace(sun, position_mm=np.asarray(turn @ sun.position_mm, np.float32))
-        return replace(light, backdrop=np.asarray(backdrop, np.float32), sun=sun)
+        return self.shot.light.turn(pose.rotation @ self.shot.pose.rotation.T)
 
     def _blur(self, view: CameraView, time_s: float, exposure_s: float) -> CameraView:
         """Smear each pixel along the path that its surface takes during an exposure."""

@@ -6,11 +6,12 @@ Scenes are lit by flash lamps next to the lenses and by weak daylight, against a
 from __future__ import annotations
 
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import cv2
 import numpy as np
 import numpy.typing as npt
+from scipy.spatial.transform import Rotation
 
 from export.simulator.materials import add_hair, compute_reflectance, paint_card
 from export.simulator.meshes import (
@@ -197,6 +198,18 @@ class SceneLight:
         arriving[chosen] = np.where(caster.blocked(points_mm[chosen], lamp_mm), 0, bright)
         return arriving
 
+    def turn(self, rotation: F32) -> SceneLight:
+        """Return the light after the scene has turned by (3, 3). The lamps stay with the camera."""
+        pitch, yaw, _ = Rotation.from_matrix(rotation).as_rotvec()
+        height, width = self.backdrop.shape[:2]
+        shift = np.array([[1, 0, yaw * width], [0, 1, -pitch * height]], np.float32)
+        backdrop = cv2.warpAffine(
+            self.backdrop, shift, (width, height), borderMode=cv2.BORDER_REFLECT
+        )
+        if (sun := self.sun) is not None:
+            sun = replace(sun, position_mm=np.asarray(rotation @ sun.position_mm, np.float32))
+        return replace(self, backdrop=np.asarray(backdrop, np.float32), sun=sun)
+
     def sample_backdrop(self, tangent: F32) -> F32:
         """Return the (N, 3) backdrop in directions given as (N, 2) tangents x/z and y/z."""
         height, width = self.backdrop.shape[:2]
@@ -326,6 +339,26 @@ class Renderer:
             np.full(size_px[::-1], -1, np.int16),
             np.zeros(size_px[::-1], np.bool_),
         )
+
+    def view_fruit_sharply(self, margin_px: int) -> F32:
+        """Return the (H, W, 3) radiance from the left, in full only around the fruit and the card.
+
+        The rest is rendered coarsely, as if a wide aperture had blurred it.
+        """
+        width, height = self.calibration.size_px
+        small = Region.whole(width // COARSE_PX, height // COARSE_PX)
+        rays, hits = self._cast(0.0, (_pixel_centers(small) + 0.5) * COARSE_PX - 0.5)
+        coarse = self._color(0.0, rays, hits).reshape(small.height, small.width, 3)
+        radiance = np.asarray(cv2.resize(coarse, (width, height)), np.float32)
+        parts = MeshPart.FRUIT, MeshPart.SEPAL, MeshPart.TAG
+        is_wanted = hits.found & np.isin(self.soup.part[hits.triangle], parts)
+        side = 2 * (margin_px // COARSE_PX) + 1
+        wanted = is_wanted.reshape(coarse.shape[:2]).astype(np.uint8)
+        near = cv2.dilate(wanted, np.ones((side, side), np.uint8))
+        rows, columns = np.nonzero(near.repeat(COARSE_PX, axis=0).repeat(COARSE_PX, axis=1))
+        rays, hits = self._cast(0.0, np.stack([columns, rows], axis=1).astype(np.float32))
+        radiance[rows, columns] = self._color(0.0, rays, hits)
+        return radiance
 
     def _subpixel_colors(
         self, camera_x_mm: float, positions: F32, pixels: I64, object_id: I32, color: F32

@@ -218,6 +218,8 @@ class Scene:
     tag_center_mm: F32
     tag_rotation: F32
     style: Style
+    spur_meshes: int = 0
+    """How many of the first meshes are the tagged spur's."""
 
     def map_meshes(self, change: Callable[[Mesh], Mesh], *parts: MeshPart) -> Scene:
         """Return the scene with a change applied to all meshes of the given kinds."""
@@ -261,6 +263,7 @@ def build_scene(
     tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, target.fruitlets, wind)
     target = _sway(target, wind)
     meshes, fruitlets = _target_meshes(target, style), list(target.fruitlets)
+    on_spur = len(meshes)
     neighbors = int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))
     draw_offset = _draw_crowded_offset if plan.is_crowded else _draw_neighbor_offset
     for _ in range(max(neighbors, 2) if plan.is_crowded else neighbors):
@@ -269,7 +272,9 @@ def build_scene(
         meshes += added
         fruitlets += known
     meshes = [_flutter(each, wind) for each in meshes + _make_clutter(fixed, style)]
-    return Scene(tuple(meshes + tag_meshes), tuple(fruitlets), plan.tag_id, center, rotation, style)
+    return Scene(
+        tuple(meshes + tag_meshes), tuple(fruitlets), plan.tag_id, center, rotation, style, on_spur
+    )
 
 
 def occlude_tag(scene: Scene, fraction: float) -> Scene:
