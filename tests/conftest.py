@@ -23,6 +23,7 @@ from support.cli import CAMERA_INFO, HEIGHT, WIDTH
 from support.factories.results import CAMERA
 from support.fake_pipeline import FakePipeline
 from support.genicam import OPEN_MAPS
+from support.phones import PhoneSeason
 from support.processes import stop_inheriting_signal_handling
 from support.recordings import WalkedDemo
 from support.supervisor import PATIENT, TESTS, Watch, Watched
@@ -114,6 +115,18 @@ def walked_demo(tmp_path_factory: pytest.TempPathFactory) -> WalkedDemo:
         if not walked.folder.exists():
             walked.walk()
     return walked
+
+
+@pytest.fixture(scope="session")
+def phone_season(tmp_path_factory: pytest.TempPathFactory) -> PhoneSeason:
+    """A phone's two visits, imported once for all workers. Copy the data before changing it."""
+    base = tmp_path_factory.getbasetemp()
+    shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
+    season = PhoneSeason(shared / "phone")
+    with FileLock(shared / "phone.lock"):
+        if not season.data.exists():
+            season.film_and_import()
+    return season
 
 
 @pytest.fixture

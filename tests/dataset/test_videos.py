@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, date, datetime
@@ -12,15 +13,17 @@ from typing import Any
 import cv2
 import numpy as np
 import pytest
+from support.phones import encode
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
 from support.recordings import FRAMES_PER_PASS, choose_views, disturb, read_frames, write_video
 
 from fieldcam.camera import recording
 from fieldcam.camera.recording import Playback, RecordedCamera, read_video_info
 from fieldcam.cli import main
+from fieldcam.dataset import view_choice
 from fieldcam.dataset.import_plans import ImportPlan
 from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
-from fieldcam.dataset.videos import check_video, stop_unless_stereo
+from fieldcam.dataset.videos import check_video, list_problems, list_videos, stop_unless_stereo
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.journal.events import BlockCreated
@@ -36,6 +39,7 @@ from fieldcam.types import (
     Reason,
     ReasonCode,
     Status,
+    WalkRoute,
 )
 from fieldcam.types.scans import PASS_VIEWS
 
@@ -270,3 +274,43 @@ def test_pass_survives_tremor_and_a_neighboring_tag_at_any_speed(tmp_path: Path)
     for frames_per_s in (4, 16):
         views = choose_views(write_video(tmp_path / "walk.avi", frames, frames_per_s), CALIBRATION)
         assert {tag_id for tag_id, _ in views} == {8} and 7 <= len(views) <= PASS_VIEWS
+
+
+def test_pass_continues_in_the_next_file(tmp_path: Path) -> None:
+    frames = list(read_frames(DEMO, 0, FRAMES_PER_PASS))
+    parts = [
+        write_video(tmp_path / "9.avi", frames[:24]),
+        write_video(tmp_path / "10.avi", frames[24:]),
+    ]
+    assert list_videos(tmp_path) == parts
+    videos = [check_video(each, CALIBRATION, DAY, tmp_path) for each in parts]
+    played = view_choice.choose_views(videos, WalkRoute(()), Objects(tmp_path / "scratch"))
+    assert sum(len(each.views) for each in played) == PASS_VIEWS and not list_problems(played)
+
+
+def test_recording_that_was_not_closed_gets_a_warning(tmp_path: Path, capsys: Capture) -> None:
+    video = encode(tmp_path / "walk.mkv", read_frames(DEMO, 0, 11), options={"live": "1"})
+    assert run_import(tmp_path, video, "--date", str(DAY), "--json") == ExitCode.OK
+    assert any("not closed" in e["text"] for e in json.loads(capsys.readouterr().out)["problems"])
+
+
+def test_picture_with_black_bars_names_the_canvas(tmp_path: Path) -> None:
+    (frame,) = read_frames(DEMO, 5, 1)
+    fitted = np.zeros((1080, 1920, 3), np.uint8)
+    fitted[180:900] = cv2.resize(frame, (1920, 720))
+    with pytest.raises(VideoError, match=r"black bars.*2880 x 1080"):
+        check_video(write_video(tmp_path / "walk.avi", [fitted]), CALIBRATION, DAY, tmp_path)
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="The time zone cannot be changed.")
+def test_local_time_that_claims_to_be_utc_is_not_taken_for_the_night_before(
+    tmp_path: Path, capsys: Capture
+) -> None:
+    stated = {"creation_time": "2026-05-21T09:14:00Z"}
+    video = encode(tmp_path / "walk.mp4", read_frames(DEMO, 0, 11), metadata=stated)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "PDT7")
+        time.tzset()
+        codes = run_import(tmp_path, video), run_import(tmp_path, video, "--date", str(DAY))
+    time.tzset()
+    assert codes == (ExitCode.BAD_INPUT, ExitCode.OK) and "--date" in capsys.readouterr().err

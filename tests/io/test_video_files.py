@@ -1,0 +1,131 @@
+"""The codecs, orientations and dates of phones' files, and damaged recordings."""
+
+import time
+from collections.abc import Iterator
+from datetime import date, datetime
+from pathlib import Path
+
+import av
+import cv2
+import numpy as np
+import pytest
+from support.phones import encode, flag_rotation
+
+from fieldcam.errors import VideoError
+from fieldcam.io.video import HLG, PQ, VideoReader
+from fieldcam.io.video_dates import APPLE_DATE, SAMSUNG_ZONE, find_recording_time
+from fieldcam.types import ImageU8
+
+PATCHES = [[(40, 90, 50), (200, 200, 200)], [(20, 20, 20), (120, 120, 120)]]
+CHART = np.array(PATCHES, np.uint8).repeat(64, axis=0).repeat(96, axis=1)
+"""Four patches in BGR order."""
+
+
+def read_images(reader: VideoReader) -> list[tuple[float, ImageU8]]:
+    return list(iter(lambda: reader.read_preview(1), None))
+
+
+def assert_shows(path: Path, bgr: ImageU8) -> None:
+    images = read_images(VideoReader(path, is_phone=True))
+    assert len(images) == 3
+    assert np.abs(images[0][1][..., ::-1] - bgr.astype(int)).mean() < 3
+
+
+@pytest.mark.parametrize(
+    ("name", "codec", "pixel_format"),
+    [
+        ("a.mp4", "libx264", "yuv420p"),
+        ("a.flv", "libx264", "yuv420p"),
+        ("a.mov", "libx265", "yuv420p10le"),
+        ("a.mp4", "libsvtav1", "yuv420p"),
+    ],
+)
+def test_codec_is_read(tmp_path: Path, name: str, codec: str, pixel_format: str) -> None:
+    assert_shows(encode(tmp_path / name, [CHART] * 3, codec, pixel_format), CHART)
+
+
+@pytest.mark.parametrize("quarter_turns", [1, 2, 3])
+def test_phones_frames_are_turned_upright(tmp_path: Path, quarter_turns: int) -> None:
+    flag_rotation(encode(tmp_path / "a.mp4", [np.rot90(CHART, quarter_turns)] * 3), quarter_turns)
+    assert_shows(tmp_path / "a.mp4", CHART)
+
+
+def test_4k_is_reduced_to_1080p(tmp_path: Path) -> None:
+    large = np.asarray(cv2.resize(CHART, (3840, 2160)), np.uint8)
+    reader = VideoReader(encode(tmp_path / "a.mp4", [large]), is_phone=True)
+    assert reader.info.frame_px == (1920, 1080)
+
+
+@pytest.mark.parametrize(("transfer", "gray", "white"), [(HLG, 0.38, 0.75), (PQ, 0.38, 0.58)])
+def test_hdr_gets_the_usual_gray_and_white(
+    tmp_path: Path, transfer: int, gray: float, white: float
+) -> None:
+    """The levels of a gray card and of white paper are those of ITU-R BT.2408."""
+    levels = np.repeat([round(255 * gray), round(255 * white)], 64).astype(np.uint8)
+    with av.open(tmp_path / "a.mov", "w") as container:
+        options = {"x265-params": f"log-level=none:transfer={transfer}:colorprim=9"}
+        stream = container.add_stream("libx265", 30, options)
+        stream.width = stream.height = 128
+        stream.pix_fmt = "yuv420p10le"
+        frame = av.VideoFrame.from_ndarray(np.tile(levels[:, None, None], (1, 128, 3)))
+        container.mux([*stream.encode(frame), *stream.encode()])
+    ((_, image),) = read_images(VideoReader(tmp_path / "a.mov", is_phone=True))
+    assert 100 < image[30, 30, 1] < 125 and 220 < image[100, 30, 1] < 245
+
+
+def test_recordings_that_were_joined_lose_no_frame(tmp_path: Path) -> None:
+    part = encode(tmp_path / "part.ts", [CHART] * 12).read_bytes()
+    (tmp_path / "a.ts").write_bytes(2 * part)
+    times_s = [time_s for time_s, _ in read_images(VideoReader(tmp_path / "a.ts"))]
+    assert times_s == pytest.approx([k / 8 for k in range(24)])
+
+
+def test_mp4_without_an_index_needs_a_repair_tool(tmp_path: Path) -> None:
+    content = encode(tmp_path / "a.mp4", [CHART] * 12).read_bytes()
+    (tmp_path / "a.mp4").write_bytes(content[: content.rindex(b"moov") - 4])
+    with pytest.raises(VideoError, match="repair tool"):
+        VideoReader(tmp_path / "a.mp4")
+
+
+@pytest.fixture
+def west_coast() -> Iterator[None]:
+    if not hasattr(time, "tzset"):
+        pytest.skip("This system cannot change its time zone.")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("TZ", "PDT7")
+        time.tzset()
+        yield
+    time.tzset()
+
+
+UTC_TIME = {"creation_time": "2026-05-21T22:14:03.000000Z"}
+
+
+@pytest.mark.usefixtures("west_coast")
+@pytest.mark.parametrize(
+    ("metadata", "name", "expected"),
+    [
+        (UTC_TIME | {APPLE_DATE: "2026-05-22T10:14:03+1200"}, "a.mov", "2026-05-22T10:14:03+12:00"),
+        (UTC_TIME | {SAMSUNG_ZONE: "+1200"}, "a.mp4", "2026-05-22T10:14:03+12:00"),
+        (UTC_TIME, "a.mp4", "2026-05-21T15:14:03-07:00"),
+        (UTC_TIME, "VID_20260521_221403.mp4", "2026-05-21T22:14:03-07:00"),
+        (UTC_TIME, "PXL_20260521_221403123.mp4", "2026-05-21T15:14:03-07:00"),
+        (UTC_TIME, "export 2026-05-28 08-00-00.mp4", "2026-05-21T15:14:03-07:00"),
+        ({}, "2026-05-21 09-14-03.mkv", "2026-05-21T09:14:03-07:00"),
+        ({}, "walk 2026-05-21.mkv", "2026-05-21T12:00:00-07:00"),
+        ({"creation_time": "1970-01-01T00:00:00Z"}, "20261399.mp4", None),
+    ],
+)
+def test_local_time_comes_from_the_best_source(
+    metadata: dict[str, str], name: str, expected: str | None
+) -> None:
+    found, _ = find_recording_time(metadata, name)
+    assert (found and found.isoformat()) == expected
+
+
+def test_apples_date_is_read_from_the_file(tmp_path: Path) -> None:
+    metadata = UTC_TIME | {APPLE_DATE: "2026-05-22T10:14:03+1200"}
+    options = {"movflags": "use_metadata_tags"}
+    clip = encode(tmp_path / "a.mov", [CHART], metadata=metadata, options=options)
+    recorded_at = VideoReader(clip).info.recorded_at
+    assert isinstance(recorded_at, datetime) and recorded_at.date() == date(2026, 5, 22)

@@ -1,0 +1,60 @@
+"""A grower gets from a phone's clips to the photos and the advice, using only the app."""
+
+import shlex
+from datetime import date
+from pathlib import Path
+
+import pytest
+from support.growers import Grower, use
+from support.phones import PhoneSeason
+
+from fieldcam.errors import InputError
+from fieldcam.store.store import open_store
+from fieldcam.tui.dialogs.phone import parse_videos
+from fieldcam.types import DataKind
+
+TODAY = date(2026, 5, 25)
+
+
+@pytest.mark.integration
+def test_clips_lead_to_the_route_and_the_advice(phone_season: PhoneSeason, tmp_path: Path) -> None:
+    async def script(grower: Grower) -> None:
+        await grower.see("START")
+        grower.drop(phone_season.clips[1])
+        await grower.press("Which block", "enter")
+        await grower.fill_in("Day (optional)", "")
+        await grower.see("4 sizes in 1 scan")
+        await grower.press("No cluster needs", "o")
+        await grower.see("4/4")
+        await grower.press("4/4", "v")
+        await grower.see("+0.1")
+        await grower.press("+0.1", "g")
+        await grower.see("RECOMMENDATION")
+
+    use(phone_season.copy(tmp_path), TODAY, script, shows_photos=True)
+
+
+@pytest.mark.integration
+def test_file_that_is_no_video_is_reported_on_the_screen(tmp_path: Path) -> None:
+    open_store(tmp_path / "data", DataKind.FIELD).close()
+    (tmp_path / "a.mov").write_text("not a video")
+
+    async def script(grower: Grower) -> None:
+        await grower.press("WELCOME", "v")
+        await grower.fill_in("Which folder", str(tmp_path))
+        await grower.fill_in("Black square", "North", "27.95", "")
+        assert "a.mov" in await grower.see("FAILED")
+        await grower.press("FAILED", "g", "escape")
+        await grower.see("WELCOME")
+
+    use(tmp_path / "data", TODAY, script)
+
+
+def test_dropped_paths_may_be_quoted_or_on_lines_of_their_own(tmp_path: Path) -> None:
+    clips = [tmp_path / "tag 8.mov", tmp_path / "tag 9.mp4"]
+    for each in (*clips, tmp_path / "sizes.csv"):
+        each.touch()
+    for text in (shlex.join(map(str, clips)), "\n".join(each.as_uri() for each in clips), tmp_path):
+        assert parse_videos(str(text)) == clips
+    with pytest.raises(InputError):
+        parse_videos(str(tmp_path / "sizes.csv"))
