@@ -34,6 +34,7 @@ nav:
   - tutorial.md
   - field-card.md
   - How-to guides:
+      - how-to/use-a-phone.md
       - how-to/choose-a-camera.md
       - how-to/connect-a-camera.md
       - how-to/calibrate.md
