@@ -41,8 +41,17 @@ from fieldcam._util.limits import (
 from fieldcam._util.text import escape_surrogates
 from fieldcam.errors import InputError
 from fieldcam.io.output import unescape_formula
-from fieldcam.spreadsheets.formats import name_ods_formats, name_xlsx_formats, read_xlsx_extras
+from fieldcam.spreadsheets.formats import (
+    PICTURE,
+    join_text,
+    name_ods_formats,
+    name_xlsx_formats,
+    read_xlsx_comments,
+    read_xlsx_inline_formats,
+    read_xlsx_texts,
+)
 from fieldcam.spreadsheets.sheets import (
+    FORMULA,
     UNCALCULATED,
     Address,
     Sheet,
@@ -78,6 +87,8 @@ _TABLE = "{urn:oasis:names:tc:opendocument:xmlns:table:1.0}"
 _OFFICE = "{urn:oasis:names:tc:opendocument:xmlns:office:1.0}"
 _TEXT = "{urn:oasis:names:tc:opendocument:xmlns:text:1.0}"
 _STYLE = "{urn:oasis:names:tc:opendocument:xmlns:style:1.0}"
+_DRAW = "{urn:oasis:names:tc:opendocument:xmlns:drawing:1.0}"
+_SHAPES = tuple(f"{_DRAW}{name}" for name in ("text-box", "custom-shape", "rect", "caption"))
 _STRICT = re.compile(rb"http://purl\.oclc\.org/ooxml/(\w+)/")
 """The namespaces of Strict Open XML (ISO/IEC 29500), whose cells are those of ordinary Excel."""
 _CELLS = (f"{_TABLE}table-cell", f"{_TABLE}covered-table-cell")
@@ -252,10 +263,14 @@ def _parse_xlsx_sheet(
     title = values.title.strip()
     name = f"{file}, sheet {title}"
     dates: set[str] = set()
-    formats, comments = read_xlsx_extras(archive, vars(values)["_worksheet_path"])
+    part = vars(values)["_worksheet_path"]
+    formats = read_xlsx_inline_formats(archive, part)
 
     def read(cell: ReadOnlyCell, source: ReadOnlyCell) -> str:
-        if names := name_xlsx_formats(cell):
+        names = name_xlsx_formats(cell)
+        if source.data_type == "f":
+            names.add(FORMULA)
+        if names:
             formats.setdefault((cell.row, cell.column - 1), set()).update(names)
         if cell.value is None:  # The type "str" means that a formula gave empty text.
             return UNCALCULATED if source.value is not None and cell.data_type != "str" else ""
@@ -266,7 +281,9 @@ def _parse_xlsx_sheet(
 
     both = zip(_xlsx_rows(name, values), _xlsx_rows(name, written), strict=True)
     rows = collect_rows(name, ((n, map(read, row, source)) for (n, row), (_, source) in both))
-    return Sheet(file, title, rows, frozenset(dates), formats=formats, comments=comments)
+    comments = read_xlsx_comments(archive, part)
+    texts = read_xlsx_texts(archive, part)
+    return Sheet(file, title, rows, frozenset(dates), "", formats, comments, texts)
 
 
 def _xlsx_rows(name: str, sheet: ReadOnlyWorksheet) -> Iterator[tuple[int, Sequence[Any]]]:
@@ -310,6 +327,10 @@ def _parse_ods(name: str, content: IO[bytes]) -> Iterator[Sheet]:
             styles[element.get(f"{_STYLE}name", "")] = name_ods_formats(element)
         elif event == "end" and element.tag == f"{_TABLE}table-column" and read:
             read[-1].add_column(element)
+        elif event == "end" and element.tag in _SHAPES and read:
+            read[-1].texts += map(join_text, element.iterfind(f".//{_TEXT}p"))
+        elif event == "end" and element.tag == f"{_DRAW}image" and read:
+            read[-1].texts.append(PICTURE)
         elif event == "end" and element.tag == f"{_TABLE}table-row" and read:
             read[-1].add(element)
             # Free the row so that the whole document is never in memory.
@@ -321,14 +342,16 @@ class _OdsRows:
     """A collector of the rows of one OpenDocument sheet."""
 
     def __init__(self, file: str, title: str, styles: Mapping[str, Set[str]]) -> None:
-        self.file, self.title = file, title
+        self.file = file
+        self.title = title
+        self.texts: list[str] = []
         self.name = f"{file}, sheet {title}"
         self._styles = styles
         self._column_ends: list[int] = []
         self._column_styles: list[str | None] = []
         self._dates: set[str] = set()
         self._formats: dict[Address, Set[str]] = {}
-        self._comments: list[str] = []
+        self._comments: dict[Address, str] = {}
         self._width = 0
         self._rows: list[tuple[int, list[str]]] = []
         self._number = 0
@@ -342,23 +365,32 @@ class _OdsRows:
 
     def add(self, row: Element) -> None:
         """Add a nonempty row once for each repetition."""
-        cells, times = self._list_cells(row), _repeat_count(row, "rows")
+        cells = self._list_cells(row)
+        times = _repeat_count(row, "rows")
+        first = self._number + 1
+        self._number += times
+        column = 0
+        for cell in row:
+            if notes := cell.findall(f"{_OFFICE}annotation/{_TEXT}p"):
+                self._comments[first, column] = " ".join(map(join_text, notes))
+            column += _repeat_count(cell, "columns")
+        if not cells:
+            return
         self._count(len(cells) * (times - 1))
-        if cells and len(self._rows) + times > MAX_ROWS:
+        if len(self._rows) + times > MAX_ROWS:
             raise make_table_size_error(self.name, f"more than {MAX_ROWS:,} rows")
         texts = [text for text, _ in cells]
         formats = {k: names for k, (_, cell) in enumerate(cells) if (names := self._look(cell, k))}
-        for number in range(self._number + 1, self._number + times + 1) if cells else ():
+        for number in range(first, first + times):
             self._rows.append((number, texts))
             self._formats |= {(number, index): names for index, names in formats.items()}
-        self._number += times
-        notes = row.iterfind(f"*/{_OFFICE}annotation/{_TEXT}p")
-        self._comments += ["".join(each.itertext()) for each in notes]
 
     def sheet(self) -> Sheet:
         """Build a Sheet from the rows collected so far."""
-        rows, dates = collect_rows(self.name, self._rows), frozenset(self._dates)
-        return Sheet(self.file, self.title, rows, dates, "", self._formats, tuple(self._comments))
+        rows = collect_rows(self.name, self._rows)
+        dates = frozenset(self._dates)
+        texts = tuple(filter(None, self.texts))
+        return Sheet(self.file, self.title, rows, dates, "", self._formats, self._comments, texts)
 
     def _list_cells(self, row: Element) -> list[tuple[str, Element]]:
         """Return the text and element of a nonempty row's cells, as far as any row is filled."""
@@ -382,7 +414,10 @@ class _OdsRows:
         spans = (each.get(f"{_TEXT}style-name") for each in cell.iterfind(f"{_TEXT}p//{_TEXT}span"))
         names = {cell.get(f"{_TABLE}style-name", default), *spans} - {None, "Default"}
         # The styles that this file does not define are the program's, such as "Bad" and "Good".
-        return {each for name in names for each in self._styles.get(str(name), [f"style {name}"])}
+        found = {each for name in names for each in self._styles.get(str(name), [f"style {name}"])}
+        if f"{_TABLE}formula" in cell.attrib:
+            found.add(FORMULA)
+        return found
 
     def _count(self, more: int) -> None:
         """Add to the sheet's cell count, raising InputError beyond `MAX_CELLS`."""

@@ -17,6 +17,8 @@ UNCALCULATED = "#UNCALCULATED"
 """The text of a formula without a computed value, which is an error only where it is used."""
 STRUCK = "struck-out"
 """The name of the format of a cell with a line through any of its text."""
+FORMULA = "formula"
+"""The name of the format of a computed cell. Among typed sizes, it may only repeat an older one."""
 Address = tuple[int, int]
 """A cell's row number as displayed, and its zero-based column index."""
 
@@ -45,8 +47,10 @@ class Sheet:
     """The separator of a CSV file."""
     formats: Mapping[Address, Set[str]] = field(default_factory=dict, compare=False)
     """The colors and strike of the cells that have any, with names such as "red fill FF0000"."""
-    comments: tuple[str, ...] = ()
+    comments: Mapping[Address, str] = field(default_factory=dict, compare=False)
     """The texts of the comments that are attached to cells."""
+    texts: tuple[str, ...] = ()
+    """The other texts that it shows, as in text boxes and page headers."""
     day: str = ""
     """The date of the whole sheet, if it is one visit."""
 
