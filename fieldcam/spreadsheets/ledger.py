@@ -1,14 +1,16 @@
 """Which cells of a caliper file were read, so that nothing is left out without a word.
 
-The code that recognizes layouts claims the cells that it understands. Everything else is unread,
-whatever it says, and makes the forecast provisional until the user has confirmed or explained it.
+The code that recognizes layouts claims the cells that it understands. Of the rest, what cannot tell
+one fruitlet from another is only noted. Everything else is unread, whatever it says, and gives the
+other `readings` of the table until the user has confirmed or explained it.
 Numbers that may be sizes can't be confirmed in bulk: each such column, row or sheet needs a role.
 """
 
 import re
+from bisect import bisect
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from itertools import groupby, pairwise
 from operator import itemgetter
@@ -16,7 +18,15 @@ from operator import itemgetter
 from fieldcam.errors import OpenPartsError
 from fieldcam.spreadsheets.dates import is_date_like
 from fieldcam.spreadsheets.headers import Table
-from fieldcam.spreadsheets.sheets import MAX_QUOTED_CHARS, STRUCK, Address, Sheet, format_column
+from fieldcam.spreadsheets.patterns import MAX_CODES, RowPatterns
+from fieldcam.spreadsheets.sheets import (
+    FORMULA,
+    MAX_QUOTED_CHARS,
+    STRUCK,
+    Address,
+    Sheet,
+    format_column,
+)
 
 IGNORE = "ignore"
 """The role of a part, code or format that doesn't matter."""
@@ -26,8 +36,7 @@ LATERAL = "lateral"
 """The role of a column that holds one more fruitlet of each cluster."""
 LIKELY_SIZES_MM = (4.0, 50.0)
 """Numbers look like sizes if half of them are in this range, which most growth is below."""
-MAX_CODES = 8
-"""A column with more distinct texts holds notes or numbers."""
+MAX_LEGEND_CHARS = 200
 MIN_SAMPLE = 10
 """Fewer whole numbers than this, or fewer numbers on a sheet of their own, are not a visit."""
 SUMMARY = re.compile(
@@ -42,6 +51,8 @@ _NOT_A_SIZE = re.compile(
     re.I,
 )
 """Headings that explain numbers, provided that these don't look like sizes in mm."""
+_LEGEND = re.compile(r"=|\b(?:blanks?|empty|means?) \w|(?:\S+\s+){4}", re.IGNORECASE)
+"""Signs that a heading or a constant is more than a name."""
 _POSITION = re.compile(r"(?:column [A-Z]{1,2}|row \d+)(?: of .*)?")
 
 
@@ -51,6 +62,7 @@ class Reason(StrEnum):
     UNREAD = "unread"
     USER = "as you chose"
     NOTES = "notes"
+    HARMLESS = "tells no fruitlet from another"
     OTHER_BLOCK = "not in this block"
 
 
@@ -67,6 +79,10 @@ class LeftOut:
     """Whether it is inside the table, or contains one of its marks."""
     codes: tuple[str, ...] = ()
     """The names by which `Roles` can give its codes, or the format, a meaning."""
+    is_text: bool = False
+    """Whether it may be a legend, which says what the marks and blanks mean."""
+    singled_out: tuple[frozenset[str], ...] = ()
+    """The locations of the sizes that each of its codes is about."""
 
     @property
     def is_format(self) -> bool:
@@ -178,16 +194,30 @@ class Ledger:
         """Leave out cells for a reason."""
         self._add(part, reason, self.claim(cells))
 
+    def may_be_legend(self, text: str) -> bool:
+        """Return whether a text mentions a mark, or is more like a sentence than a name."""
+        return self.has_mark(text) or _LEGEND.search(text[:MAX_LEGEND_CHARS]) is not None
+
     def _add(
-        self, part: str, reason: Reason, texts: Sequence[str], is_inside: bool = False
+        self,
+        part: str,
+        reason: Reason,
+        texts: Sequence[str],
+        is_inside: bool = False,
+        singled_out: tuple[frozenset[str], ...] = (),
     ) -> None:
         counts = Counter(texts)
-        ranked = sorted(counts, key=lambda text: (not self.has_mark(text), -counts[text]))
-        if ranked:
-            has_codes = is_inside and part.startswith("column") and len(ranked) <= MAX_CODES
-            codes = tuple(_name_code(text, part) for text in ranked if has_codes)
-            is_prominent = is_inside or self.has_mark(ranked[0])
-            self.left_out.append(LeftOut(part, reason, len(texts), (*ranked,), is_prominent, codes))
+        ranked = tuple(sorted(counts, key=lambda text: (not self.has_mark(text), -counts[text])))
+        if not ranked:
+            return
+        has_codes = is_inside and part.startswith("column") and len(ranked) <= MAX_CODES
+        codes = tuple(_name_code(text, part) for text in ranked if has_codes)
+        is_prominent = is_inside or self.has_mark(ranked[0])
+        # A remark on a fruitlet is about that one, unless it reads like a legend.
+        is_text = not is_inside or any(map(self.may_be_legend, ranked))
+        self.left_out.append(
+            LeftOut(part, reason, len(texts), ranked, is_prominent, codes, is_text, singled_out)
+        )
 
     def read_codes(self, table: Table, roles: Roles) -> dict[int, str]:
         """Claim the codes that the user has explained, and return their meaning by row number."""
@@ -204,44 +234,80 @@ class Ledger:
                 self.claim(self.find((self.sheet.rows[k].number for k in table.header), index))
         return meanings
 
-    def close_formats(self, groups: Iterable[Sequence[Address]], roles: Roles) -> None:
-        """Leave out each strike, and each color that only some cells of a group have."""
-        found: dict[str, list[str]] = {}
-        for cells in groups:
-            formats = [(name, cell) for cell in cells for name in self.sheet.formats.get(cell, ())]
-            counts = Counter(name for name, _ in formats)
-            for name, (number, index) in formats:
-                if (name == STRUCK or counts[name] < len(cells)) and not roles.get(name):
-                    found.setdefault(name, []).append(f"{format_column(index)}{number}")
-        for name, names in found.items():
-            part = LeftOut(name, Reason.UNREAD, len(names), tuple(names), True, (name,))
-            self.left_out.append(part)
+    def close_formats(
+        self, table: Table, sized: Set[int], patterns: RowPatterns, roles: Roles
+    ) -> None:
+        """Leave out each strike, and each format that only some cells of a column have."""
+        body = [row.number for row in table.rows]
+        in_body = set(body)
+        header = {self.sheet.rows[k].number for k in table.header}
+        columns: dict[str, dict[int, list[int]]] = {}
+        for (number, index), names in sorted(self.sheet.formats.items()):
+            for name in sorted(names):
+                if name == FORMULA and index not in sized:
+                    continue
+                if number in in_body:
+                    columns.setdefault(name, {}).setdefault(index, []).append(number)
+                elif name == STRUCK and number in header and index in sized:
+                    columns.setdefault(name, {}).setdefault(index, []).extend(body)
+        for name, rows_by_column in columns.items():
+            if not roles.get(name):
+                self._close_format(name, rows_by_column, sized, patterns)
+
+    def _close_format(
+        self,
+        name: str,
+        rows_by_column: Mapping[int, Sequence[int]],
+        sized: Set[int],
+        patterns: RowPatterns,
+    ) -> None:
+        # Stripes run across the table. A format that picks one visit says something about it.
+        is_across = sized <= rows_by_column.keys() or sized.isdisjoint(rows_by_column)
+        may_be_layout = is_across and name not in (STRUCK, FORMULA)
+        cells = []
+        singled_out = frozenset[str]()
+        for index, rows in rows_by_column.items():
+            values = dict.fromkeys(rows, name)
+            if name != STRUCK and patterns.is_constant(values):
+                continue
+            cells += [f"{format_column(index)}{number}" for number in rows]
+            is_layout = patterns.follows_labels(values) or patterns.is_striped(values)
+            if not (may_be_layout and is_layout):
+                singled_out |= patterns.locate(rows, index)
+        if cells:
+            reason = Reason.UNREAD if singled_out else Reason.HARMLESS
+            part = LeftOut(name, reason, len(cells), tuple(cells), True, (name,))
+            self.left_out.append(replace(part, singled_out=(singled_out,)))
 
     def close_sheet(self, read_mm: Counter[float | None]) -> Iterator[OpenPartsError]:
         """Leave out a sheet without a table, and yield an error if it may have further sizes."""
-        part, columns = f"sheet {self.sheet.title}", self._list_columns(self._open).values()
-        numbers = ((k, Counter[float | None](_parse_numbers(k))) for k in columns)
-        others = (k for k, mm in numbers if not (mm.total() >= MIN_SAMPLE and mm <= read_mm))
-        if (count := sum(len(k) for k in others if _may_be_sizes(k, k[0]))) >= MIN_SAMPLE:
+        part = f"sheet {self.sheet.title}"
+        count = 0
+        for texts in self._list_columns(self._open).values():
+            numbers = Counter[float | None](_parse_numbers(texts))
+            is_copy = numbers.total() >= MIN_SAMPLE and numbers <= read_mm
+            is_summary = SUMMARY.search(texts[0]) and len(texts) < read_mm.total() / 10
+            if not is_copy and not is_summary and _may_be_sizes(texts, texts[0]):
+                count += len(texts)
+        if count >= MIN_SAMPLE:
             problem = f"{count} cells may be sizes, but their headings or date are unknown."
             yield ask_for_role(self.sheet.name, problem, part, "DATE", IGNORE)
-        self.leave_out(self.find(), part, Reason.UNREAD)
+        texts = [*self.claim(self.find()), *self.sheet.comments.values(), *self.sheet.texts]
+        self._add(part, Reason.UNREAD, texts)
 
-    def close_table(
+    def check_table(
         self, table: Table, sized: Set[int], labeled: Set[int], has_fruit_rows: bool
     ) -> Iterator[OpenPartsError]:
-        """Leave out the rest of a table's sheet, and yield an error for each part with sizes.
+        """Yield an error for each open part of a table's sheet that may have sizes.
 
         `sized` and `labeled` are the indices of the columns of sizes and of labels. With
         `has_fruit_rows`, a row is one fruitlet, and so a column of sizes is a visit.
         """
-        above = [row.number for row in self.sheet.rows[: table.header.start]]
-        body = {row.number for row in table.rows}
-        header = {self.sheet.rows[k].number for k in table.header}
-        strays = sorted(self._open.keys() - {*above, *header, *body})
+        above, _, body, strays = self._divide_rows(table)
         yield from self._check_rows(above, strays, sized)
-        for index, texts in self._list_columns([*sorted(body), *strays]).items():
-            part, heading = name_column(table, index)[0], "".join(table.names[index : index + 1])
+        for index, texts in self._list_columns([*body, *strays]).items():
+            part = name_column(table, index)[0]
+            heading = "".join(table.names[index : index + 1])
             # A size that was typed one cell too far pushes the next one out of the table.
             is_overflow = index == len(table.names) and any(map(_is_likely, _parse_numbers(texts)))
             is_summary = not has_fruit_rows and SUMMARY.search(heading.replace("_", " "))
@@ -251,22 +317,71 @@ class Ledger:
                 problem = "it would be left out, but has numbers that may be sizes."
                 roles = ("DATE", "diameter") if has_fruit_rows else (LATERAL, "DATE")
                 yield ask_for_role(location, problem, part, *roles, IGNORE)
+
+    def close_table(self, table: Table, patterns: RowPatterns) -> None:
+        """Leave out the rest of a table's sheet."""
+        above, header, body, strays = self._divide_rows(table)
         for index in self._list_columns([*header, *body]):
-            heading_texts = self.claim(self.find(header, index))
-            texts, part = self.claim(self.find(sorted(body), index)), name_column(table, index)[0]
-            is_inside = index < len(table.names) and "" not in table.names[index : index + 1]
-            is_named = texts and part.endswith(_join(heading_texts))
-            self._add(part, Reason.UNREAD, texts if is_named else heading_texts + texts, is_inside)
+            self._close_column(table, index, header, body, patterns)
+
+        averages = [number for number in strays if self._is_summary(number)]
+        part = name_position(self.sheet, "averages")[0]
+        self.leave_out(self.find(averages), part, Reason.HARMLESS)
         last = max(body, default=0)
-        for place, rows in (
-            ("above the table", above),
-            ("between the rows", [number for number in strays if number < last]),
-            ("below the table", [number for number in strays if number > last]),
-        ):
-            part = name_position(self.sheet, f"text {place}")[0]
-            self._add(part, Reason.UNREAD, self.claim(self.find(rows)), place.startswith("between"))
-        comments = list(self.sheet.comments)
-        self._add(name_position(self.sheet, "comments")[0], Reason.UNREAD, comments, True)
+        between = [number for number in strays if number < last and self._open[number]]
+        below = [number for number in strays if number > last]
+        if between:  # Such a text may be the title of another block.
+            sections = {number: str(bisect(between, number)) for number in body}
+            part = name_position(self.sheet, "text between the rows")[0]
+            texts = self.claim(self.find(between))
+            self._add(part, Reason.UNREAD, texts, False, patterns.single_out(sections))
+        for place, rows in (("above", above), ("below", below)):
+            part = name_position(self.sheet, f"text {place} the table")[0]
+            self.leave_out(self.find(rows), part, Reason.UNREAD)
+
+        commented = (patterns.locate([number], index) for number, index in self.sheet.comments)
+        singled_out = (frozenset[str]().union(*commented),)
+        part = name_position(self.sheet, "comments")[0]
+        self._add(part, Reason.UNREAD, list(self.sheet.comments.values()), False, singled_out)
+        self._add(name_position(self.sheet, "text boxes")[0], Reason.UNREAD, self.sheet.texts)
+
+    def _divide_rows(self, table: Table) -> tuple[list[int], list[int], list[int], list[int]]:
+        """Return the numbers of the rows above a table, of its header, of its body and the rest."""
+        above = [row.number for row in self.sheet.rows[: table.header.start]]
+        header = [self.sheet.rows[k].number for k in table.header]
+        body = [row.number for row in table.rows]
+        return above, header, body, sorted(self._open.keys() - {*above, *header, *body})
+
+    def _is_summary(self, row: int) -> bool:
+        words = [text for text in self._open[row].values() if not _NUMBER.fullmatch(text)]
+        return any(map(SUMMARY.search, words)) and not any(map(self.may_be_legend, words))
+
+    def _close_column(
+        self,
+        table: Table,
+        index: int,
+        header: Sequence[int],
+        body: Sequence[int],
+        patterns: RowPatterns,
+    ) -> None:
+        part = name_column(table, index)[0]
+        headings = self.claim(self.find(header, index))
+        cells = self.find(body, index)
+        values = {number: self._open[number][index] for number, _ in cells}
+        texts = self.claim(cells)
+        words = [text for text in {*headings, *texts} if not _NUMBER.fullmatch(text)]
+        if not (texts and part.endswith(_join(headings))):
+            texts = headings + texts
+        is_formula = all(FORMULA in self.sheet.formats.get(cell, ()) for cell in cells)
+        is_derived = bool(cells) and (is_formula or patterns.is_computed(values))
+        if is_derived:
+            self._add(part, Reason.HARMLESS, texts)
+        elif patterns.follows_labels(values) or patterns.is_name(values):
+            is_legend = any(map(self.may_be_legend, words))
+            self._add(part, Reason.UNREAD if is_legend else Reason.HARMLESS, texts)
+        else:
+            is_inside = "".join(table.names[index : index + 1]) != ""
+            self._add(part, Reason.UNREAD, texts, is_inside, patterns.single_out(values))
 
     def _check_rows(
         self, above: Sequence[int], strays: Sequence[int], sized: Set[int]
