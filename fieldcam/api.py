@@ -776,7 +776,7 @@ def read_calipers(
         roles: What parts of the file are, such as {"column F": "2026-05-26", "row 9": "ignore"}.
             The error for a part that needs a role gives its name.
         ignore_unread: Confirms that the text and formats in `Calipers.unread` don't matter.
-            Until then, a forecast is provisional and has no recommendation.
+            Until then, there is no recommendation if they could change it.
 
     Raises:
         InputError: If the file cannot be used. The message lists every problem with its cell.

@@ -3,8 +3,8 @@
 The first row that applies decides:
 
 1. There is no bloom count or no target: no recommendation.
-2. The file has unread content, the sample is too small, the reference rate is unreliable, or
-   another plausible assumption changes whether to spray: no recommendation.
+2. The file's unread content could change the advice, the sample is too small, the reference rate is
+   unreliable, or another plausible assumption changes whether to spray: no recommendation.
 3. The last spray has not had time to act: no recommendation.
 4. The 90% confidence interval of the crop load is above the target: thin again, or thin by hand
    if thinners no longer work.
@@ -108,7 +108,7 @@ class Evidence:
     today: date | None = None
     """None for a simulated season."""
     is_provisional: bool = False
-    """Whether the sizes are from a file with unread content, which may change their meaning."""
+    """Whether the sizes are from a file whose unread content could change the advice."""
 
     def can_spray_in(self, days: int) -> bool:
         """Return whether thinners work this many days after today or the last visit, if later."""

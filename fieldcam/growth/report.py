@@ -21,9 +21,11 @@ from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (
     Evidence,
     Recommendation,
+    RecommendationCode,
     ThinningWindow,
     check_growth,
     check_spray,
+    decide,
     recommend,
 )
 from fieldcam.growth.visits import MIN_CLUSTERS, group_visits
@@ -109,23 +111,23 @@ def compute_growth_report(
         return compute_forecast(block, *between, plan, answers)
 
     def collect_evidence(answers: Assumptions) -> Evidence:
-        forecast = estimate(answers)
-        return Evidence(
-            forecast.plan,
-            forecast.crop,
-            forecast.set_pct,
-            forecast.judged_clusters,
-            (min(chain(*forecast.start.days_of.values())), forecast.end.first),
-            forecast.reference_mm_per_day,
-            _find_thinning_window(forecast),
-            tuple(_check_sample(forecast)),
-            forecast.choices,
-            tuple(sprays),
-            today,
-            block.table.has_unread,
-        )
+        evidence = _collect_evidence(estimate(answers), today)
+        is_provisional = unread is WarningCode.UNREAD
+        return replace(evidence, sprays=tuple(sprays), is_provisional=is_provisional)
 
-    forecast, trend = estimate(assumptions), []
+    forecast = estimate(assumptions)
+    readings: list[Forecast | None] = []
+    for each in block.table.readings:
+        try:
+            readings.append(compute_forecast(each, *between, plan, assumptions))
+        except InputError:
+            readings.append(None)
+    unread = _compare_readings(forecast, readings)
+    problems = [*check_inputs(block, plan, today), *check_measurements(forecast)]
+    if unread is not None:
+        problems.append(ForecastWarning(unread))
+
+    trend = []
     same_baseline = replace(assumptions, baseline=forecast.baseline.first)
     filled, _ = fill_blanks(block, assumptions)
     for visit in group_visits(filled):
@@ -136,19 +138,62 @@ def compute_growth_report(
                 trend.append(compute_forecast(filled, None, visit.first, plan, same_baseline))
     return GrowthReport(
         recommend(collect_evidence, assumptions),
-        (*check_inputs(block, plan, today), *check_measurements(forecast)),
+        tuple(problems),
         forecast,
         tuple(each for each in trend if each.set_pct is not None),
     )
 
 
+def _collect_evidence(forecast: Forecast, today: date | None) -> Evidence:
+    return Evidence(
+        forecast.plan,
+        forecast.crop,
+        forecast.set_pct,
+        forecast.judged_clusters,
+        (min(chain(*forecast.start.days_of.values())), forecast.end.first),
+        forecast.reference_mm_per_day,
+        _find_thinning_window(forecast),
+        tuple(_check_sample(forecast)),
+        forecast.choices,
+        today=today,
+    )
+
+
+def _compare_readings(
+    forecast: Forecast, readings: Sequence[Forecast | None]
+) -> WarningCode | None:
+    """Return whether other readings of a table change its advice, only its figures, or neither.
+
+    A reading is None if it leaves no forecast.
+    """
+    if not readings:
+        return None
+    verdict = _judge_crop(forecast)
+    code = None
+    for each in readings:
+        if each is None or _judge_crop(each) is not verdict:
+            return WarningCode.UNREAD
+        if forecast.crop and each.crop:
+            value, interval = each.crop.fruit, forecast.crop.interval90_fruit
+        else:
+            value, interval = each.set_pct or 0.0, forecast.interval90_pct
+        if interval is None or not interval[0] <= value <= interval[1]:
+            code = WarningCode.UNREAD_FIGURES
+    # Without a verdict, the figures are all that the user gets.
+    return WarningCode.UNREAD if code and verdict is RecommendationCode.NONE else code
+
+
+def _judge_crop(forecast: Forecast) -> RecommendationCode:
+    """Return the advice that the crop calls for, whatever the sample's size and the season."""
+    code = decide(replace(_collect_evidence(forecast, None), obstacles=())).code
+    return RecommendationCode.THIN_AGAIN if code.is_thinning else code
+
+
 def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Yield the reasons why a block's forecast cannot support advice."""
-    tagged, judged, rated = (
-        len(forecast.baseline.clusters),
-        forecast.judged_clusters,
-        forecast.growth,
-    )
+    tagged = len(forecast.baseline.clusters)
+    judged = forecast.judged_clusters
+    rated = forecast.growth
     yield from check_date_order(forecast)
     lists = forecast.completeness
     if forecast.set_pct is None and forecast.reference is not None:

@@ -30,7 +30,9 @@ class WarningCode(StrEnum):
     """A kind of problem, from the most to the least important. The values appear in JSON."""
 
     UNREAD = "unread"
+    UNREAD_FIGURES = "unread_figures"
     CORRUPT_RECORDS = "corrupt_records"
+    CUT_LOG = "cut_log"
     MISSING_RECORDS = "missing_records"
     UNKNOWN_RECORDS = "unknown_records"
     CORRUPT_RESULTS = "corrupt_results"
@@ -123,7 +125,6 @@ def check_inputs(
     block: BlockRecord, plan: CropPlan | None, today: date | None
 ) -> Iterator[ForecastWarning]:
     """Warn about a block's dates, tree settings and excluded captures."""
-    yield from [ForecastWarning(WarningCode.UNREAD)] if block.table.has_unread else []
     yield from check_dates(block.visits, today)
     yield from warn_of(WarningCode.IMPOSSIBLE_SIZES, block.table.impossible)
     yield from check_tree_settings(plan.unusual if plan else {})

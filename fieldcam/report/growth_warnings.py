@@ -24,7 +24,15 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "The figures are provisional, because part of the file was not understood.",
         "Check whether it matters.",
     ),
+    Code.UNREAD_FIGURES: (
+        "Part of the file was not understood. It could change the figures, but not the advice.",
+        "Check whether it matters.",
+    ),
     Code.CORRUPT_RECORDS: ("The checksum fails for {records}.", "Run `fieldcam verify`."),
+    Code.CUT_LOG: (
+        "The data folder's log is incomplete, so the latest work may be missing.",
+        "Run `fieldcam verify`.",
+    ),
     Code.MISSING_RECORDS: ("This data folder lacks {records}.", "Sync the laptops again."),
     Code.UNKNOWN_RECORDS: (
         "This version does not understand {records}.",

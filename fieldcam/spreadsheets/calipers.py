@@ -21,7 +21,7 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import find_season_typos
 from fieldcam.spreadsheets.blank_sheet import LEGEND
-from fieldcam.spreadsheets.dates import Calendar, DateCell, is_date_like, parse_dates
+from fieldcam.spreadsheets.dates import Calendar, DateCell, is_date_like, parse_dates, strip_time
 from fieldcam.spreadsheets.groups import is_group_heading, select_group
 from fieldcam.spreadsheets.headers import TREE, Table, TableRow, column_names, is_unit
 from fieldcam.spreadsheets.layouts import (
@@ -50,9 +50,15 @@ from fieldcam.spreadsheets.ledger import (
     name_column,
     name_position,
 )
+from fieldcam.spreadsheets.patterns import RowPatterns, SizeLabels
 from fieldcam.spreadsheets.readers import read_sheets
+from fieldcam.spreadsheets.readings import (
+    FRUIT_NUMBERS,
+    check_fruit_numbers,
+    list_readings,
+)
 from fieldcam.spreadsheets.record import build_record
-from fieldcam.spreadsheets.sheets import MAX_PER_PART, Problems
+from fieldcam.spreadsheets.sheets import FORMULA, MAX_PER_PART, Problems
 from fieldcam.spreadsheets.sizes import (
     FruitOnDay,
     check_sizes,
@@ -66,8 +72,11 @@ from fieldcam.spreadsheets.typos import format_typo
 from fieldcam.types import BlockRecord, SizeSource
 
 _REMARK_IN_LABEL = re.compile(r"[(*?=]")
+_FIELD_BOOK_FIELD = re.compile(
+    r"value|person|collector|location|geo_coordinates|number|rep|device_name|attached_\w+"
+)
 Ledgers = Mapping[str | None, Ledger]
-"""The ledger of each nonempty sheet, by its title."""
+"""The ledger of each sheet, by its title."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +93,8 @@ class CaliperTable:
     """None unless the table is from a file."""
     unused_roles: tuple[str, ...] = ()
     """The parts that were given a role, but that the file lacks."""
+    cells: tuple[FruitOnDay, ...] = ()
+    """The size cells of a file."""
 
     @property
     def record(self) -> BlockRecord:
@@ -100,8 +111,9 @@ class CaliperTable:
         known = [k for k in self.summary.unread if contents is None or k.contents <= contents]
         parts = (replace(k, reason=Reason.USER) if k in known else k for k in self.summary.left_out)
         summary = replace(self.summary, left_out=tuple(parts))
-        cells = replace(self.observed.table, has_unread=bool(summary.unread))
-        return replace(self, observed=replace(self.observed, table=cells), summary=summary)
+        readings = list_readings(self.observed, self.cells, summary.unread)
+        table = replace(self.observed.table, readings=readings)
+        return replace(self, observed=replace(self.observed, table=table), summary=summary)
 
 
 def read_calipers(
@@ -126,11 +138,14 @@ def read_calipers(
         OpenPartsError: If a part of the file needs a role.
         InputError: If the file cannot be used. The message lists every problem with its cell.
     """
-    name, given = escape_surrogates(path.name), Roles(roles)
+    name = escape_surrogates(path.name)
+    given = Roles(roles)
     problems = Problems(name)
-    ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path) if sheet.rows}
+    ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path)}
     tables, group = _select_tables(name, ledgers, given, block)
-    cells, notes, questions = [], [], Problems(name)
+    cells = []
+    notes = []
+    questions = Problems(name)
     for table in tables:
         parsed: list[CaliperCell] = []
         with problems.collect():
@@ -147,6 +162,8 @@ def read_calipers(
     sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
     impossible = tuple(each.location for each in sizes if is_impossible(each.diameter_mm))
     numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
+    if given.get(FRUIT_NUMBERS) == IGNORE:
+        numbered = [replace(each, fruit="") for each in numbered]
     named = name_by_size_rank(numbered, problems)
     if not named:
         problems.raise_if_any()
@@ -160,7 +177,8 @@ def read_calipers(
     problems.raise_if_any()
     notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
     marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
-    parts = (part for each in ledgers.values() for part in each.left_out)
+    parts = [part for each in ledgers.values() for part in each.left_out]
+    parts += check_fruit_numbers(named)
     summary = TableSummary(
         summarize_days(record),
         summarize_marks(record, marks),
@@ -171,7 +189,8 @@ def read_calipers(
         tuple(dict.fromkeys(filter(None, notes))),
         assumptions,
         summary,
-        (*given.unused.values(),),
+        tuple(given.unused.values()),
+        tuple(named),
     )
     return read.confirm(frozenset())
 
@@ -191,16 +210,17 @@ def _select_tables(
     name: str, ledgers: Ledgers, roles: Roles, block: str | None
 ) -> tuple[list[Table], str | None]:
     """Return the tables with only the rows to read, and the block's name if the file has one."""
-    if not ledgers:
+    filled = [ledger.sheet for ledger in ledgers.values() if ledger.sheet.rows]
+    if not filled:
         raise InputError(f"{name} is empty.")
     found = []
     for title, ledger in ledgers.items():
         if roles.get(f"sheet {title}") == IGNORE:
             ledger.leave_out(ledger.find(), f"sheet {title}", Reason.USER)
-        elif (table := find_caliper_table(ledger.sheet, roles)) is not None:
+        elif ledger.sheet.rows and (table := find_caliper_table(ledger.sheet, roles)):
             found.append(table)
     if not found:
-        top = " ".join(filter(None, next(iter(ledgers.values())).sheet.rows[0].cells))[:60]
+        top = " ".join(filter(None, filled[0].rows[0].cells))[:60]
         raise InputError(
             f"{name} has no caliper table header. It begins with {top!r}.", LAYOUTS_HINT
         )
@@ -247,7 +267,8 @@ def _account_for(
     table: Table, cells: Sequence[CaliperCell], ledger: Ledger, roles: Roles, questions: Problems
 ) -> list[CaliperCell]:
     """Claim what was read of a table, leave out the rest, and return the cells with their codes."""
-    rows, formats = [row.number for row in table.rows], table.sheet.formats
+    rows = [row.number for row in table.rows]
+    formats = table.sheet.formats
     header = [table.sheet.rows[k].number for k in table.header]
     columns = {table.columns[name] for name in list_size_columns(table)}
     sized = {each.address[1] for each in cells} or columns
@@ -267,16 +288,26 @@ def _account_for(
         )
     ledger.marks |= {k.text.lower() for k in cells if k.text and k.size.diameter_mm is None}
     codes = ledger.read_codes(table, roles)
-    for cell in product(rows, labeled) if formats else ():
-        meanings = {roles.get(name) or IGNORE for name in formats.get(cell, ())} - {IGNORE}
-        codes |= {cell[0]: min(meanings)} if meanings else {}
-    others = {index for _, index in formats} - sized
-    groups = [[each.address for each in cells], list(product(header[-1:], sized))]
-    ledger.close_formats([*groups, *(list(product(rows, [k])) for k in sorted(others))], roles)
+    for cell in product(rows, labeled):
+        names = formats.get(cell, frozenset()) - {FORMULA}
+        if meanings := {roles.get(name) or IGNORE for name in names} - {IGNORE}:
+            codes[cell[0]] = min(meanings)
+    patterns = RowPatterns(map(_label_size, cells))
+    ledger.close_formats(table, sized, patterns, roles)
     _leave_out_notes(table, ledger)
-    questions.add(*ledger.close_table(table, sized, labeled, table.column(FRUIT) is not None))
+    questions.add(*ledger.check_table(table, sized, labeled, table.column(FRUIT) is not None))
+    ledger.close_table(table, patterns)
     states = {number: parse_size_cell(role, "--role") for number, role in codes.items()}
     return [replace(k, code=states[k.address[0]]) if k.address[0] in states else k for k in cells]
+
+
+def _label_size(cell: CaliperCell) -> SizeLabels:
+    tree = cell.tree.row, cell.tree.tree
+    day = strip_time(cell.day.text)
+    cluster = tree, cell.cluster
+    return SizeLabels(
+        cell.location, *cell.address, tree, cluster, cell.fruit, day, cell.size.diameter_mm
+    )
 
 
 def _has_remark(label: str, ledger: Ledger) -> bool:
@@ -285,12 +316,18 @@ def _has_remark(label: str, ledger: Ledger) -> bool:
 
 def _leave_out_notes(table: Table, ledger: Ledger) -> None:
     """Leave out the places for notes and Field Book's other fields, unless they mention a mark."""
-    sheet, printed = table.sheet, (NOT_READ, LEGEND.lower())
+    sheet = table.sheet
+    printed = NOT_READ, LEGEND.lower()
     rows = [row.number for row in sheet.rows if row.cells[0].lower().endswith(NOT_READ)]
     columns = {k for k, name in enumerate(table.names) if name.replace("_", " ").endswith(NOT_READ)}
     below = ledger.find(row.number for row in sheet.rows[table.header.start :])
     is_export = is_field_book(table)
-    places = [*ledger.find(rows), *(k for k in below if is_export or k[1] in columns)]
+    if is_export:
+        # The user's own attributes, such as a variety, are unread like any other column.
+        columns |= {k for k, name in enumerate(table.names) if _FIELD_BOOK_FIELD.fullmatch(name)}
+        sizes = {row.number for row in table.rows}
+        rows += {number for number, _ in below if number not in sizes} - {table.heading}
+    places = [*ledger.find(rows), *(cell for cell in below if cell[1] in columns)]
     ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
     still_open = set(ledger.find()).intersection(places)
     notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))

@@ -107,8 +107,8 @@ class TableCells:
     """False if the fruitlets have no names, and so are matched by size rank."""
     impossible: tuple[str, ...] = ()
     """The cells that count as not measured, because no fruitlet has such a size."""
-    has_unread: bool = False
-    """Whether the file has text or formats that were neither understood nor confirmed."""
+    readings: tuple[BlockRecord, ...] = ()
+    """What the table would give if content mattered that was neither understood nor confirmed."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -175,16 +175,17 @@ def test_a_tree_with_a_systematic_error_is_named(
 def test_messy_tables_give_the_right_crop_load(
     capsys: Capture, table: str, bloom: int, target: int, fruit: int, codes: set[str]
 ) -> None:
-    confirmed = ["--ignore-unread"] if table == "average_row" else []
     found = growth(
         capsys,
         ADVICE / f"{table}.csv",
         f"--bloom-clusters={bloom}",
         f"--target={target}",
-        *confirmed,
     )
     assert found["crop"]["fruit_per_tree"] == pytest.approx(fruit, abs=2)
-    assert found["recommendation"]["code"] in codes and not found["warnings"]
+    assert found["recommendation"]["code"] in codes
+    # Its title might say that blanks were not measured, which would make the crop even heavier.
+    expected = ["unread_figures"] if table == "average_row" else []
+    assert [each["code"] for each in found["warnings"]] == expected
     assert bool(found["recommendation"]["condition"]) is (codes == HEAVY)
 
 

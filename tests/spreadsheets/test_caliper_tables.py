@@ -861,7 +861,7 @@ def test_an_unknown_column_is_unread_unless_it_selects_the_block(tmp_path: Path)
     rows = (f"{'AB'[tag // 20]},{tag},{fruit},8,12\n" for tag in range(40) for fruit in (1, 2))
     path.write_text("Sorte,cluster,fruit,2026-05-10,2026-05-14\n" + "".join(rows))
     assert len(read_calipers(path, block="A").record.fruitlets) == 40
-    assert read_calipers(path).observed.table.has_unread
+    assert read_calipers(path).observed.table.readings
     with pytest.raises(InputError, match='"A", "B"'):
         read_calipers(path, roles={"column Sorte": "variety"})
 

@@ -385,13 +385,14 @@ def test_stacked_visits_joined_labels_and_a_side_table_are_read(tmp_path: Path) 
 
 def test_unread_content_withholds_the_advice_until_it_is_confirmed(tmp_path: Path) -> None:
     rows = make_rows()
-    rows[1][5] = "x"
+    for row in rows[1::2]:
+        row[5] = "x"
     path = save(tmp_path, [["x = not measured"], *rows])
     table = fieldcam.read_calipers(path)
     document = table.forecast(bloom_clusters=70, target=50).to_dict()
     assert document["provisional"] and document["recommendation"]["cause"] == "unread"
     assert [each["code"] for each in document["warnings"]].count("unread") == 1
-    assert document["read"]["marks"] == [{"text": "x", "meaning": "fallen", "cells": 1}]
+    assert document["read"]["marks"] == [{"text": "x", "meaning": "fallen", "cells": 18}]
     assert not table.forecast(ignore_unread=True).to_dict()["provisional"]
     assert not fieldcam.read_calipers(path, ignore_unread=True).forecast().to_dict()["provisional"]
     assert list_last_states(path, {"text x": "unmeasured"})[0] == "not_seen"
@@ -473,13 +474,14 @@ def test_a_broken_quote_is_an_error(tmp_path: Path, first: str, later: str) -> N
 
 def test_only_new_content_is_asked_about_again(tmp_path: Path) -> None:
     rows = [["Gala"], *make_rows()]
+    rows[2][5] = "x"
     summary = read_calipers(save(tmp_path, rows)).summary
     assert summary is not None
     (title,) = summary.unread
     rows.insert(0, [])
-    assert not read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.has_unread
+    assert not read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.readings
     rows[0] = ["x is hidden"]
-    assert read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.has_unread
+    assert read_calipers(save(tmp_path, rows)).confirm(title.contents).observed.table.readings
 
 
 @pytest.mark.parametrize(("note", "unread"), [("russet", 0), ("dropped", 1)])

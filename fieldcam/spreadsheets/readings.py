@@ -1,0 +1,137 @@
+"""The other ways in which a caliper table could be read, if its unread content matters.
+
+Nothing here guesses what that content means. Each reading is the furthest that one kind of meaning
+could go, so advice that holds under all of them needs no question.
+"""
+
+from collections.abc import Callable, Iterator, Sequence, Set
+from dataclasses import replace
+from itertools import pairwise
+
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
+from fieldcam.growth.blanks import fill_blanks
+from fieldcam.growth.warnings import MAX_SHRUNK_MM
+from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.spreadsheets.record import build_record
+from fieldcam.spreadsheets.sheets import Problems
+from fieldcam.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay, name_by_size_rank
+from fieldcam.types import BlockRecord, Presence
+
+MIN_GROUP_CLUSTERS = 10
+"""Fewer whole clusters than this are too few for a forecast of their own."""
+MAX_GROUPS = 8
+FRUIT_NUMBERS = "fruit numbers"
+"""The name for `Roles` of the fruitlets' numbers. Ignoring them matches the sizes by rank."""
+MIN_SHRUNK, MIN_SHRUNK_FRACTION = 5, 0.03
+"""Typos make fewer fruitlets shrink than this."""
+
+
+def list_readings(
+    block: BlockRecord, cells: Sequence[FruitOnDay], unread: Sequence[LeftOut]
+) -> tuple[BlockRecord, ...]:
+    """Return the records that a table would give if its unread parts mattered.
+
+    Args:
+        block: The record as it was read.
+        cells: The size cells that it was built from.
+        unread: The parts that the user has not confirmed.
+    """
+    if not unread:
+        return ()
+
+    def build(changed: Sequence[FruitOnDay]) -> BlockRecord:
+        return build_record(block.name, changed, block.table.is_numbered, ())
+
+    readings = [build(each) for each in _iter_singled_out(cells, unread)]
+    if any(each.is_text for each in unread):
+        readings.append(build(_restate(cells, _is_mark, Presence.FALLEN)))
+        unmeasured = build(_restate(cells, _is_mark, Presence.NOT_SEEN))
+        blanks_too = NO_ASSUMPTIONS.with_answers(Assumption.BLANK_UNMEASURED)
+        readings.append(fill_blanks(unmeasured, blanks_too)[0])
+    if any(each.part == FRUIT_NUMBERS for each in unread):
+        readings.append(build(match_by_size(cells)))
+    as_read, _ = fill_blanks(block, NO_ASSUMPTIONS)
+    return tuple(
+        each
+        for each in readings
+        if fill_blanks(each, NO_ASSUMPTIONS)[0].fruitlets != as_read.fruitlets
+    )
+
+
+def _iter_singled_out(
+    cells: Sequence[FruitOnDay], unread: Sequence[LeftOut]
+) -> Iterator[list[FruitOnDay]]:
+    """Yield the cells of each separate group, and all cells with the other ones reinterpreted."""
+    singled = set[str]()
+    groups = 0
+    for locations in dict.fromkeys(each for part in unread for each in part.singled_out):
+        inside = [each for each in cells if each.location in locations]
+        outside = [each for each in cells if each.location not in locations]
+        clusters = {each.cluster for each in inside}
+        is_whole = clusters.isdisjoint(each.cluster for each in outside)
+        is_group = is_whole and len(clusters) >= MIN_GROUP_CLUSTERS and groups < MAX_GROUPS
+        if is_group and outside:
+            groups += 1
+            yield inside
+            yield outside
+        # A tree hardly loses all of its fruit, but any number of clusters may.
+        trees = {each.tree for each in inside}
+        if not (is_group and outside and trees.isdisjoint(each.tree for each in outside)):
+            singled |= locations
+    if latest := _choose_latest(cells, singled):
+        for presence in (Presence.FALLEN, Presence.NOT_SEEN):
+            yield _restate(cells, lambda each: each.location in latest, presence)
+
+
+def _choose_latest(cells: Sequence[FruitOnDay], locations: Set[str]) -> set[str]:
+    """Return each fruitlet's latest cell among some, of the days on which its tree was measured."""
+    measured = {(each.tree, each.day) for each in cells if each.diameter_mm}
+    latest = {}
+    for each in sorted(cells, key=lambda each: each.day):
+        if each.location in locations and (each.tree, each.day) in measured:
+            latest[each.cluster, each.fruit] = each.location
+    return set(latest.values())
+
+
+def _is_mark(cell: FruitOnDay) -> bool:
+    """Return whether a cell has a sign or a code, such as x, NA or 99, instead of a size."""
+    return bool(cell.text) and (cell.diameter_mm or 0.0) < MIN_MEDIAN_MM
+
+
+def _restate(
+    cells: Sequence[FruitOnDay], is_meant: Callable[[FruitOnDay], bool], presence: Presence
+) -> list[FruitOnDay]:
+    """Give some cells another state, unless a word or a role has given them theirs."""
+    restated = []
+    for each in cells:
+        is_stated = each.presence is not None and not each.text.lstrip("-")[:1].isdigit()
+        if is_meant(each) and not is_stated:
+            restated.append(replace(each, diameter_mm=None, presence=presence))
+        else:
+            restated.append(each)
+    return restated
+
+
+def match_by_size(cells: Sequence[FruitOnDay]) -> list[FruitOnDay]:
+    """Rename the fruitlets by their size rank in the cluster on each day."""
+    return name_by_size_rank([replace(each, fruit="") for each in cells], Problems(""))
+
+
+def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:
+    """Yield a part to confirm if many fruitlets shrink, and matching them by size cures that."""
+    shrunk = _count_shrunk(cells)
+    fruitlets = len({(each.cluster, each.fruit) for each in cells})
+    if shrunk < max(MIN_SHRUNK, MIN_SHRUNK_FRACTION * fruitlets):
+        return
+    if 2 * _count_shrunk(match_by_size(cells)) <= shrunk:
+        text = "many fruitlets shrank, so they may be numbered afresh on each visit"
+        yield LeftOut(FRUIT_NUMBERS, Reason.UNREAD, shrunk, (text,), True, (FRUIT_NUMBERS,))
+
+
+def _count_shrunk(cells: Sequence[FruitOnDay]) -> int:
+    sizes_mm: dict[tuple[int, str], list[float]] = {}
+    for each in sorted(cells, key=lambda each: each.day):
+        if each.diameter_mm is not None:
+            sizes_mm.setdefault((each.cluster, each.fruit), []).append(each.diameter_mm)
+    steps = (before - after for own in sizes_mm.values() for before, after in pairwise(own))
+    return sum(step > MAX_SHRUNK_MM for step in steps)
