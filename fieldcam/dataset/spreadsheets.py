@@ -16,7 +16,7 @@ import msgspec
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
 from fieldcam.dataset.forecast import write_report
-from fieldcam.errors import StorageError
+from fieldcam.errors import InputError, StorageError
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
@@ -138,6 +138,15 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
     trees = compute_tree_forecasts(report.forecast, {}, {})
     return summarize_forecast(report, table.notes, trees=trees, table=table.summary)
+
+
+def is_provisional(table: CaliperTable, sheet: Spreadsheet, today: date) -> bool:
+    """Return whether a spreadsheet's unread content could change its advice."""
+    if not table.observed.table.readings:
+        return False
+    with suppress(InputError):  # Its screen says why there is no forecast.
+        return forecast_table(table, sheet, today).is_provisional
+    return False
 
 
 def write_spreadsheet_report(sheet: Spreadsheet, today: date) -> Path:

@@ -18,7 +18,7 @@ from fieldcam._util.atomic import check_new_target, write_target
 from fieldcam._util.paths import get_documents_folder
 from fieldcam._util.text import format_count
 from fieldcam.dataset.progress import BlockProgress
-from fieldcam.dataset.spreadsheets import Spreadsheet, read_spreadsheet
+from fieldcam.dataset.spreadsheets import Spreadsheet, is_provisional, read_spreadsheet
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.report.growth_text import reading_lines, unread_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
@@ -52,6 +52,7 @@ _ROLES = {
     "sheet": {"Leave it out": IGNORE, "The sizes of one visit": _DATE},
     "row": {"Leave it out": IGNORE},
     "text": {**_MARKS, "A mistyped size": _SIZE},
+    "fruit": {"They start afresh on each visit, so match the fruitlets by size": IGNORE},
     "date": {"Another date": _DATE},
 }
 """The roles to offer for each kind of part, which is the first word of its name."""
@@ -126,10 +127,11 @@ async def review_spreadsheet(
         InputError: If the file cannot be opened.
     """
     current: Spreadsheet | None = next((each for each in known if each.key == sheet.key), sheet)
+    has_crop = False
     while current is not None:
         sheet = current
         try:
-            summary = (await asyncio.to_thread(read_spreadsheet, sheet)).summary
+            table = await asyncio.to_thread(read_spreadsheet, sheet)
         except SeveralGroupsError as error:
             question = "This file has several blocks. Which one do you want advice for?"
             index = await app.push_screen_wait(ChoiceDialog(question, error.names))
@@ -144,17 +146,22 @@ async def review_spreadsheet(
         except InputError as error:
             current = await _correct(app, sheet, str(error), (), today)
         else:
+            summary = table.summary
             assert summary is not None
-            if (
-                summary.unread
-                and (current := await _ask_unread(app, sheet, summary, today)) is not sheet
-            ):
+            answer = sheet if has_crop else await _ask_crop(app, sheet, summary, today)
+            if answer is None:
+                return None
+            if isinstance(answer, bool):
+                days = [each.day for each in summary.days]
+                current = await _correct(app, sheet, "", days, today) or sheet
                 continue
-            answer = await _ask_crop(app, sheet, summary, today)
-            if not isinstance(answer, bool):
+            # Whether the unread content matters depends on the target.
+            has_crop = True
+            if not await asyncio.to_thread(is_provisional, table, answer, today):
                 return answer
-            days = [each.day for each in summary.days]
-            current = await _correct(app, sheet, "", days, today) or sheet
+            current = await _ask_unread(app, answer, summary, today)
+            if current is answer:
+                return answer
     return None
 
 
