@@ -45,6 +45,7 @@ MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 MOUNTS = Path("/proc/self/mounts")
 UNKNOWN_DISK = ""
 """Stands for memory, and for a view of other folders, which may be on any disk."""
+_WITHOUT_INODES = re.compile(r"fat|msdos|fuse|cifs|smb|udf|vboxsf|9p", re.IGNORECASE)
 _VIEW_OR_MEMORY = re.compile(
     r"tmpfs|ramfs|devtmpfs|overlay|ecryptfs|fuse(\.(?!sshfs|s3fs|glusterfs).*)?"
 )
@@ -175,6 +176,22 @@ def is_media_path(path: Path) -> bool:
     if IS_WINDOWS:
         return path.drive.upper() != os.environ.get("SYSTEMDRIVE", "C:").upper()
     return any(path.is_relative_to(each) for each in MEDIA_FOLDERS)
+
+
+def identify_place(folder: Path) -> str:
+    """Identify a folder on a drive that numbers its files anew on each mount, or else return "".
+
+    The result stays the same if the drive is mounted elsewhere.
+    """
+    import psutil
+
+    top = folder.resolve()
+    mounts = (each for each in psutil.disk_partitions(all=True) if each.mountpoint)
+    kinds = {Path(each.mountpoint): each.fstype for each in mounts}
+    root = next((each for each in (top, *top.parents) if each in kinds), None)
+    if root is None or not _WITHOUT_INODES.search(kinds[root]):
+        return ""
+    return f"{top.relative_to(root).as_posix()} on {psutil.disk_usage(str(root)).total} bytes"
 
 
 def identify_disk(folder: Path) -> str:

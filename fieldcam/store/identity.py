@@ -38,7 +38,9 @@ class IdentityChange(Enum):
     @property
     def message(self) -> str:
         """The explanation for the user."""
-        restore = " Run `fieldcam sync --pull` to restore them." * (self is self.LOST_ENTRIES)
+        restore = ""
+        if self is self.LOST_ENTRIES:
+            restore = " Run `fieldcam sync --pull` to restore them."
         return (
             f"This data folder {self.value}, so it has a new fingerprint.{restore} Pair it with its"
             " office or its laptops again."
@@ -64,6 +66,8 @@ class _Record(msgspec.Struct, frozen=True):
     machine: str = ""
     key_inode: int = 0
     """Only copying the key changes this."""
+    place: str = ""
+    """What replaces the inode on a file system that stores none, such as exFAT."""
 
 
 class _PushedLogs(msgspec.Struct):
@@ -93,21 +97,29 @@ def identify(folder: Path, devices: Mapping[EntryId, DeviceSummary]) -> Identity
     key = SigningKey.load(folder, device) if device else None
     if key is None:
         change = IdentityChange.LOST_KEY if device or devices else None
-    elif (devices[device].last_seq if device in devices else 0) < _find_last_pushed(folder, device):
+    elif (devices[device].last_seq if device in devices else 0) < find_last_pushed(folder, device):
         change = IdentityChange.LOST_ENTRIES
     elif record.machine != get_machine_id():
         change = IdentityChange.OTHER_MACHINE
-    elif record.key_inode != get_key_path(folder, device).stat().st_ino:
+    elif not _is_same_files(folder, record):
         change = IdentityChange.OTHER_FILES
     else:
         return Identity(key)
     key = SigningKey.create(folder)
     inode = get_key_path(folder, key.device).stat().st_ino
-    record = _Record((*record.devices, key.device), get_machine_id(), inode)
+    record = _Record(
+        (*record.devices, key.device), get_machine_id(), inode, system.identify_place(folder)
+    )
     write_durably(folder / IDENTITY_NAME, msgspec.json.encode(record))
     if change is not None:
         logging.getLogger(__name__).warning(change.message)
     return Identity(key, change)
+
+
+def _is_same_files(folder: Path, record: _Record) -> bool:
+    if record.place:
+        return record.place == system.identify_place(folder)
+    return record.key_inode == get_key_path(folder, record.devices[-1]).stat().st_ino
 
 
 def _read_record(folder: Path) -> _Record:
@@ -116,7 +128,7 @@ def _read_record(folder: Path) -> _Record:
     return _Record()
 
 
-def _find_last_pushed(folder: Path, device: EntryId) -> int:
+def find_last_pushed(folder: Path, device: EntryId) -> int:
     """Return a device's highest sequence number on any remote, or 0 if none is known."""
     name, last = re.compile(rf"/{device}/\d+-(\d+)-"), 0
     for path in folder.glob(f"{SYNC_STATE_FOLDER}/*.json"):

@@ -9,6 +9,7 @@ from datetime import timedelta
 from itertools import product
 from pathlib import Path
 from threading import Thread
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -137,6 +138,21 @@ def test_only_a_copy_gets_a_new_identity_and_no_key_is_replaced(
     assert device != first[0] and caplog.messages == [IdentityChange.OTHER_FILES.message]
     assert (change, identify(copy)) == (IdentityChange.OTHER_FILES, (device, None))
     assert (copy / key.name).read_bytes() == secret
+
+
+@pytest.mark.parametrize("kind", ["exfat", "fuseblk", "FAT32"])
+def test_drive_without_inodes_keeps_its_identity_wherever_it_is_mounted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, kind: str
+) -> None:
+    drives = [SimpleNamespace(mountpoint=str(tmp_path / name), fstype=kind) for name in "EF"]
+    monkeypatch.setattr("psutil.disk_partitions", lambda all: drives)
+    with small_store(tmp_path / "E" / "data") as store:
+        device = store.identity.device
+    # Copying gives new inode numbers, as another mount does.
+    with small_store(shutil.copytree(tmp_path / "E", tmp_path / "F") / "data") as store:
+        assert (store.identity.device, store.identity.change) == (device, None)
+    with small_store(shutil.copytree(tmp_path / "F/data", tmp_path / "F/copy")) as store:
+        assert store.identity.change is IdentityChange.OTHER_FILES
 
 
 def test_clock_set_back_is_reported(tmp_path: Path) -> None:
