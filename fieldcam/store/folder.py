@@ -48,8 +48,9 @@ NEEDED_BYTES = 64 << 20
 RESERVE_BYTES = 8 << 20
 RESERVE_NAME = "reserve.bin"
 _CLOUD_FOLDER = re.compile(
-    r"(?i)(OneDrive|Dropbox|Google ?Drive|iCloud ?Drive|Nextcloud)( ?[-(].*)?"
-    r"|My Drive|Shared drives|Mobile Documents|CloudStorage"
+    r"(?i)(OneDrive|Dropbox|Google ?Drive|iCloud ?Drive|Nextcloud|ownCloud|pCloud ?Drive)"
+    r"( ?[-(].*)?"
+    r"|My Drive|Shared drives|Mobile Documents|CloudStorage|Box Sync|MEGAsync|Proton Drive|Seafile"
 )
 
 
@@ -180,7 +181,7 @@ def check_not_in_cloud(path: Path) -> None:
 
     Such services copy a database and its log at different times, which corrupts the copies.
     """
-    if service := next(filter(_CLOUD_FOLDER.fullmatch, path.parts), None):
+    if service := next(filter(_CLOUD_FOLDER.fullmatch, path.resolve().parts), None):
         raise StorageError(
             f"{path} is inside {service}, whose syncing can corrupt a database.",
             "Keep the data folder elsewhere. It is safe to sync to a cloud folder, with"

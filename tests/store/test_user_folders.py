@@ -1,5 +1,6 @@
 """Locations of the user's files, including for a service user with no home directory."""
 
+import os
 import pwd
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import pytest
 
 from fieldcam.camera.rig.settings import settings_paths
 from fieldcam.camera.usb3vision.devices import get_cache_folder
+from fieldcam.cli.doctor import Health, check_data_folder
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode, InputError, StorageError
 from fieldcam.store.folder import find_data_path, open_data_folder, resolve_data_path
@@ -128,3 +130,15 @@ def test_invalid_folder_gives_one_line_error(
 def test_path_of_unknown_user_is_asked_for_again() -> None:
     with pytest.raises(InputError, match="nosuchuser"):
         answers.parse_path("~nosuchuser/route.csv")
+
+
+def test_doctor_warns_against_a_cloud_drive(tmp_path: Path) -> None:
+    assert check_data_folder(tmp_path / "Dropbox" / "orchard").health is Health.BAD
+    assert check_data_folder(tmp_path).health is Health.GOOD
+
+
+@pytest.mark.skipif(os.name == "nt", reason="A link needs privileges.")
+def test_doctor_follows_a_link_into_a_cloud_drive(tmp_path: Path) -> None:
+    (tmp_path / "pCloudDrive").mkdir()
+    (tmp_path / "orchard").symlink_to(tmp_path / "pCloudDrive")
+    assert check_data_folder(tmp_path / "orchard").health is Health.BAD
