@@ -132,6 +132,8 @@ def check_records(
     ]
     yield from warn_of_count(WarningCode.CORRUPT_RECORDS, season.corrupt)
     yield from warn_of_count(WarningCode.MISSING_RECORDS, season.missing or season.waiting)
+    if season.is_cut:
+        yield ForecastWarning(WarningCode.CUT_LOG)
     yield from warn_of_count(WarningCode.UNKNOWN_RECORDS, season.unknown)
     yield from warn_of(WarningCode.CORRUPT_RESULTS, unreadable)
     yield from warn_of(

@@ -193,6 +193,14 @@ class Journal:
         """Count the entries that are absent although later ones of their device are here."""
         return sum(each.last_seq - each.entries for each in self.list_devices().values())
 
+    def was_cut(self, blocks: Iterable[EntryId]) -> bool:
+        """Return whether any of some blocks was in a damaged log from which this was rebuilt."""
+        sql = (
+            "SELECT 1 FROM progress JOIN journal ON journal.rowid <= value"
+            " WHERE name = 'cut_after' AND block = ? LIMIT 1"
+        )
+        return any(self.query(sql, block) for block in blocks)
+
     def count_lost_rows(self) -> int:
         """Count the entries that were once stored, and that the table no longer has."""
         sql = "SELECT count(*) AS n FROM (SELECT DISTINCT device, seq FROM journal)"
@@ -356,9 +364,29 @@ def reconcile(database: Database, log: Path, *, may_write_log: bool = True) -> R
         except InvalidEntryError:
             damaged += 1
     lacking = [stored[row["id"]] for row in rows if row["id"] in stored and row["id"] not in logged]
+    if damaged and not rows:  # A crash also cuts a line, but then the database lacks nothing.
+        database.execute("REPLACE INTO progress SELECT 'cut_after', max(rowid) FROM journal")
     if may_write_log:
         _append(database, log, lacking)
     return Reconciled(restored, len(lacking), damaged)
+
+
+def forget_cut(database: Database) -> None:
+    """Note that the entries which a damaged log had lost have come back."""
+    database.execute("DELETE FROM progress WHERE name = 'cut_after'")
+
+
+def iter_log_copies(log: Path) -> Iterator[tuple[Path, VerifiedEntry]]:
+    """Yield the intact entries of the other versions of the log beside it, each with its file.
+
+    A cloud drive renames one version if two computers have changed the log.
+    """
+    for path in sorted(log.parent.glob(f"*{log.stem}*{log.suffix}*")):
+        if path == log or not path.is_file():
+            continue
+        for signed in filter(None, iter_log(path)):
+            with suppress(InvalidEntryError):
+                yield path, VerifiedEntry(signed, signed.verify())
 
 
 def _insert(database: Database, verified: VerifiedEntry) -> bool:

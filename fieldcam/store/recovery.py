@@ -4,6 +4,7 @@ Opening a store already completes the log and the database from each other. All 
 repair is a database with corrupted pages or rows, which is set aside and built again from the log.
 """
 
+from collections import Counter
 from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -63,6 +64,7 @@ MAX_LOST = 2
 CLOCK_TOLERANCE = timedelta(minutes=2)
 MAX_NAMED = 5
 PULL_HINT = "`fieldcam sync --pull` restores those that were synced."
+CLOUD_HINT = "A cloud drive causes this, so keep the data folder outside of one."
 RESTORE_HINT = "Restore them from a copy of this data folder. The measured sizes are kept."
 
 ProgressWrapper = Callable[[Sequence[Path]], Iterable[Path]]
@@ -134,7 +136,7 @@ def run_startup_check(store: Store, clock: Clock = now) -> list[str]:
 
     The older files and the database's pages are checked in the background, during the walk.
     """
-    messages = list(_format_reconciled(store.reconciled))
+    messages = [*_format_reconciled(store.reconciled), *_format_unmerged(store)]
     with store.lock.try_exclusive() as is_alone, translate_disk_errors(store.folder.path):
         for path in store.folder.path.glob(f"objects/*/{TEMP_FILE_GLOB}") if is_alone else ():
             path.unlink(missing_ok=True)
@@ -168,6 +170,14 @@ def _format_reconciled(found: Reconciled) -> Iterator[str]:
         yield (
             f"Lines of {LOG_NAME} that are cut off or damaged: {found.damaged_lines:,}. If the"
             f" database was lost too, so are their records and any later ones. {PULL_HINT}"
+        )
+
+
+def _format_unmerged(store: StoreReader) -> Iterator[str]:
+    for path, unmerged in Counter(path for path, _ in store.list_unmerged()).items():
+        yield (
+            f"{path.name} has {format_count(unmerged, 'record')} that {LOG_NAME} lacks. Run"
+            f" `fieldcam recover` to merge them. {CLOUD_HINT}"
         )
 
 
@@ -210,7 +220,8 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
             ]
             ids = store.journal.list_ids()
             logged, damaged = _check_log(path / LOG_NAME)
-            absent = store.journal.count_missing()
+            absent = store.journal.count_missing() + store.count_lost_pushes()
+            messages += _format_unmerged(store)
     except (MissingRowsError, CorruptDatabaseError) as error:
         corrupt = tuple(FileProblem(name, FileFault.CHANGED) for name in sorted(broken))
         return VerifyReport(len(present), 0, corrupt, (str(error),))
@@ -246,7 +257,9 @@ def _check_database(file: Path) -> list[str]:
         index = Journal(database)
         corrupt, lost = index.iter_corrupt_ids(), index.count_lost_rows()
         messages = [f"Record {key} in {file.name} does not match its checksum." for key in corrupt]
-        return messages + [f"{file.name} has lost {format_count(lost, 'record')}."] * bool(lost)
+        if lost:
+            messages.append(f"{file.name} has lost {format_count(lost, 'record')}.")
+        return messages
 
 
 def _check_log(log: Path) -> tuple[set[EntryId], int]:
@@ -288,11 +301,13 @@ def recover(path: Path) -> list[str]:
                 messages.append(f"Records that only the old database had: {salvaged:,}.")
         if store.reconciled == Reconciled():
             store.reconciled = store.reconcile()
+        if merged := store.ingest(each for _, each in store.list_unmerged()):
+            messages.append(f"Records from another version of {LOG_NAME}: {merged:,}. {CLOUD_HINT}")
         is_intact = not (messages or store.reconciled.into_database or store.reconciled.into_log)
-        messages += ["The database is intact."] * (is_intact and had_database) + run_startup_check(
-            store
-        )
-        if absent := store.journal.count_missing():
+        if is_intact and had_database:
+            messages.append("The database is intact.")
+        messages += run_startup_check(store)
+        if absent := store.journal.count_missing() + store.count_lost_pushes():
             messages.append(f"Records that are still missing: {absent:,}. {PULL_HINT}")
         needed = {each.name for each in store.journal.list_files()}
         messages += _format_spare(store.objects.iter_paths(), needed)

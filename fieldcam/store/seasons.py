@@ -67,12 +67,16 @@ class StoredSeason(Season):
     """The number of entries that were left out because they do not match their checksums."""
     missing: int
     """The number of the folder's entries that have not arrived, although later ones have."""
+    is_cut: bool
+    """Whether the log is known to have lost its end, or to lack the entries of another version."""
 
     @classmethod
-    def from_season(cls, season: Season, folder: DataFolder, corrupt: int, missing: int) -> Self:
+    def from_season(
+        cls, season: Season, folder: DataFolder, corrupt: int, missing: int, is_cut: bool
+    ) -> Self:
         """Add the folder and its problems to a season."""
         parts = {each.name: getattr(season, each.name) for each in fields(season)}
-        return cls(**parts, folder=folder, corrupt=corrupt, missing=missing)
+        return cls(**parts, folder=folder, corrupt=corrupt, missing=missing, is_cut=is_cut)
 
     @property
     def is_simulated(self) -> bool:

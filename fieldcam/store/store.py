@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import date, datetime
+from functools import cached_property
 from pathlib import Path
 from socket import gethostname
 from time import sleep
@@ -45,7 +46,7 @@ from fieldcam.store.folder import (
     open_data_folder,
     open_existing_folder,
 )
-from fieldcam.store.identity import identify, read_own_devices
+from fieldcam.store.identity import find_last_pushed, identify, read_own_devices
 from fieldcam.store.journal import Journal, Reconciled, VerifiedEntry
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.signing import SignedEntry
@@ -79,6 +80,7 @@ class StoreReader:
         self.own_devices = read_own_devices(folder.path)
         """The identities that the folder has had. The current one is last."""
         self._latest: tuple[object, StoredSeason] | None = None
+        self._unmerged: list[tuple[Path, VerifiedEntry]] | None = None
         self._log_bytes, self._file_id = log_bytes, self._read_file_id()
 
     def is_outdated(self) -> bool:
@@ -115,9 +117,35 @@ class StoreReader:
             raise StorageError(f"There is no block {block} in {self.folder.path}.")
         parts = [self.journal.read(each) for each in (None, *found.members)]
         season = fold([*(entry for entries, _ in parts for entry in entries), *pending], block)
-        problems = sum(corrupt for _, corrupt in parts), self.journal.count_missing()
-        self._latest = key, (stored := StoredSeason.from_season(season, self.folder, *problems))
+        corrupt = sum(count for _, count in parts)
+        missing = self.journal.count_missing()
+        is_cut = self.journal.was_cut(found.members) or bool(
+            self.count_lost_pushes() or self.list_unmerged()
+        )
+        stored = StoredSeason.from_season(season, self.folder, corrupt, missing, is_cut)
+        self._latest = key, stored
         return stored
+
+    def count_lost_pushes(self) -> int:
+        """Count the newest entries of this folder that it has synced, but no longer has."""
+        devices = self.journal.list_devices()
+        lost = 0
+        for device, pushed in self._last_pushed.items():
+            lost += max(pushed - (devices[device].last_seq if device in devices else 0), 0)
+        return lost
+
+    def list_unmerged(self) -> list[tuple[Path, VerifiedEntry]]:
+        """Return the entries that only another version of the log has, each with that file."""
+        if self._unmerged is None:  # The files are read only once.
+            self._unmerged = list(journal.iter_log_copies(self.folder.path / LOG_NAME))
+        self._unmerged = [
+            (path, each) for path, each in self._unmerged if not self.journal.find(each.entry.id)
+        ]
+        return self._unmerged
+
+    @cached_property
+    def _last_pushed(self) -> dict[EntryId, int]:
+        return {each: find_last_pushed(self.folder.path, each) for each in self.own_devices}
 
     def iter_seasons(self) -> Iterator[StoredSeason]:
         """Yield the season of every block, in order of their names."""
@@ -331,6 +359,8 @@ class Store(StoreReader):
         def add() -> int:
             new = [each for key, each in distinct.items() if self.journal.find(key) is None]
             self._pending[threading.get_ident()] += new
+            if any(each.entry.device in self.own_devices for each in new):
+                journal.forget_cut(self.database)
             if log:
                 self.database.execute("INSERT OR IGNORE INTO ingested_logs VALUES (?)", [log])
             return len(new)

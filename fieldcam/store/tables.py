@@ -60,6 +60,8 @@ TABLES = {
     ),
 }  # fmt: skip
 """The columns of each table. `block_id` tells apart blocks that have the same name."""
+_FORGET_STAMPS = "DELETE FROM progress WHERE name NOT IN ('log_bytes', 'cut_after')"
+"""The other rows of that table are the journal's."""
 _LISTS = {"block_id": str, "tag": int, "rows_key": str, "checksum": str, "lists": str}
 """The cache of each cluster's lists. `rows_key` says which events its rows were made from."""
 _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
@@ -213,7 +215,7 @@ def _prepare(database: Database, blocks: list[str]) -> None:
     """Create the tables again if one is missing or outdated, and drop the rows of merged blocks."""
     wanted = TABLES | {"lists": _LISTS}
     if any(list(database[name].columns_dict) != list(wanted[name]) for name in wanted):
-        database.execute("DELETE FROM progress WHERE name <> 'log_bytes'")
+        database.execute(_FORGET_STAMPS)
         for name, columns in wanted.items():
             table = database.create_table(name, columns, replace=True)
             table.create_index(["block_id", "tag"] if "tag" in columns else ["block_id"])
@@ -331,7 +333,7 @@ def mark_tables_stale(store: Store) -> None:
 
     def forget() -> None:
         _prepare(store.database, [block.id for block in store.load_catalog().blocks])
-        store.database.execute("DELETE FROM progress WHERE name <> 'log_bytes'")
+        store.database.execute(_FORGET_STAMPS)
         store.database.execute("UPDATE lists SET rows_key = ''")
 
     store.transact(forget)

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from support.cli import Capture, run
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
+from support.sync import Laptop
 from support.walks.eventful import add_every_kind
 from support.walks.grown import grown_field
 from support.walks.stored import (
@@ -36,7 +37,7 @@ from fieldcam.errors import (
     StorageBusyError,
     StorageError,
 )
-from fieldcam.journal.events import SignedIn
+from fieldcam.journal.events import BlockCreated, SignedIn
 from fieldcam.store.folder import DATABASE_NAME, LOG_NAME, MARKER_NAME
 from fieldcam.store.recovery import recover, run_startup_check, verify_folder
 from fieldcam.store.store import open_read_only, open_store
@@ -157,6 +158,62 @@ def test_forecast_warns_about_a_lost_entry(folder: Path, name: str, code: str) -
         delete_database(folder)
     with fieldcam.open(folder) as data:
         assert code in [each["code"] for each in data.block().forecast().to_dict()["warnings"]]
+
+
+def list_warnings(folder: Path) -> list[str]:
+    with fieldcam.open(folder) as data:
+        return [each["code"] for each in data.block("North").forecast().to_dict()["warnings"]]
+
+
+def test_forecast_from_a_cut_log_says_so_until_the_rest_is_back(folder: Path, sound: Path) -> None:
+    change_log(lambda log: log[:-100])(folder)
+    delete_database(folder)
+    assert "cut_log" in list_warnings(folder)
+    recover(folder)
+    assert "cut_log" in list_warnings(folder)
+    shutil.copy(sound / LOG_NAME, folder / "journal.jsonl.bak")
+    recover(folder)
+    assert "cut_log" not in list_warnings(folder)
+
+
+def test_cut_log_costs_nothing_while_the_database_is_intact(folder: Path) -> None:
+    change_log(lambda log: log[:-100])(folder)
+    assert "cut_log" not in list_warnings(folder)
+
+
+def test_forecast_says_if_synced_entries_were_lost(folder: Path, tmp_path: Path) -> None:
+    with open_store(folder) as store:
+        store.append(BlockCreated("Ann"))
+    (tmp_path / "stick").mkdir()
+    Laptop(folder).send(tmp_path / "stick")
+    change_log(lambda log: log[: log.rindex(b"\n", 0, log.index(b'"Ann"', -600)) + 1])(folder)
+    delete_database(folder)
+    assert "cut_log" in list_warnings(folder) and not verify_folder(folder).is_ok
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        "journal (conflicted copy 2026-05-25).jsonl",
+        "journal-LAPTOP2.jsonl",
+        "journal.sync-conflict-20260525-101500-ABCDEFG.jsonl",
+        "Copy of journal.jsonl",
+    ],
+)
+def test_conflicted_copy_of_the_log_is_named_and_merged(
+    folder: Path, tmp_path: Path, name: str
+) -> None:
+    with open_store(shutil.copytree(folder, tmp_path / "other")) as store:
+        key = store.append(BlockCreated("Bob"))
+    shutil.copy(tmp_path / "other" / LOG_NAME, folder / name)
+    (message,) = verify_folder(folder).messages
+    assert name in message and "cut_log" in list_warnings(folder)
+    with open_store(folder) as store:
+        assert message in run_startup_check(store)
+    recover(folder)
+    with open_read_only(folder) as reader:
+        assert reader.journal.find(key) is not None
+    assert verify_folder(folder).is_ok and "cut_log" not in list_warnings(folder)
 
 
 def test_copy_without_write_ahead_log_has_everything(tmp_path: Path) -> None:
