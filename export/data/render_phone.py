@@ -10,7 +10,7 @@ from export.data.render_sweeps import DAYS, plan_block
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.capture import FIRST_DAY
-from export.simulator.phone import FRAME_PX, FRAMES_PER_S, TIMES_S, PhonePass
+from export.simulator.phone import FRAME_PX, FRAMES_PER_S, TIMES_S, PhoneLoop
 from fieldcam._util.atomic import make_temp_path
 from fieldcam._util.command_line import Count, PositiveCount
 
@@ -27,9 +27,9 @@ def is_windy(cluster: int) -> bool:
     return cluster % 4 >= 2
 
 
-def plan_clip(block: BlockPlan, cluster: int, day: int) -> PhonePass:
+def plan_clip(block: BlockPlan, cluster: int, day: int) -> PhoneLoop:
     """Return a cluster's loop on a day."""
-    return PhonePass.plan(block, cluster, day, is_windy(cluster))
+    return PhoneLoop.plan(block, cluster, day, is_windy(cluster))
 
 
 def get_start(cluster: int, day: int) -> datetime:
@@ -42,7 +42,7 @@ def get_clip_path(folder: Path, cluster: int, day: int) -> Path:
     return folder / f"day{day}" / f"{cluster:02d}.mp4"
 
 
-def write_clip(path: Path, filmed: PhonePass, started_at: datetime) -> None:
+def write_clip(path: Path, filmed: PhoneLoop, started_at: datetime) -> None:
     """Render a loop as H.264 with its date."""
     path.parent.mkdir(parents=True, exist_ok=True)
     part = make_temp_path(path)

@@ -16,7 +16,7 @@ from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cl
 from export.evaluate.passes import compare_forecasts
 from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
-from export.simulator.phone import PhonePass
+from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.dataset.phone_import import import_phone_videos
 from fieldcam.dataset.videos import check_phone_videos
@@ -30,7 +30,7 @@ BLOCK = "Phone"
 FIGURES = ("right_rate_pct", "wrong_rate_pct", "size_mae_mm", "within_1.96_sd_pct")
 
 
-def describe_view(filmed: PhonePass, time_s: float) -> ViewTruth:
+def describe_view(filmed: PhoneLoop, time_s: float) -> ViewTruth:
     """Return where the fruit is in a frame. Its visible fraction is unknown, and given as 0."""
     places_px = filmed.locate_fruitlets_px(time_s).tolist()
     return ViewTruth(

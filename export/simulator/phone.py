@@ -53,7 +53,7 @@ class Oscillation:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class PhonePass:
+class PhoneLoop:
     """One cluster on one day, with the phone that circles it. Times start at 0."""
 
     scene: Scene

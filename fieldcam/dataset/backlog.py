@@ -7,7 +7,7 @@ from fieldcam.errors import CalibrationError
 from fieldcam.journal.season import Capture
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.messages import AnalysisFailed
-from fieldcam.session.results import CaptureAnalyzer, analyze_capture, plan_analysis
+from fieldcam.session.results import AnalysisService, analyze_capture, plan_analysis
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
 from fieldcam.types import DataKind
@@ -32,7 +32,7 @@ def list_backlog(store: StoreReader) -> list[tuple[StoredSeason, Capture]]:
     ]
 
 
-def analyze_backlog(store: Store, analyzer: CaptureAnalyzer) -> Iterator[BacklogOutcome]:
+def analyze_backlog(store: Store, analyzer: AnalysisService) -> Iterator[BacklogOutcome]:
     """Analyze each capture of `list_backlog`, and yield its outcome.
 
     No capture is accepted automatically, because it may have been rejected before. Field captures

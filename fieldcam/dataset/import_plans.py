@@ -32,7 +32,7 @@ from fieldcam.errors import AnalysisError, ContradictionError, InputError, Worke
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.io.capture_folders import CaptureFile, FolderProblem, recording_day
 from fieldcam.session.blocks import check_season, find_season, find_tag_size_mm, has_tag_size
-from fieldcam.session.results import CaptureAnalyzer
+from fieldcam.session.results import AnalysisService
 from fieldcam.store.folder import CALIBRATION_SUFFIX, Objects
 from fieldcam.store.store import Store
 from fieldcam.tracking.tracks import ScanInput, View
@@ -86,7 +86,7 @@ class ImportPlan:
     store: Store
     block: str
     options: ImportOptions
-    analyzer: CaptureAnalyzer
+    analyzer: AnalysisService
     scratch: Objects
     pairs: list[IncomingPair] = field(default_factory=list)
     """The pairs to import, by day and tag, including those that are already stored."""

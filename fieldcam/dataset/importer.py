@@ -26,7 +26,7 @@ from fieldcam.session.actions.scans import locate_detection, record_finish
 from fieldcam.session.blocks import set_tag_size
 from fieldcam.session.messages import VerdictReady
 from fieldcam.session.results import (
-    CaptureAnalyzer,
+    AnalysisService,
     RetryableErrors,
     analyze_capture,
     plan_analysis,
@@ -240,7 +240,7 @@ class ImportOptions:
 def import_pairs(
     store: Store,
     block: events.BlockCreated,
-    reader: CaptureAnalyzer,
+    reader: AnalysisService,
     files: Iterable[CaptureFile | IncomingPair],
     options: ImportOptions | None = None,
 ) -> Iterator[ImportOutcome | ImportedScan]:
@@ -266,7 +266,7 @@ def import_pairs(
 
 
 def _import_views(
-    intake: PairWriter, reader: CaptureAnalyzer, sources: Iterable[IncomingPair]
+    intake: PairWriter, reader: AnalysisService, sources: Iterable[IncomingPair]
 ) -> Iterator[ImportOutcome]:
     """Store and analyze the pairs of one scan."""
     for source, stored in _store_views(intake, sources):
@@ -418,7 +418,7 @@ def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
 
 def _analyze_pair(
     intake: PairWriter,
-    reader: CaptureAnalyzer,
+    reader: AnalysisService,
     file: CaptureFile,
     stored: StoredPair,
     retryable: RetryableErrors = (),

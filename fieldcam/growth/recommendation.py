@@ -86,7 +86,7 @@ class ThinningWindow:
 
 
 @dataclass(frozen=True, slots=True)
-class Evidence:
+class CropEvidence:
     """Everything that the rule needs to know about a block, under one set of assumptions."""
 
     plan: CropPlan | None
@@ -121,7 +121,7 @@ class Recommendation:
     """The advice, and what it rests on."""
 
     code: RecommendationCode
-    evidence: Evidence
+    evidence: CropEvidence
     obstacle: ForecastWarning | None = None
     """Set exactly when the code is NONE."""
     question: Choice | None = None
@@ -138,7 +138,7 @@ class Recommendation:
 
 
 def recommend(
-    estimate: Callable[[Assumptions], Evidence], assumptions: Assumptions
+    estimate: Callable[[Assumptions], CropEvidence], assumptions: Assumptions
 ) -> Recommendation:
     """Recommend a thinning action, unless another plausible assumption changes whether to spray.
 
@@ -181,7 +181,7 @@ def _compute_excess(recommendation: Recommendation) -> float:
     return crop.fruit - crop.plan.target_fruit if crop and crop.plan.target_fruit else 0.0
 
 
-def decide(evidence: Evidence) -> Recommendation:
+def decide(evidence: CropEvidence) -> Recommendation:
     """Apply the module's decision table to the evidence of one set of assumptions."""
     if (obstacle := next(_find_obstacles(evidence), None)) is not None:
         return Recommendation(RecommendationCode.NONE, evidence, obstacle)
@@ -205,7 +205,7 @@ def decide(evidence: Evidence) -> Recommendation:
     return Recommendation(RecommendationCode.NONE, evidence, obstacle)
 
 
-def _find_obstacles(evidence: Evidence) -> Iterator[ForecastWarning]:
+def _find_obstacles(evidence: CropEvidence) -> Iterator[ForecastWarning]:
     if evidence.plan is None:
         yield ForecastWarning(WarningCode.NO_BLOOM_COUNT)
     elif not evidence.plan.target_fruit:
@@ -218,7 +218,7 @@ def _find_obstacles(evidence: Evidence) -> Iterator[ForecastWarning]:
     yield from check_spray(evidence)
 
 
-def check_spray(evidence: Evidence) -> Iterator[ForecastWarning]:
+def check_spray(evidence: CropEvidence) -> Iterator[ForecastWarning]:
     """Yield an obstacle if the last spray had not acted by the later visit, or is misdated."""
     if not evidence.sprays:
         return

@@ -19,7 +19,7 @@ from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import Forecast, FruitletState, compute_forecast
 from fieldcam.growth.rates import REFERENCE_COUNT
 from fieldcam.growth.recommendation import (
-    Evidence,
+    CropEvidence,
     Recommendation,
     RecommendationCode,
     ThinningWindow,
@@ -110,7 +110,7 @@ def compute_growth_report(
     def estimate(answers: Assumptions) -> Forecast:
         return compute_forecast(block, *between, plan, answers)
 
-    def collect_evidence(answers: Assumptions) -> Evidence:
+    def collect_evidence(answers: Assumptions) -> CropEvidence:
         evidence = _collect_evidence(estimate(answers), today)
         is_provisional = unread is WarningCode.UNREAD
         return replace(evidence, sprays=tuple(sprays), is_provisional=is_provisional)
@@ -144,8 +144,8 @@ def compute_growth_report(
     )
 
 
-def _collect_evidence(forecast: Forecast, today: date | None) -> Evidence:
-    return Evidence(
+def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
+    return CropEvidence(
         forecast.plan,
         forecast.crop,
         forecast.set_pct,

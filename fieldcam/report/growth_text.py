@@ -20,7 +20,7 @@ from fieldcam.growth.rates import (
 )
 from fieldcam.growth.recommendation import (
     THINNING_LIMIT_MM,
-    Evidence,
+    CropEvidence,
     Recommendation,
     RecommendationCode,
 )
@@ -35,7 +35,7 @@ from fieldcam.report.growth_warnings import (
     format_flag,
     format_warning,
 )
-from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.spreadsheets.ledger import LeftOut, Omission
 from fieldcam.spreadsheets.sheets import quote
 from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
@@ -108,7 +108,7 @@ def format_options(report: GrowthReport) -> str:
     return f"Use {_PLAN_OPTIONS[advice.obstacle.code]}." if is_table else "Use the app's Setup."
 
 
-def _how_to_thin(evidence: Evidence) -> str:
+def _how_to_thin(evidence: CropEvidence) -> str:
     closes_on = None if evidence.window is None else evidence.window.closes_on
     if closes_on is None:
         return "The fruitlets are too large for chemical thinners."
@@ -202,7 +202,7 @@ def reading_lines(summary: TableSummary) -> Iterator[str]:
         listed = ", ".join(format_count(count, noun) for count, noun in counts if count is not None)
         yield f"{each.day}: {listed}, mean {each.mean_mm:.1f} mm"
     yield from unread_lines(summary)
-    left_out = [each for each in summary.left_out if each.reason is not Reason.UNREAD]
+    left_out = [each for each in summary.left_out if each.reason is not Omission.UNREAD]
     yield from _limit_lines([f"Left out {_format_part(k)} ({k.reason})" for k in left_out])
     if not summary.left_out:
         yield "Nothing was left out"
@@ -236,7 +236,7 @@ def _format_outcome(recommendation: Recommendation) -> str:
     return f"{crop.fruit:.0f} fruit/tree" if crop else f"fruit set {format_percent(set_pct)}"
 
 
-def _format_window(evidence: Evidence) -> str:
+def _format_window(evidence: CropEvidence) -> str:
     """Return until when chemical thinners work, with the size of the fruitlets that will set."""
     window = evidence.window
     if window is None:

@@ -29,7 +29,7 @@ from fieldcam.growth.forecast import (
     find_uncertain_matches,
 )
 from fieldcam.growth.intervals import visits_between
-from fieldcam.growth.recommendation import Evidence, Recommendation, RecommendationCode
+from fieldcam.growth.recommendation import CropEvidence, Recommendation, RecommendationCode
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.visits import BlockVisit, group_visits
@@ -356,7 +356,7 @@ def _make_gauge(crop: CropForecast) -> Gauge:
     return Gauge(crop.fruit, interval, crop.plan.target_fruit)
 
 
-def _find_time_to_thin(evidence: Evidence) -> TimeToThin | None:
+def _find_time_to_thin(evidence: CropEvidence) -> TimeToThin | None:
     window = evidence.window
     if window is None:
         return None

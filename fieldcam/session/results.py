@@ -44,7 +44,7 @@ MAX_ATTEMPTS = 2
 RetryableErrors = tuple[type[AnalysisError], ...]
 
 
-class CaptureAnalyzer(Protocol):
+class AnalysisService(Protocol):
     """A service that analyzes saved captures."""
 
     def submit(
@@ -62,7 +62,7 @@ class CaptureAnalyzer(Protocol):
         """
 
 
-class AnalysisWorker(CaptureAnalyzer, Protocol):
+class AnalysisWorker(AnalysisService, Protocol):
     """The worker interface that a walk needs, implemented by `Supervisor`."""
 
     @property
@@ -117,7 +117,7 @@ def record_analysis(
 
 
 def analyze_capture(
-    store: Store, analyzer: CaptureAnalyzer, request: Analyze, retryable: RetryableErrors = ()
+    store: Store, analyzer: AnalysisService, request: Analyze, retryable: RetryableErrors = ()
 ) -> VerdictReady | AnalysisFailed:
     """Analyze a capture outside a walk, and store the outcome as `record_analysis` does."""
     started = perf_counter()

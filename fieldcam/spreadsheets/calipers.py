@@ -45,7 +45,7 @@ from fieldcam.spreadsheets.ledger import (
     IGNORE,
     NOT_READ,
     Ledger,
-    Reason,
+    Omission,
     Roles,
     name_column,
     name_position,
@@ -109,7 +109,9 @@ class CaliperTable:
         if self.summary is None:
             return self
         known = [k for k in self.summary.unread if contents is None or k.contents <= contents]
-        parts = (replace(k, reason=Reason.USER) if k in known else k for k in self.summary.left_out)
+        parts = (
+            replace(k, reason=Omission.USER) if k in known else k for k in self.summary.left_out
+        )
         summary = replace(self.summary, left_out=tuple(parts))
         readings = list_readings(self.observed, self.cells, summary.unread)
         table = replace(self.observed.table, readings=readings)
@@ -216,7 +218,7 @@ def _select_tables(
     found = []
     for title, ledger in ledgers.items():
         if roles.get(f"sheet {title}") == IGNORE:
-            ledger.leave_out(ledger.find(), f"sheet {title}", Reason.USER)
+            ledger.leave_out(ledger.find(), f"sheet {title}", Omission.USER)
         elif ledger.sheet.rows and (table := find_caliper_table(ledger.sheet, roles)):
             found.append(table)
     if not found:
@@ -234,7 +236,7 @@ def _select_tables(
         # A legend beside the rows of another block is about this one too.
         cells = [cell for cell in ledger.find(others) if cell[1] in table.columns.values()]
         cells = ledger.find() if len(others) == len(table.rows) else cells
-        ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Reason.OTHER_BLOCK)
+        ledger.leave_out(cells, name_position(table.sheet, "other rows")[0], Omission.OTHER_BLOCK)
     return [_drop_rows(table, partial(is_stray_row, table)) for table in selected], group
 
 
@@ -248,11 +250,11 @@ def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
     for index in sorted({index for _, index in ledger.find()}) if roles else ():
         if roles.get(*(names := name_column(table, index))) == IGNORE:
             rows = (row.number for row in sheet.rows[table.header.start :])
-            ledger.leave_out(ledger.find(rows, index), names[0], Reason.USER)
+            ledger.leave_out(ledger.find(rows, index), names[0], Omission.USER)
     ignored = set()
     for row in sheet.rows if roles else ():
         if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
-            ledger.leave_out(ledger.find([row.number]), names[0], Reason.USER)
+            ledger.leave_out(ledger.find([row.number]), names[0], Omission.USER)
             ignored.add(row.number)
     return _drop_rows(
         table, lambda k: k.number in ignored or is_summary_row(k) or get_other_trait(k)
@@ -331,7 +333,7 @@ def _leave_out_notes(table: Table, ledger: Ledger) -> None:
     ledger.claim([k for k in ledger.find() if ledger.get_text(k).lower().endswith(printed)])
     still_open = set(ledger.find()).intersection(places)
     notes = sorted(cell for cell in still_open if not ledger.has_mark(ledger.get_text(cell)))
-    ledger.leave_out(notes, "other fields" if is_export else "notes", Reason.NOTES)
+    ledger.leave_out(notes, "other fields" if is_export else "notes", Omission.NOTES)
 
 
 def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Calendar:

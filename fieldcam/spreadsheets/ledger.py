@@ -56,7 +56,7 @@ _LEGEND = re.compile(r"=|\b(?:blanks?|empty|means?) \w|(?:\S+\s+){4}", re.IGNORE
 _POSITION = re.compile(r"(?:column [A-Z]{1,2}|row \d+)(?: of .*)?")
 
 
-class Reason(StrEnum):
+class Omission(StrEnum):
     """Why cells were left out."""
 
     UNREAD = "unread"
@@ -71,7 +71,7 @@ class LeftOut:
     """A part of a file, or a format, that was not used."""
 
     part: str
-    reason: Reason
+    reason: Omission
     cells: int
     texts: tuple[str, ...]
     """Its distinct texts, those with a mark first. A format has the names of some cells instead."""
@@ -190,7 +190,7 @@ class Ledger:
         """Return whether one of the words of a text is a mark."""
         return not self.marks.isdisjoint(re.split(r"[\s=:,;()'\"_]+|\.$", text.lower()))
 
-    def leave_out(self, cells: Iterable[Address], part: str, reason: Reason) -> None:
+    def leave_out(self, cells: Iterable[Address], part: str, reason: Omission) -> None:
         """Leave out cells for a reason."""
         self._add(part, reason, self.claim(cells))
 
@@ -201,7 +201,7 @@ class Ledger:
     def _add(
         self,
         part: str,
-        reason: Reason,
+        reason: Omission,
         texts: Sequence[str],
         is_inside: bool = False,
         singled_out: tuple[frozenset[str], ...] = (),
@@ -275,7 +275,7 @@ class Ledger:
             if not (may_be_layout and is_layout):
                 singled_out |= patterns.locate(rows, index)
         if cells:
-            reason = Reason.UNREAD if singled_out else Reason.HARMLESS
+            reason = Omission.UNREAD if singled_out else Omission.HARMLESS
             part = LeftOut(name, reason, len(cells), tuple(cells), True, (name,))
             self.left_out.append(replace(part, singled_out=(singled_out,)))
 
@@ -293,7 +293,7 @@ class Ledger:
             problem = f"{count} cells may be sizes, but their headings or date are unknown."
             yield ask_for_role(self.sheet.name, problem, part, "DATE", IGNORE)
         texts = [*self.claim(self.find()), *self.sheet.comments.values(), *self.sheet.texts]
-        self._add(part, Reason.UNREAD, texts)
+        self._add(part, Omission.UNREAD, texts)
 
     def check_table(
         self, table: Table, sized: Set[int], labeled: Set[int], has_fruit_rows: bool
@@ -326,7 +326,7 @@ class Ledger:
 
         averages = [number for number in strays if self._is_summary(number)]
         part = name_position(self.sheet, "averages")[0]
-        self.leave_out(self.find(averages), part, Reason.HARMLESS)
+        self.leave_out(self.find(averages), part, Omission.HARMLESS)
         last = max(body, default=0)
         between = [number for number in strays if number < last and self._open[number]]
         below = [number for number in strays if number > last]
@@ -334,16 +334,16 @@ class Ledger:
             sections = {number: str(bisect(between, number)) for number in body}
             part = name_position(self.sheet, "text between the rows")[0]
             texts = self.claim(self.find(between))
-            self._add(part, Reason.UNREAD, texts, False, patterns.single_out(sections))
+            self._add(part, Omission.UNREAD, texts, False, patterns.single_out(sections))
         for place, rows in (("above", above), ("below", below)):
             part = name_position(self.sheet, f"text {place} the table")[0]
-            self.leave_out(self.find(rows), part, Reason.UNREAD)
+            self.leave_out(self.find(rows), part, Omission.UNREAD)
 
         commented = (patterns.locate([number], index) for number, index in self.sheet.comments)
         singled_out = (frozenset[str]().union(*commented),)
         part = name_position(self.sheet, "comments")[0]
-        self._add(part, Reason.UNREAD, list(self.sheet.comments.values()), False, singled_out)
-        self._add(name_position(self.sheet, "text boxes")[0], Reason.UNREAD, self.sheet.texts)
+        self._add(part, Omission.UNREAD, list(self.sheet.comments.values()), False, singled_out)
+        self._add(name_position(self.sheet, "text boxes")[0], Omission.UNREAD, self.sheet.texts)
 
     def _divide_rows(self, table: Table) -> tuple[list[int], list[int], list[int], list[int]]:
         """Return the numbers of the rows above a table, of its header, of its body and the rest."""
@@ -375,13 +375,13 @@ class Ledger:
         is_formula = all(FORMULA in self.sheet.formats.get(cell, ()) for cell in cells)
         is_derived = bool(cells) and (is_formula or patterns.is_computed(values))
         if is_derived:
-            self._add(part, Reason.HARMLESS, texts)
+            self._add(part, Omission.HARMLESS, texts)
         elif patterns.follows_labels(values) or patterns.is_name(values):
             is_legend = any(map(self.may_be_legend, words))
-            self._add(part, Reason.UNREAD if is_legend else Reason.HARMLESS, texts)
+            self._add(part, Omission.UNREAD if is_legend else Omission.HARMLESS, texts)
         else:
             is_inside = "".join(table.names[index : index + 1]) != ""
-            self._add(part, Reason.UNREAD, texts, is_inside, patterns.single_out(values))
+            self._add(part, Omission.UNREAD, texts, is_inside, patterns.single_out(values))
 
     def _check_rows(
         self, above: Sequence[int], strays: Sequence[int], sized: Set[int]

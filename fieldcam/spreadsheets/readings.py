@@ -11,7 +11,7 @@ from itertools import pairwise
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.warnings import MAX_SHRUNK_MM
-from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.spreadsheets.ledger import LeftOut, Omission
 from fieldcam.spreadsheets.record import build_record
 from fieldcam.spreadsheets.sheets import Problems
 from fieldcam.spreadsheets.sizes import MIN_MEDIAN_MM, FruitOnDay, name_by_size_rank
@@ -125,7 +125,7 @@ def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:
         return
     if 2 * _count_shrunk(match_by_size(cells)) <= shrunk:
         text = "many fruitlets shrank, so they may be numbered afresh on each visit"
-        yield LeftOut(FRUIT_NUMBERS, Reason.UNREAD, shrunk, (text,), True, (FRUIT_NUMBERS,))
+        yield LeftOut(FRUIT_NUMBERS, Omission.UNREAD, shrunk, (text,), True, (FRUIT_NUMBERS,))
 
 
 def _count_shrunk(cells: Sequence[FruitOnDay]) -> int:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import date
 from statistics import fmean
 
-from fieldcam.spreadsheets.ledger import LeftOut, Reason
+from fieldcam.spreadsheets.ledger import LeftOut, Omission
 from fieldcam.types import BlockRecord, Presence
 
 
@@ -44,7 +44,7 @@ class TableSummary:
     @property
     def unread(self) -> list[LeftOut]:
         """The parts that the user has neither confirmed nor explained."""
-        return [each for each in self.left_out if each.reason is Reason.UNREAD]
+        return [each for each in self.left_out if each.reason is Omission.UNREAD]
 
 
 def summarize_marks(

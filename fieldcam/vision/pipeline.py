@@ -24,7 +24,7 @@ from fieldcam.types import (
 from fieldcam.types.images import check_size
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.vision.manual import check_position, insert_manual, measure_manually
-from fieldcam.vision.quality import Evidence, add_fruit_quality, measure_pair_quality
+from fieldcam.vision.quality import PhotoEvidence, add_fruit_quality, measure_pair_quality
 from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.segmentation import Segmentation, Segmenter
 from fieldcam.vision.sizing import (
@@ -184,7 +184,7 @@ class Pipeline:
             # A scan that has located its cluster has read its tag before.
             is_unread = not (tags or expected.untagged or expected.cluster_mm)
             other_family = detect_other_family(pair.left) if is_unread else ""
-            evidence = Evidence(
+            evidence = PhotoEvidence(
                 tag, right_tag.result(), tags, task.expectation, fruitlets, faint_px, window,
                 calibration, quality, settings.tag_size_mm, pair.torn,
                 other_family, pair.other_camera,

@@ -243,7 +243,7 @@ class Quality:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Evidence:
+class PhotoEvidence:
     """All inputs to the verdict."""
 
     tag: TagPose | None

@@ -37,7 +37,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
-from fieldcam.vision.quality import MIN_FOUND, Evidence, PatchMatches, Quality
+from fieldcam.vision.quality import MIN_FOUND, PatchMatches, PhotoEvidence, Quality
 
 Finding = tuple[Status, Reason]
 REACH_MM = 45.0
@@ -110,7 +110,7 @@ def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iter
         yield retake(ReasonCode.TOO_FAR, f"{distance} Move closer, to {working.label}.")
 
 
-def find_uncertain_spots(evidence: Evidence) -> tuple[PointPx, ...]:
+def find_uncertain_spots(evidence: PhotoEvidence) -> tuple[PointPx, ...]:
     """Return the (x, y) centers, in pixels, of possibly unmeasured fruit of the target cluster."""
     target = evidence.target
     if not target:
@@ -139,7 +139,7 @@ def _find_unsized(target: Sequence[Detection]) -> list[Detection]:
     return [f for f in without if Flag.BAD_OUTLINE in f.flags]
 
 
-def _range_at(evidence: Evidence, position: PointPx) -> float | None:
+def _range_at(evidence: PhotoEvidence, position: PointPx) -> float | None:
     """Return the median range around an image position, or None if it is unknown."""
     column, row = round(position[0]), round(position[1])
     near = evidence.window.crop_to(Region(column, row, column + 1, row + 1).expand(AROUND_PX))
@@ -147,7 +147,7 @@ def _range_at(evidence: Evidence, position: PointPx) -> float | None:
     return evidence.calibration.range_mm(float(np.median(known))) if known.size else None
 
 
-def _is_near_target(position: PointPx, range_mm: float | None, evidence: Evidence) -> bool:
+def _is_near_target(position: PointPx, range_mm: float | None, evidence: PhotoEvidence) -> bool:
     """Return whether an object at an image position could belong to the target cluster."""
     target = evidence.target
     center = np.median([f.center_px for f in target], axis=0)
@@ -179,7 +179,7 @@ WRONG_CALIBRATION_TEXT = (
 )
 
 
-def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
+def judge_stereo(evidence: PhotoEvidence, degraded: bool) -> Iterator[Finding]:
     """Check that the images are in order, synchronized and consistent with the calibration.
 
     If the images are `degraded`, they are too poor for patch matching.
@@ -196,7 +196,7 @@ def judge_stereo(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
         yield from _judge_stereo_by_patches(evidence)
 
 
-def _judge_stereo_by_tag(evidence: Evidence, match: TagMatch) -> Iterator[Finding]:
+def _judge_stereo_by_tag(evidence: PhotoEvidence, match: TagMatch) -> Iterator[Finding]:
     """Yield findings of calibration drift or mismatched images, from the tag in both."""
     rows_px = row_disagreement_px(match)
     error = evidence.tag_size_error
@@ -224,7 +224,7 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
     )
 
 
-def _judge_stereo_by_patches(evidence: Evidence) -> Iterator[Finding]:
+def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Yield findings of swapped, mismatched or misaligned images, from matched patches."""
     matches, camera = evidence.quality.matches, evidence.calibration
     # Close up, leaves look so different to the two cameras that most patches match wrongly or not
@@ -271,7 +271,7 @@ ALREADY_RECTIFIED = confirm(
 )
 
 
-def judge(evidence: Evidence) -> Verdict:
+def judge(evidence: PhotoEvidence) -> Verdict:
     """Compute the verdict on a capture, with every reason that applies.
 
     No finding hides another. The exception is the stereo alignment, which cannot be measured in a
@@ -296,7 +296,9 @@ def judge(evidence: Evidence) -> Verdict:
     return combine_findings(_remove_useless_retakes(findings, evidence))
 
 
-def _remove_useless_retakes(findings: Sequence[Finding], evidence: Evidence) -> Iterator[Finding]:
+def _remove_useless_retakes(
+    findings: Sequence[Finding], evidence: PhotoEvidence
+) -> Iterator[Finding]:
     """Drop or reword the advice to retake a photo if the camera's setup is at fault."""
     codes = {reason.code for _, reason in findings}
     is_miscalibrated = ReasonCode.MISPAIRED in codes and evidence.is_one_frame and not evidence.torn
@@ -316,7 +318,7 @@ def combine_findings(findings: Iterable[Finding]) -> Verdict:
     return Verdict(next(worst, Status.ACCEPT), tuple(reason for _, reason in found))
 
 
-def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
+def _judge_completeness(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Yield a retake finding if an image is torn or lost data in transfer."""
     if evidence.torn:
         subject = f"The {evidence.torn[0]} image is"
@@ -325,7 +327,7 @@ def _judge_completeness(evidence: Evidence) -> Iterator[Finding]:
         yield retake(ReasonCode.TORN, f"{subject} torn or incomplete. Retake the photo.")
 
 
-def _judge_image_quality(evidence: Evidence) -> Iterator[Finding]:
+def _judge_image_quality(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Yield retake findings for an image that is too dark, overexposed or blurred."""
     quality = evidence.quality
     if _is_too_dark(quality):
@@ -350,7 +352,7 @@ def _is_too_dark(quality: Quality) -> bool:
     return quality.white_level < MIN_WHITE_LEVEL
 
 
-def _is_blurred(evidence: Evidence) -> bool:
+def _is_blurred(evidence: PhotoEvidence) -> bool:
     """Return whether the blur, measured in millimeters on the tag, is too large for sizing."""
     quality, tag = evidence.quality, evidence.tag
     if quality.tag_blur_px is not None:
@@ -360,7 +362,7 @@ def _is_blurred(evidence: Evidence) -> bool:
     return quality.edge_blur_px is not None and quality.edge_blur_px > MAX_EDGE_BLUR_PX
 
 
-def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
+def _judge_tag(evidence: PhotoEvidence, degraded: bool) -> Iterator[Finding]:
     """Check the tag. `degraded` means that the image is too poor to detect one."""
     tag, expected = evidence.tag, evidence.expectation.tag_id
     if tag is None:
@@ -377,7 +379,7 @@ def _judge_tag(evidence: Evidence, degraded: bool) -> Iterator[Finding]:
         yield from judge_range("tag", tag.range_mm, evidence.calibration)
 
 
-def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
+def _explain_missing_tag(evidence: PhotoEvidence, degraded: bool) -> str:
     """Return a message that names the likely reason why no tag was detected."""
     if degraded:
         return "No tag was detected in the photo."
@@ -388,7 +390,7 @@ def _explain_missing_tag(evidence: Evidence, degraded: bool) -> str:
     return "No tag found. Aim at the tag, turn it toward you, and move leaves away."
 
 
-def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
+def _judge_fruit(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Check that the tagged cluster is in the image and has depth."""
     tag, target = evidence.tag, evidence.target
     if tag is None:
@@ -405,7 +407,7 @@ def _judge_fruit(evidence: Evidence) -> Iterator[Finding]:
         yield NO_DEPTH
 
 
-def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
+def _judge_untagged(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Check that the central cluster is present, complete and in range."""
     target = evidence.target
     if not target:
@@ -423,7 +425,7 @@ def _judge_untagged(evidence: Evidence) -> Iterator[Finding]:
         yield retake(ReasonCode.NO_FRUITLETS, "No fruitlet could be sized. Try another angle.")
 
 
-def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
+def _explain_empty_target(evidence: PhotoEvidence, tag: TagPose) -> Finding:
     """Return the finding for a tag without fruitlets: either no depth or none found."""
     near = any(_is_near_tag(evidence, f, tag) for f in evidence.fruitlets)
     if near and evidence.quality.depth_fraction < MIN_DEPTH:
@@ -431,7 +433,7 @@ def _explain_empty_target(evidence: Evidence, tag: TagPose) -> Finding:
     return retake(ReasonCode.NO_FRUITLETS, "No fruitlets were found. Aim at the tag's cluster.")
 
 
-def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
+def _is_at_border(evidence: PhotoEvidence, tag: TagPose) -> bool:
     """Return whether the tagged cluster touches the border of either image."""
     if tag.range_mm is None:
         return False
@@ -449,7 +451,7 @@ def _is_at_border(evidence: Evidence, tag: TagPose) -> bool:
     return bool(cut) and not is_stray
 
 
-def _is_near_tag(evidence: Evidence, fruitlet: Detection, tag: TagPose) -> bool:
+def _is_near_tag(evidence: PhotoEvidence, fruitlet: Detection, tag: TagPose) -> bool:
     """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True
@@ -459,7 +461,7 @@ def _is_near_tag(evidence: Evidence, fruitlet: Detection, tag: TagPose) -> bool:
 
 
 def _border_gap_px(
-    evidence: Evidence, tag: TagPose, box_px: tuple[float, float, float, float]
+    evidence: PhotoEvidence, tag: TagPose, box_px: tuple[float, float, float, float]
 ) -> float:
     """Return the distance from a box at the tag's range to the nearest border of either image."""
     camera = evidence.calibration

@@ -11,7 +11,7 @@ from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruit
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice, Question
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.recommendation import (
-    Evidence,
+    CropEvidence,
     Recommendation,
     RecommendationCode,
     ThinningWindow,
@@ -30,11 +30,11 @@ CAMERA, CALIPERS = SizeSource
 Outcome = RecommendationCode | Code | Question
 
 
-def make_evidence(low: float, high: float) -> Evidence:
+def make_evidence(low: float, high: float) -> CropEvidence:
     """Return reliable evidence from days 0 and 4 for a block with a target of 100 fruit/tree."""
     plan = CropPlan(70, 100)
     crop = CropForecast(plan, (low + high) / 2, (low, high))
-    return Evidence(plan, crop, 30.0, 70, (on(0), on(4)), 0.8, ThinningWindow(10.0, on(9)))
+    return CropEvidence(plan, crop, 30.0, 70, (on(0), on(4)), 0.8, ThinningWindow(10.0, on(9)))
 
 
 def get_outcome(advice: Recommendation) -> Outcome:
@@ -174,7 +174,7 @@ def test_only_alternatives_that_change_whether_to_spray_withhold_advice(
         Choice(Assumption.UNSEEN_WEAK, (Assumption.UNSEEN_FALLEN,), 9),
     )
 
-    def estimate(assumptions: Assumptions) -> Evidence:
+    def estimate(assumptions: Assumptions) -> CropEvidence:
         made = (each.alternatives[0] in assumptions.answers for each in choices)
         fruit = center + sum(shift * is_made for shift, is_made in zip(shifts, made, strict=True))
         return replace(make_evidence(fruit - 10, fruit + 10), choices=choices)

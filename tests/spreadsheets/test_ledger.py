@@ -22,7 +22,7 @@ from fieldcam.errors import InputError, OpenPartsError
 from fieldcam.report.growth_text import unread_lines
 from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
 from fieldcam.spreadsheets.calipers import CaliperTable, list_parts, read_calipers
-from fieldcam.spreadsheets.ledger import Reason
+from fieldcam.spreadsheets.ledger import Omission
 
 Rows = list[list[Any]]
 DAYS = date(2026, 5, 18), date(2026, 5, 22), date(2026, 5, 26)
@@ -124,7 +124,7 @@ def test_sizes_under_an_unknown_heading_need_a_role(tmp_path: Path, heading: str
     summary = read_calipers(path, roles={part: "ignore"}).summary
     assert summary is not None
     assert [(each.reason, each.cells) for each in summary.left_out] == [
-        (Reason.USER, 36 + bool(heading))
+        (Omission.USER, 36 + bool(heading))
     ]
 
 

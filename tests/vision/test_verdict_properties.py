@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 from support.factories.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
 
 from fieldcam.types import UNTAGGED_ID, Expectation, Flag, ReasonCode, Status, Verdict
-from fieldcam.vision.quality import Evidence
+from fieldcam.vision.quality import PhotoEvidence
 
-Fault = Callable[[Evidence], Evidence]
+Fault = Callable[[PhotoEvidence], PhotoEvidence]
 SEVERITY = (Status.ACCEPT, Status.CONFIRM, Status.RETAKE)
 CENTERS_PX = ((860.0, 540.0), (870.0, 580.0), (900.0, 540.0), (890.0, 500.0), (910.0, 580.0))
 STEREO_CODES = {ReasonCode.CALIBRATION_DRIFT, ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
@@ -22,7 +22,7 @@ def set_quality(**values: Any) -> Fault:  # noqa: ANN401
 
 
 def shift_rows(rows_px: float) -> Fault:
-    def apply(e: Evidence) -> Evidence:
+    def apply(e: PhotoEvidence) -> PhotoEvidence:
         right_tag = None if e.tag is None else in_right(e.tag, rows_px)
         return set_quality(matches=spots(-rows_px))(replace(e, right_tag=right_tag))
 
@@ -30,7 +30,7 @@ def shift_rows(rows_px: float) -> Fault:
 
 
 def lose_sizes(flag: Flag, *indices: int, in_target: bool = True) -> Fault:
-    def apply(e: Evidence) -> Evidence:
+    def apply(e: PhotoEvidence) -> PhotoEvidence:
         fruitlets = (
             replace(f, diameter_mm=None, flags=(*f.flags, flag), in_target=f.in_target & in_target)
             if index in indices
@@ -42,7 +42,7 @@ def lose_sizes(flag: Flag, *indices: int, in_target: bool = True) -> Fault:
     return apply
 
 
-def add_other_cluster(e: Evidence) -> Evidence:
+def add_other_cluster(e: PhotoEvidence) -> PhotoEvidence:
     other = replace(make_fruitlet((400.0, 300.0), in_target=False), cluster=1)
     return replace(e, fruitlets=(*e.fruitlets, replace(other, centroid_mm=(-40.0, 0.0, 440.0))))
 

@@ -16,7 +16,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
-from fieldcam.vision.quality import Evidence, PatchMatches, Quality
+from fieldcam.vision.quality import PatchMatches, PhotoEvidence, Quality
 from fieldcam.vision.verdict import judge
 from support.synthetic_tags import IMAGE_CORNERS
 
@@ -84,7 +84,7 @@ GOOD_QUALITY = Quality(
 )  # fmt: skip
 
 
-def evidence(**changes: object) -> Evidence:
+def evidence(**changes: object) -> PhotoEvidence:
     """Build a good capture's evidence; keywords may also override image quality fields."""
     given: dict[str, Any] = dict(changes)
     measures = {k: given.pop(k) for k in changes if k in Quality.__dataclass_fields__}
@@ -101,10 +101,10 @@ def evidence(**changes: object) -> Evidence:
         "quality": replace(GOOD_QUALITY, **measures),
         "tag_size_mm": TAG_MM,
     }
-    return Evidence(**(parts | given))
+    return PhotoEvidence(**(parts | given))
 
 
-def judged(found: Evidence) -> Verdict:
+def judged(found: PhotoEvidence) -> Verdict:
     """Compute the verdict and check that each reason's text fits the smallest screen."""
     verdict = judge(found)
     for reason in verdict.reasons:
@@ -114,7 +114,7 @@ def judged(found: Evidence) -> Verdict:
     return verdict
 
 
-def codes(found: Evidence) -> set[str]:
+def codes(found: PhotoEvidence) -> set[str]:
     return {reason.code.value for reason in judged(found).reasons}
 
 
