@@ -156,7 +156,8 @@ def _settle(statements: Statements) -> Facts:
         if fact := each.event.fact:
             concurrent = (other for other in latest[fact] if each.entry.is_concurrent(other.entry))
             latest[fact] = [*concurrent, each]
-    kept, conflicts = set[Statement[Event]](), []
+    kept = set[Statement[Event]]()
+    conflicts = []
     for fact, claims in latest.items():
         agreeing = [each for each in claims if each.event.describe() == claims[-1].event.describe()]
         kept.update(agreeing)
@@ -179,7 +180,8 @@ def _iter_visit_conflicts(visit: Visit) -> Iterator[Conflict]:
 @lru_cache(maxsize=CACHED_CAPTURES)
 def _fold_capture(statements: Statements, day: date) -> Capture:
     facts = _settle.__wrapped__(statements)
-    first, result = facts.select(events.Captured)[0], None
+    first = facts.select(events.Captured)[0]
+    result = None
     recalibrated = facts.last(events.Recalibrated)
     calibration = recalibrated.calibration.name if recalibrated else None
     made = facts.all(events.Analyzed)
@@ -190,7 +192,8 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
                 result = event
         elif isinstance(event, events.ResultChosen | events.Recalibrated):
             result = results.get(event.result or "", result)
-    decision, correction = facts.last(events.Decided), facts.last(events.TagCorrected)
+    decision = facts.last(events.Decided)
+    correction = facts.last(events.TagCorrected)
     action = decision.action if decision else None
     read = result.tag_read if result else None
     if recalibrated and result is None and made:  # It stays with its cluster meanwhile.
@@ -389,7 +392,8 @@ def _move_statements(scan: Scan, added: Statement[events.Added], rival: Entry, t
     """Give an added fruitlet's new number to what its crew said before it knew of the `rival`."""
     statements = []
     for each in scan.facts.statements:
-        event, entry = each.event, each.entry
+        event = each.event
+        entry = each.entry
         is_about_it = isinstance(event, events.FruitletEvent) and event.number == added.event.number
         if (
             is_about_it
@@ -512,8 +516,10 @@ def fold_catalog(entries: Iterable[Entry]) -> Catalog:
 @lru_cache(maxsize=4)
 def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
     about = _group_by_subject(live)
-    facts, blocks = _settle(tuple(about.get(None, ()))), {}
-    changes, merges = dict[EntryId, Facts](), dict[EntryId, EntryId | None]()
+    facts = _settle(tuple(about.get(None, ())))
+    blocks = {}
+    changes = dict[EntryId, Facts]()
+    merges = dict[EntryId, EntryId | None]()
     for each in facts.select(events.BlockCreated):
         key = each.entry.id
         own = changes[key] = _settle(tuple(about.get((events.BlockChange, key), ())))

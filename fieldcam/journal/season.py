@@ -500,7 +500,8 @@ class Season:
         """Return the route with each cluster's state on a day."""
         stops = []
         for tag_id in self.route:
-            scan, tree = self.get_scan(tag_id, day), self.tree_of.get(tag_id)
+            scan = self.get_scan(tag_id, day)
+            tree = self.tree_of.get(tag_id)
             stops.append(Stop(tag_id, tree, scan.state, bool(scan.captures), scan.is_calipered))
         return WalkRoute(tuple(stops), self.is_planned)
 
