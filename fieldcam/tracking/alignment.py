@@ -173,9 +173,11 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
         sds = np.append(sds, motion.tag_rotation_sd_rad)
     if one and other and one.translation_mm and other.translation_mm:
         arms_mm = rotations @ (origin_mm - one.translation_mm)
-        centers_mm, sd_mm = arms_mm + other.translation_mm, motion.swing_sd_mm
+        centers_mm = arms_mm + other.translation_mm
+        sd_mm = motion.swing_sd_mm
     else:
-        arms_mm, sd_mm = np.zeros((len(weights), 3)), NO_TAG_SD_MM
+        arms_mm = np.zeros((len(weights), 3))
+        sd_mm = NO_TAG_SD_MM
         seen_mm = second.focus_mm
         if seen_mm is None:
             seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
@@ -225,7 +227,8 @@ def _extend(
     arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
     arms_mm *= np.exp(beam.log_scale)[:, None, None]
     gaps_mm = second.centers_mm[index] - arms_mm - beam.center_mm[:, None]
-    jacobians, rotation = _compute_jacobians(arms_mm), beam.rotation[:, None]
+    jacobians = _compute_jacobians(arms_mm)
+    rotation = beam.rotation[:, None]
     shared = jacobians @ beam.covariance[:, None]
     spread = shared @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
     spread += second.covariances_mm2[index]
@@ -238,7 +241,8 @@ def _extend(
     kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
     kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
     parent, partner = np.divmod(kept, count + 1)
-    beam, is_match = beam.select(parent), partner < count
+    beam = beam.select(parent)
+    is_match = partner < count
     at = parent, partner % count
     # A gross error must not drag the pose along.
     trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + squared[at]), 1) * is_match
@@ -258,8 +262,12 @@ def _extend(
 def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
     """Return the inverses and determinants of (..., 3, 3) matrices, much faster than LAPACK."""
     (a, b, c), (_, d, e), (_, _, f) = np.moveaxis(matrices, (-2, -1), (0, 1))
-    xx, xy, xz = d * f - e * e, c * e - b * f, b * e - c * d
-    yy, yz, zz = a * f - c * c, b * c - a * e, a * d - b * b
+    xx = d * f - e * e
+    xy = c * e - b * f
+    xz = b * e - c * d
+    yy = a * f - c * c
+    yz = b * c - a * e
+    zz = a * d - b * b
     determinants = a * xx + b * xy + c * xz
     adjugates = np.stack([xx, xy, xz, xy, yy, yz, xz, yz, zz], axis=-1).reshape(matrices.shape)
     return adjugates / determinants[..., None, None], determinants

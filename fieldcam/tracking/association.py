@@ -136,7 +136,8 @@ def _compute_growth_log_odds(predicted: Sequence[Prediction], spots: Sequence[Sp
     """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
     before_mm, before_sd = list_sizes_mm([each.size for each in predicted])
     now_mm, now_sd = list_sizes_mm([spot.sighting for spot in spots])
-    grown_mm, days = now_mm - before_mm[:, None], np.array([[each.days] for each in predicted])
+    grown_mm = now_mm - before_mm[:, None]
+    days = np.array([[each.days] for each in predicted])
     density = np.zeros(grown_mm.shape)
     for weight, mean, sd in GROWTH_MM_PER_DAY:
         variance = np.add.outer(before_sd**2, now_sd**2) + (sd * days) ** 2

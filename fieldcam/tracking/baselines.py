@@ -45,7 +45,8 @@ def track_by_baseline(
     for visit in visits:
         views = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
         for view in views:
-            known, seen = list(anchors), _list_placed(view)
+            known = list(anchors)
+            seen = _list_placed(view)
             indices = {seen[j]: anchors[known[i]] for i, j in match(known, seen)}
             for fruitlet in seen:
                 if indices.setdefault(fruitlet, len(tracks)) == len(tracks):
@@ -78,7 +79,8 @@ def match_by_paper(
     if not all(len(cloud) for side in clouds for cloud in side):
         clouds = [[np.asarray([f.centroid_mm]) for f in side] for side in (first, second)]
     source, target = (np.concatenate(side) for side in clouds)
-    source_mean, target_mean = source.mean(axis=0), target.mean(axis=0)
+    source_mean = source.mean(axis=0)
+    target_mean = target.mean(axis=0)
     rotation, shift = _icp(source - source_mean, target - target_mean)
     moved = np.array([c.mean(axis=0) - source_mean for c in clouds[0]]) @ rotation.T + shift
     fixed = np.array([c.mean(axis=0) - target_mean for c in clouds[1]])
@@ -93,7 +95,8 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
     The (3, 3) rotation and (3,) translation move `source` onto `target`.
     """
     tree = cKDTree(target)
-    rotation, shift = np.eye(3), np.zeros(3)
+    rotation = np.eye(3)
+    shift = np.zeros(3)
     for reach_mm in ICP_RADII_MM:
         for _ in range(ICP_ITERATIONS):
             distance, nearest = tree.query(source @ rotation.T + shift)
@@ -102,7 +105,8 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
                 break
             turned, step = fit_rigid_transform(source[near], target[np.asarray(nearest)[near]])
             change = max(np.abs(turned - rotation).max(), np.abs(step - shift).max())
-            rotation, shift = turned, step
+            rotation = turned
+            shift = step
             if change < ICP_TOLERANCE:
                 break
     return rotation, shift
@@ -110,7 +114,8 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
 
 def fit_rigid_transform(source: F64, target: F64) -> tuple[F64, F64]:
     """Fit a (3, 3) rotation and (3,) translation to paired (N, 3) points (Kabsch)."""
-    source_mean, target_mean = source.mean(axis=0), target.mean(axis=0)
+    source_mean = source.mean(axis=0)
+    target_mean = target.mean(axis=0)
     u, _, vt = np.linalg.svd((source - source_mean).T @ (target - target_mean))
     sign = np.diag([1.0, 1.0, np.sign(np.linalg.det(vt.T @ u.T))])
     rotation = vt.T @ sign @ u.T

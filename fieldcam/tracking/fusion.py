@@ -80,7 +80,8 @@ def is_sound(view: View) -> bool:
     result = view.result
     if view.is_kept or result.verdict.status is not Status.RETAKE:
         return True
-    working, range_mm = result.calibration.working_range, result.tag and result.tag.range_mm
+    working = result.calibration.working_range
+    range_mm = result.tag and result.tag.range_mm
     if range_mm and not working.near_mm / RANGE_SLACK < range_mm < working.far_mm * RANGE_SLACK:
         return False
     return all(reason.code in HARMLESS_FLAWS for reason in result.verdict.reasons)
@@ -121,7 +122,8 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
         smaller, larger = sorted((survey, _fuse(rest)), key=lambda each: len(each.poses))
         is_outweighed = len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses)
         survey = larger if is_outweighed else max(smaller, larger, key=rank)
-    poses, spots = dict(survey.poses), []
+    poses = dict(survey.poses)
+    spots = []
     for spot in survey.spots:
         as_taken = sorted(spot.detections, key=lambda each: views.index(each.view))
         spots.append(replace(spot, detections=tuple(as_taken)))

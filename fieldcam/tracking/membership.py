@@ -105,7 +105,8 @@ def weigh_membership(
     promise = alone + log_odds - np.logaddexp(0, stray_log_odds)
     chosen = np.argsort(-promise, kind="stable")[:MAX_CANDIDATES]
     members = _list_members(len(chosen))[1:]
-    counts, points_mm = members.sum(axis=1), centers_mm[chosen]
+    counts = members.sum(axis=1)
+    points_mm = centers_mm[chosen]
     means_mm = members @ points_mm / counts[:, None]
     scatter_mm2 = members @ (points_mm**2).sum(axis=1) - counts * (means_mm**2).sum(axis=1)
     # The likelihood of a set as one group, whose center is integrated out.
@@ -126,7 +127,8 @@ def weigh_membership(
     tiny = np.finfo(float).tiny
     log_weights = as_tagged + np.log(others.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
-    probabilities, is_member = np.zeros(len(centers_mm)), np.zeros(len(centers_mm), np.bool_)
+    probabilities = np.zeros(len(centers_mm))
+    is_member = np.zeros(len(centers_mm), np.bool_)
     probabilities[chosen] = weights[1:] @ members / weights.sum()
     # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
     with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
@@ -166,5 +168,6 @@ def _list_splits(count: int) -> tuple[Ints, Ints]:
     """Return all pairs of disjoint sets in which the first has the highest member of the two."""
     part = rest = np.zeros(1, np.intp)
     for bit in 2 ** np.arange(count):
-        part, rest = np.r_[part, part | bit, part], np.r_[rest, rest, rest | bit]
+        part = np.r_[part, part | bit, part]
+        rest = np.r_[rest, rest, rest | bit]
     return part[part > rest], rest[part > rest]

@@ -53,8 +53,10 @@ def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
 def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     """Return a cluster's fruitlet list and next step on a day, whose scan need not have begun."""
     scan = tracking.scans.get(day) or ScanInput(day, ())
-    views, survey = scan.views, tracking.surveys.get(day) or Survey()
-    places, found_as = tracking.whereabouts.get(day, {}), _pair_lost_with_new(tracking, day)
+    views = scan.views
+    survey = tracking.surveys.get(day) or Survey()
+    places = tracking.whereabouts.get(day, {})
+    found_as = _pair_lost_with_new(tracking, day)
     rows = tuple(
         replace(
             _list_fruitlet(track, scan, _project(places.get(track.number), survey, views)),
@@ -74,7 +76,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     if step is None:
         wanted = [places[row.number] for row in rows if not row.is_settled and row.number in places]
         step, turn_deg = _choose_move(survey, used[-1], list(places.values()), wanted)
-    ids, cluster_mm = tuple(view.id for view in used), _locate_by_tag(survey, list(places.values()))
+    ids = tuple(view.id for view in used)
+    cluster_mm = _locate_by_tag(survey, list(places.values()))
     cluster_mm = None if ambiguity or len(used) + 1 == WIDE_VIEW else cluster_mm
     return FruitletList(rows, step, turn_deg, ids, cluster_mm, final_step, scan.source, ambiguity)
 
@@ -114,7 +117,8 @@ def _list_fruitlet(
     absent = TrackedVisit(Sighting(Presence.FALLEN if had_fallen else Presence.NOT_SEEN))
     today = track.visits.get(day, absent)
     last = next(((on, e.sighting) for on, e in reversed(earlier) if e.sighting.diameter_mm), None)
-    growth, is_uncertain = compute_growth(last, (day, today.sighting)), False
+    growth = compute_growth(last, (day, today.sighting))
+    is_uncertain = False
     if last is not None and growth is not None:
         since = (each.sighting for on, each in track.visits.items() if last[0] < on <= day)
         is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
@@ -149,7 +153,8 @@ def _project(
     """Return the last view's ID and a fruitlet's outline in it, if both are known."""
     if where is None or (pose := dict(survey.poses).get(views[-1])) is None:
         return None
-    camera, center_mm = views[-1].result.calibration, pose.apply(where.center_mm)
+    camera = views[-1].result.calibration
+    center_mm = pose.apply(where.center_mm)
     x, y = camera.project(center_mm).tolist()
     width_px = where.diameter_mm * camera.px_per_mm(float(center_mm[2]))
     return views[-1].id, Ellipse((x, y), width_px, width_px, 0.0)
@@ -220,7 +225,8 @@ def _has_glimpse(survey: Survey, center_mm: F64) -> bool:
     """Return whether a view has a faint detection in the cluster that no spot accounts for."""
     points_mm = np.array([center_mm, *(spot.center_mm for spot in survey.spots)])
     for view, pose in survey.poses:
-        camera, seen_mm = view.result.calibration, pose.apply(points_mm)
+        camera = view.result.calibration
+        seen_mm = pose.apply(points_mm)
         for faint_px in view.result.faint_px:
             apart_px = np.linalg.norm(camera.project(seen_mm) - faint_px, axis=1)
             from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(seen_mm[0, 2]))

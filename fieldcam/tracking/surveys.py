@@ -208,7 +208,8 @@ class Survey:
     ) -> tuple[dict[Spot, float], list[Spot]]:
         if not (spots := self.spots):
             return {}, []
-        cameras_mm, sights = [], []
+        cameras_mm = []
+        sights = []
         for view, pose in self.poses:
             camera = view.result.calibration
             ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
@@ -276,7 +277,8 @@ def apply_numbers(
     A spot whose detections differ takes the operator's number, or else the most frequent one. Two
     spots that one view shows side by side are never joined, and the second gets no number.
     """
-    spots, numbered = list(survey.spots), dict[int, tuple[Spot, StoredNumber]]()
+    spots = list(survey.spots)
+    numbered = dict[int, tuple[Spot, StoredNumber]]()
     claims = {}
     for spot in spots:
         if counts := Counter(stored[ref] for ref in spot.refs if ref in stored):
@@ -285,7 +287,8 @@ def apply_numbers(
         first, number = numbered.setdefault(claims[spot].value, (spot, claims[spot]))
         if {ref.view for ref in first.refs}.isdisjoint(ref.view for ref in spot.refs):
             joined = replace(first, detections=first.detections + spot.detections)
-            spots[spots.index(first)], numbered[number.value] = joined, (joined, number)
+            spots[spots.index(first)] = joined
+            numbered[number.value] = (joined, number)
             spots.remove(spot)
     is_same = len(spots) == len(survey.spots)
     return survey if is_same else replace(survey, spots=tuple(spots)), dict(numbered.values())
@@ -297,7 +300,8 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
 
     Those that were struck out are included, so that the same object is recognized in other views.
     """
-    camera, tag = view.result.calibration, view.result.tag
+    camera = view.result.calibration
+    tag = view.result.tag
     ranges_mm = [each.range_mm for each in view.target or view.fruitlets if each.range_mm]
     usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
     found = []

@@ -89,14 +89,18 @@ def track_fruitlets(
         size_rule: By default, that of the method.
         used: The numbers that were ever given out, which no new fruitlet gets.
     """
-    rule, by_day = size_rule or method.size_rule, {scan.day: scan for scan in scans}
+    rule = size_rule or method.size_rule
+    by_day = {scan.day: scan for scan in scans}
     if method is not Association.GEOMETRY:
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         return Tracking(by_day, settle_absences(tracks, scans))
     tracker = _Tracker(rule, {*used, *(n.value for s in scans for n in s.numbers.values())})
-    surveys, places, ambiguities = {}, {}, {}
+    surveys = {}
+    places = {}
+    ambiguities = {}
     for scan in scans:
-        ambiguities[scan.day], surveys[scan.day] = tracker.add(scan), tracker.survey
+        ambiguities[scan.day] = tracker.add(scan)
+        surveys[scan.day] = tracker.survey
         places[scan.day] = [(each, each.where) for each in tracker.tracks]
     tracker.number_tracks()
     built = (Track(each.number or 0, each.visits) for each in tracker.tracks)
@@ -180,7 +184,8 @@ class _Tracker:
         """Extend the tracks by one scan, and return why it may be of the wrong cluster."""
         survey = remove_struck(fuse_views(scan.views), scan.numbers)
         self.survey, self.numbers = apply_numbers(survey, scan.numbers)
-        self.is_confirmed, fits = scan.is_confirmed or self.survey.is_corrected, True
+        self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
+        fits = True
         if self.survey.is_corrected:
             self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}
         for number in sorted(scan.added):
@@ -277,7 +282,8 @@ class _Tracker:
         self, tracks: Sequence[_OpenTrack], day: date, since: date, last: Survey
     ) -> tuple[list[Spot], bool]:
         """Extend the tracks with their spots or their absence; return those, and if they fit."""
-        spots, rows = self.survey.spots, {track.number: row for row, track in enumerate(tracks)}
+        spots = self.survey.spots
+        rows = {track.number: row for row, track in enumerate(tracks)}
         stored = {spots.index(spot): number for spot, number in self.numbers.items()}
         # A match is the operator's if the operator has checked both of its ends.
         # A number that no track has is a new fruitlet's, unless some tracks have none yet.
@@ -308,7 +314,8 @@ class _Tracker:
         self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
     ) -> dict[int, int]:
         """Return the spot's index by the track's, for those that stored numbers leave free."""
-        spots, taken = self.survey.spots, {track.number for track in self.tracks}
+        spots = self.survey.spots
+        taken = {track.number for track in self.tracks}
         scores = probabilities - MIN_MATCH_PROBABILITY
         scores[list(partners)] = 0
         for column, spot in enumerate(spots):
@@ -377,7 +384,8 @@ class _Tracker:
     def _miss(self, track: _OpenTrack, day: date, pose: Pose, match_probability: float) -> None:
         """Move an unmatched track into today's frame, and judge whether it has fallen."""
         assert track.where is not None
-        center_mm, covariance = track.where.center_mm, track.where.covariance_mm2
+        center_mm = track.where.center_mm
+        covariance = track.where.covariance_mm2
         covariance = pose.rotation @ covariance @ pose.rotation.T + BENT_SD_MM**2 * np.eye(3)
         covariance += pose.compute_error_mm2(center_mm)
         track.where = Whereabouts(pose.apply(center_mm), covariance, track.where.diameter_mm)

@@ -271,7 +271,8 @@ def build_block_record(
                 found[min(found)] = replace(found[min(found)], confidence=0.0)
                 sightings[lost.found_as] = sightings.pop(lost.number) | found
         fruitlets += (FruitletRecord(tag_id, str(n), seen) for n, seen in sorted(sightings.items()))
-    days, counts = sorted({day for _, day in sources}), Counter(sources.values())
+    days = sorted({day for _, day in sources})
+    counts = Counter(sources.values())
     source = max(SizeSource, key=counts.__getitem__)
     return BlockRecord(
         name,
