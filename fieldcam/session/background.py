@@ -95,7 +95,9 @@ class BackgroundSync:
 
         Both must be safe to call from any thread.
         """
-        self._folder, self._changed, self._ended = folder, changed, ended
+        self._folder = folder
+        self._changed = changed
+        self._ended = ended
         self._closed = threading.Event()
         self._thread: threading.Thread | None = None
         self.state = SyncProgress()
@@ -151,13 +153,16 @@ class BackgroundSync:
         """Push new data to one remote with progress reports, stopping early if closed."""
         if self._closed.is_set():
             return SyncResult(target, SyncOutcome.CANCELED)
-        reported_s, expected, sent = monotonic(), 0, 0
+        reported_s = monotonic()
+        expected = 0
+        sent = 0
         with open_read_only(self._folder.path) as store:
             for step in push_folder(store, open_remote(target), target):
                 if self._closed.is_set():
                     return SyncResult(target, SyncOutcome.CANCELED)
                 # The last step counts only the photos that arrived intact.
-                expected, sent = max(expected, step.total), step.done
+                expected = max(expected, step.total)
+                sent = step.done
                 self.state = replace(self.state, target=target, done=step.done, total=step.total)
                 if monotonic() - reported_s > PROGRESS_INTERVAL_S:
                     reported_s = monotonic()
@@ -182,7 +187,9 @@ class GpsTracker:
         notify: messages.Listener,
     ) -> None:
         """Call `changed` from the receiver's thread whenever `poll_status` has an update."""
-        self._find, self._changed, self._notify = find, changed, notify
+        self._find = find
+        self._changed = changed
+        self._notify = notify
         self._receiver: Receiver | None = None
         self._error = ""
 
@@ -215,7 +222,8 @@ class BackgroundTables:
     """A thread that keeps a block's SQL tables current, and prepares the tracking of a scan."""
 
     def __init__(self, store: Store, notify: Listener) -> None:
-        self._store, self._notify = store, notify
+        self._store = store
+        self._notify = notify
         self._closed = threading.Event()
         self._executor = ThreadPoolExecutor(1, thread_name_prefix="tables")
         self._update: Future[None] | None = None

@@ -101,7 +101,8 @@ def _match_renamed_trees(
         for tag_id, label in new_label_of_tag.items()
         if (tree := old_tree_of_tag.get(tag_id)) is not None
     }
-    labels, origins = [label for label, _ in pairs], [tree for _, tree in pairs]
+    labels = [label for label, _ in pairs]
+    origins = [tree for _, tree in pairs]
     return {
         tree: label
         for label, tree in pairs

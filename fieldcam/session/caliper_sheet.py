@@ -61,7 +61,8 @@ class CaliperSheet:
 
 def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperSheet:
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
-    entered, last = season.get_scan(tag_id, day).caliper_sheet, {}
+    entered = season.get_scan(tag_id, day).caliper_sheet
+    last = {}
     for on, listed in season.load_lists(tag_id).by_day.items():
         for each in listed.fruitlets:
             if on < day and each.diameter_mm and each.source:

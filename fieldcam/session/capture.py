@@ -67,19 +67,23 @@ class CaptureMachine:
     """The state machine of the camera and the hands-free walk, for use by one thread."""
 
     def __init__(self, route: WalkRoute) -> None:
-        self._route, self._listed, self._analyzing = route, FruitletList(), frozenset[int]()
+        self._route = route
+        self._listed = FruitletList()
+        self._analyzing = frozenset[int]()
         self._tag_id: int | None = None
         self._orders: list[Order] = []
         self._camera = CameraState.OPENING
         self._is_live = self._is_automatic = self._is_previewing = self._is_pressed = False
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
-        self._aim, self._is_watching = Aim(), False
+        self._aim = Aim()
+        self._is_watching = False
         self._orbit: Orbit | None = None
         """The path around the current cluster, while the camera is there."""
         self._pass: Pass | None = None
         self._look: Look | None = None
-        self._passes, self._looks = Counter[int | None](), Counter[int | None]()
+        self._passes = Counter[int | None]()
+        self._looks = Counter[int | None]()
         self._failures = self._missed_previews = 0
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
@@ -159,7 +163,8 @@ class CaptureMachine:
 
     def set_live(self, is_live: bool, is_automatic: bool = True) -> None:
         """Turn the live preview on or off, and with it automatic photos unless they are off."""
-        self._is_live, self._is_automatic = is_live, is_automatic
+        self._is_live = is_live
+        self._is_automatic = is_automatic
         if not (is_live and is_automatic):
             self._end_pass()
         if not is_live:
@@ -171,7 +176,8 @@ class CaptureMachine:
 
     def cancel_press(self) -> bool:
         """Cancel a press that has not reached the camera, and return whether there was one."""
-        was_pressed, self._is_pressed = self._is_pressed, False
+        was_pressed = self._is_pressed
+        self._is_pressed = False
         return was_pressed
 
     def close_scan(self, tag_id: int | None) -> None:
@@ -186,8 +192,11 @@ class CaptureMachine:
         self._end_pass()
         self._closed.discard(tag_id)
         self._retaking = None
-        self._passes[tag_id], self._looks[tag_id] = min(self._passes[tag_id], 1), 0
-        self.reopened, self._has_just_finished, self._failures = tag_id, False, 0
+        self._passes[tag_id] = min(self._passes[tag_id], 1)
+        self._looks[tag_id] = 0
+        self.reopened = tag_id
+        self._has_just_finished = False
+        self._failures = 0
         # The operator needs a moment to aim again, or to undo another step.
         self._aim.steady_since_s = self._aim.time_s + SWITCH_S
 
@@ -207,13 +216,18 @@ class CaptureMachine:
         if tag_id != self._retaking:
             self._retaking = None
         if tag_id != self._tag_id:
-            self._has_just_finished, self._failures = False, 0
+            self._has_just_finished = False
+            self._failures = 0
             if self._orbit is not None and self._orbit.tag_id != tag_id:
                 self._end_pass()
-                self._dismissed, self._orbit = self._orbit.tag_id, None
+                self._dismissed = self._orbit.tag_id
+                self._orbit = None
         elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
             self._has_just_finished = state.is_at_rest
-        self._route, self._tag_id, self._listed, self._analyzing = route, tag_id, listed, analyzing
+        self._route = route
+        self._tag_id = tag_id
+        self._listed = listed
+        self._analyzing = analyzing
         self._plan_look()
 
     def note_camera(self, is_ready: bool) -> None:
@@ -225,7 +239,8 @@ class CaptureMachine:
 
     def note_outcome(self, is_saved: bool) -> None:
         """Take note that the photo in flight was saved, or that it failed for any reason."""
-        photo, self.in_flight = self.in_flight, None
+        photo = self.in_flight
+        self.in_flight = None
         assert photo is not None
         self._failures = 0 if is_saved else self._failures + 1
         circling = self._pass if photo.tag_id == self.passing else None
@@ -276,7 +291,8 @@ class CaptureMachine:
             self._dismissed = None
         can_fire = flash_ready is not False and self.camera is CameraState.READY
         self._plan_look()
-        guide, coverage = Guide.NOTHING, None
+        guide = Guide.NOTHING
+        coverage = None
         if self._pass is None and self._is_watching:
             guide = self._steer(seen, can_fire)
         if self._pass is not None:
@@ -291,7 +307,8 @@ class CaptureMachine:
 
     def _steer(self, seen: PreviewResult, can_fire: bool) -> Guide:
         """Follow the operator to a cluster, and start its pass or take its one more look."""
-        aimed, orbit = self._aim.tag, self._orbit
+        aimed = self._aim.tag
+        orbit = self._orbit
         if aimed is not None and (orbit is None or (aimed.id != orbit.tag_id and orbit.has_panned)):
             if (guide := self._approach(aimed, seen)) is not None:
                 return guide
@@ -321,7 +338,8 @@ class CaptureMachine:
 
     def _plan_look(self) -> None:
         """Keep the way to one more look for as long as the current scan asks for that move."""
-        orbit, look = self._orbit, self._look
+        orbit = self._orbit
+        look = self._look
         asked = self._listed.next_step, self._listed.turn_deg
         is_wanted = self._pass is None and self._listed.next_step.is_move and self._needs_look()
         if orbit is None or not is_wanted or self._needs_pass(orbit.tag_id):
@@ -345,8 +363,11 @@ class CaptureMachine:
         if not (is_meant or self._aim.steady_s >= SWITCH_S) or self.camera is CameraState.EXPOSING:
             return Guide.OTHER_TAG
         self._orders.append(MoveTo(aimed.id))
-        self._tag_id, self._listed, self._orbit = aimed.id, FruitletList(), None
-        self._has_just_finished, self._failures = False, 0
+        self._tag_id = aimed.id
+        self._listed = FruitletList()
+        self._orbit = None
+        self._has_just_finished = False
+        self._failures = 0
         return None
 
     def _lacks_views(self, tag_id: int) -> bool:
@@ -382,7 +403,8 @@ class CaptureMachine:
         self._orders.append(photo)
 
     def _end_pass(self) -> None:
-        ended, self._pass = self._pass, None
+        ended = self._pass
+        self._pass = None
         if ended is not None and ended.views:
             # Its views await their results until the caller says otherwise.
             self._analyzing |= {ended.orbit.tag_id}
@@ -391,7 +413,9 @@ class CaptureMachine:
 
     def _lose_sight(self) -> None:
         self._end_pass()
-        self._aim, self._orbit, self._is_watching = Aim(), None, False
+        self._aim = Aim()
+        self._orbit = None
+        self._is_watching = False
         self._look = None
 
 

@@ -46,7 +46,8 @@ class Equipment:
 def load_equipment(folder: Path) -> Equipment:
     """Load the last camera used, the disk space and recent results for a data folder."""
     with open_read_only(folder) as store:
-        size, space = estimate_capture_bytes(store), store.space
+        size = estimate_capture_bytes(store)
+        space = store.space
         left = None if size is None else space.captures_left(size)
         newest = [
             entry.events[0]

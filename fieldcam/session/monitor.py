@@ -40,8 +40,10 @@ class WalkMonitor:
         poll_s: float = POLL_S,
         retry_s: float = RETRY_S,
     ) -> None:
-        self._data, self._notify = data, notify
-        self._poll_s, self._retry_s = poll_s, retry_s
+        self._data = data
+        self._notify = notify
+        self._poll_s = poll_s
+        self._retry_s = retry_s
         self._preview = PreviewFile(get_preview_folder(data))
         self._preview_time_s: float | None = None
         """The write time of the last reported preview, or None if there is no preview."""
@@ -80,7 +82,8 @@ class WalkMonitor:
         seen = -1
         while not self._closed.is_set() and not store.is_outdated():
             if (version := store.journal.version) != seen:
-                seen, walk = version, find_last_walk(store)
+                seen = version
+                walk = find_last_walk(store)
                 state = VisitReader(store, walk.visit).build_state() if walk else None
                 self._notify(state or NoWalk("No walk has been started yet."))
             self._poll_preview()

@@ -93,7 +93,8 @@ class Aim:
 
     def observe(self, seen: PreviewResult, time_s: float) -> None:
         """Advance to the next preview."""
-        elapsed_s, self.pan = time_s - self.time_s, _measure_pan(self.seen, seen)
+        elapsed_s = time_s - self.time_s
+        self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
         motion = seen.motion or ImageMotion()
         is_moving = motion.parallax > CREEPING_PARALLAX_PER_S * elapsed_s
@@ -106,14 +107,20 @@ class Aim:
         is_hidden = self.tag is not None and seen.find_tag(self.tag.id) is None
         has_stayed = np.hypot(*self._drift) < STEADY_PAN and time_s - self._read_s < HIDDEN_S
         if not (is_hidden and has_stayed):
-            self.tag, self._drift, self._read_s = seen.aimed, np.zeros(2), time_s
+            self.tag = seen.aimed
+            self._drift = np.zeros(2)
+            self._read_s = time_s
         range_mm = None if self.tag is None else self.tag.range_mm
-        self._wander, self._range_mm = self._wander + self.pan, self._range_mm or range_mm
+        self._wander = self._wander + self.pan
+        self._range_mm = self._range_mm or range_mm
         is_approaching = abs((range_mm or 0) - (self._range_mm or 0)) > STEADY_RANGE_MM
         has_jumped = elapsed_s > 2 * MOVING_AIM_S or np.hypot(*self._wander) > STEADY_PAN
         if has_jumped or (range_mm and is_approaching):
-            self.steady_since_s, self._wander, self._range_mm = time_s, np.zeros(2), range_mm
-        self.seen, self.time_s = seen, time_s
+            self.steady_since_s = time_s
+            self._wander = np.zeros(2)
+            self._range_mm = range_mm
+        self.seen = seen
+        self.time_s = time_s
 
     @property
     def steady_s(self) -> float:
@@ -143,7 +150,8 @@ def _make_rotation(vector_deg: Floats) -> Floats:
     if not (angle_deg := math.hypot(*vector_deg)):
         return np.eye(3)
     x, y, z = vector_deg / angle_deg
-    cross, angle_rad = np.array([(0, -z, y), (z, 0, -x), (-y, x, 0)]), math.radians(angle_deg)
+    cross = np.array([(0, -z, y), (z, 0, -x), (-y, x, 0)])
+    angle_rad = math.radians(angle_deg)
     change = math.sin(angle_rad) * cross + (1 - math.cos(angle_rad)) * cross @ cross
     return np.asarray(np.eye(3) + change)
 
@@ -225,7 +233,8 @@ class Orbit:
         self._compass = Compass(self._tag)
         self.direction_deg: Direction = (0.0, 0.0)
         self.views_deg: list[Direction] = []
-        self._mark_deg, self._moved_s = self.direction_deg, self.time_s
+        self._mark_deg = self.direction_deg
+        self._moved_s = self.time_s
 
     def note_photo(self) -> None:
         """Add a view. Its aim is the one that the operator means for this cluster."""
@@ -234,17 +243,20 @@ class Orbit:
 
     def advance(self, aim: Aim) -> None:
         """Follow the camera to the next preview."""
-        tag, self.time_s = aim.seen.find_tag(self.tag_id), aim.time_s
+        tag = aim.seen.find_tag(self.tag_id)
+        self.time_s = aim.time_s
         self._compass.advance(aim, tag)
         self.direction_deg = self._compass.direction_deg
-        self._tag, self._pan = tag, self._pan + aim.pan
+        self._tag = tag
+        self._pan = self._pan + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
             self._has_rival = aimed.id != self.tag_id
         if tag is None:
             self._drift = self._drift + aim.pan
         else:
             is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
-            self._read_s, self._drift = aim.time_s, np.full(2, 0.0 if is_centered else np.inf)
+            self._read_s = aim.time_s
+            self._drift = np.full(2, 0.0 if is_centered else np.inf)
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
         is_lured = self._has_rival and (self.has_panned or drift > MOVED_PAN)
@@ -252,7 +264,8 @@ class Orbit:
         if is_near:
             self._near_s = aim.time_s
         if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
-            self._mark_deg, self._moved_s = self.direction_deg, aim.time_s
+            self._mark_deg = self.direction_deg
+            self._moved_s = aim.time_s
 
     @property
     def stopped_s(self) -> float:
@@ -377,7 +390,8 @@ class Look:
     def advance(self) -> None:
         """Count the way from where the hand comes to rest, if it was still finishing its loop."""
         if self.orbit.has_stopped and not self._has_rested:
-            self._start_deg, self._has_rested = self.orbit.direction_deg, True
+            self._start_deg = self.orbit.direction_deg
+            self._has_rested = True
 
     @property
     def move(self) -> tuple[NextStep, int]:

@@ -81,8 +81,11 @@ class PreviewFeed:
     """The frames of a walk on their way to the screen and to other processes."""
 
     def __init__(self, file: PreviewFile, notify: Listener, frame_s: float = FRAME_S) -> None:
-        self._file, self._notify, self._frame_s = file, notify, frame_s
-        self._moved_s, self._shared_s = monotonic(), -math.inf
+        self._file = file
+        self._notify = notify
+        self._frame_s = frame_s
+        self._moved_s = monotonic()
+        self._shared_s = -math.inf
 
     @property
     def frame_s(self) -> float:
@@ -91,7 +94,8 @@ class PreviewFeed:
 
     def show(self, frame: Previewed) -> None:
         """Send a frame to the screen, and share it if that is due."""
-        now_s, motion = monotonic(), frame.cue.seen.motion
+        now_s = monotonic()
+        motion = frame.cue.seen.motion
         if motion is None or math.hypot(*motion.pan) > RESTING_PAN:
             self._moved_s = now_s
         self._notify(frame)

@@ -271,7 +271,8 @@ class AnalysisQueue:
         season = self.visit.now.season
         if (capture := season.captures.get(key)) is None or capture.result is None:
             raise CommandRefusedError("This photo has not been analyzed.")
-        saved, result = season.locate_files(capture), season.load_view(capture).result
+        saved = season.locate_files(capture)
+        result = season.load_view(capture).result
         attached = None if self.calibration is None else self.calibration.attach_to(saved)
         self.analysis.measure_at(attached or saved, result, at_px).add_done_callback(
             lambda done: self.post(partial(self._handle_measurement, saved, len(at_px) == 4, done))
@@ -332,7 +333,8 @@ class AnalysisQueue:
         self, message: VerdictReady | AnalysisFailed
     ) -> VerdictReady | AnalysisFailed:
         """Finish a scan that is done or was left, and add its next step to a verdict."""
-        visit, tag_id = self.visit, message.tag_id
+        visit = self.visit
+        tag_id = message.tag_id
         is_today = visit.now.season.captures[message.capture.key].day == visit.now.day
         if not is_today or self.is_passing(tag_id):
             return message

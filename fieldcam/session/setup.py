@@ -173,7 +173,8 @@ class WalkSetup:
         )
         if state.block is None:
             return state
-        season, trees = self._load_season(), []
+        season = self._load_season()
+        trees = []
         for label in season.trees:
             known = season.get_settings(label)
             bloom = known.get(Setting.BLOOM_CLUSTERS_PER_TREE)
@@ -204,7 +205,8 @@ class WalkSetup:
         if found is None:
             raise CommandRefusedError(f"There is no block named {name}.")
         if found.id != self.block:
-            self.block, self.visit = found.id, None
+            self.block = found.id
+            self.visit = None
         return f"Block {name}."
 
     def leave_block(self) -> None:
@@ -219,7 +221,8 @@ class WalkSetup:
         """
         check_new_block(name, [each.label for each in self._store.load_catalog().blocks])
         created = events.BlockCreated(normalize_name(name), orchard, variety, season)
-        self.block, self.visit = self._store.ensure_block(created), None
+        self.block = self._store.ensure_block(created)
+        self.visit = None
         return f"Created block {name}."
 
     def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
@@ -291,7 +294,8 @@ class WalkSetup:
 
     def remove_spray(self, spray: SprayRecord) -> str:
         """Revoke a spray that was recorded by mistake and return a status message."""
-        block, day = self._require_block(), spray.sprayed_on
+        block = self._require_block()
+        day = spray.sprayed_on
         self._store.append(events.Sprayed(block, day, spray.product, is_removed=True))
         return "The spray was removed."
 
@@ -304,7 +308,8 @@ class WalkSetup:
 
         Raise CommandRefusedError if there is none.
         """
-        season, device = self._load_season(), self._store.identity.device
+        season = self._load_season()
+        device = self._store.identity.device
         changes = (
             entry
             for entry in season.catalog.entries
@@ -321,7 +326,8 @@ class WalkSetup:
         """Return a warning if today's date is too early or the clock went backward."""
         if self._store.folder.kind is DataKind.SIMULATED:
             return None  # Simulated dates do not come from the clock.
-        day, walked = self.today(), list(self._load_season().visits)
+        day = self.today()
+        walked = list(self._load_season().visits)
         last = find_last_walk(self._store)
         if day in walked or last is None:
             return format_clock_warning(day, () if day in walked else walked)
@@ -345,7 +351,8 @@ class WalkSetup:
 
         The operator must confirm such a change before the next capture. This is thread-safe.
         """
-        day, visit = self.today(), self.visit
+        day = self.today()
+        visit = self.visit
         if visit is None or day == self._opened_on:
             return None
         visit_date = self._load_season().days[visit]

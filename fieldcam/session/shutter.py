@@ -88,11 +88,18 @@ class Shutter:
         `calibration` is stored with each capture if the worker does not know the camera.
         `position` is called for each capture and must not block.
         """
-        self._store, self._visit, self._report = store, visit, callbacks
-        self._open_camera, self._previews, self._deadline_s = open_camera, previews, deadline_s
-        self._calibration, self._position = calibration, position
+        self._store = store
+        self._visit = visit
+        self._report = callbacks
+        self._open_camera = open_camera
+        self._previews = previews
+        self._deadline_s = deadline_s
+        self._calibration = calibration
+        self._position = position
         self._camera: StereoCamera | None = None
-        self._previewed_s, self._last_error, self._missed = 0.0, "", ""
+        self._previewed_s = 0.0
+        self._last_error = ""
+        self._missed = ""
         self._preview_due_s: float | None = None
         self._tasks: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
@@ -144,11 +151,14 @@ class Shutter:
     def _next_task(self) -> Callable[[], None] | None:
         """Return the next queued task, or else reopen, preview or check the camera in time."""
         if self._camera is None:
-            idle_task, pause_s = self._reopen, REOPEN_EVERY_S
+            idle_task = self._reopen
+            pause_s = REOPEN_EVERY_S
         elif self._preview_due_s is None:
-            idle_task, pause_s = self._poll, POLL_EVERY_S
+            idle_task = self._poll
+            pause_s = POLL_EVERY_S
         else:
-            idle_task, pause_s = self._take_preview, max(self._preview_due_s - perf_counter(), 0)
+            idle_task = self._take_preview
+            pause_s = max(self._preview_due_s - perf_counter(), 0)
         try:
             return self._tasks.get(timeout=pause_s)
         except Empty:
@@ -233,12 +243,14 @@ class Shutter:
             return StorageFailed(as_fieldcam_error(error))
         try:
             camera = self._camera or self._open()
-            shutter, position = now(), self._position()
+            shutter = now()
+            position = self._position()
             raw = camera.capture(self._deadline_s)
         except Exception as error:
             is_lost = not isinstance(error, IncompleteFrameError | FlashError)
             return CameraFailed(as_fieldcam_error(error), is_lost)
-        self._last_error, started = "", perf_counter()
+        self._last_error = ""
+        started = perf_counter()
         try:
             saved = self._save(shot, raw, shutter, position)
         except Exception as error:
@@ -266,7 +278,8 @@ class Shutter:
     def _close_camera(self) -> None:
         """Close and forget the camera if it is open, reporting any error without raising it."""
         # Forget the camera first, so that it is reopened even if closing fails.
-        camera, self._camera = self._camera, None
+        camera = self._camera
+        self._camera = None
         if camera is None:
             return
         try:

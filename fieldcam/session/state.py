@@ -55,7 +55,9 @@ class DisplayedCapture:
     @classmethod
     def load(cls, season: StoredSeason, capture: Capture) -> Self:
         """Load a capture's result and numbers. This may track its cluster, so it can be slow."""
-        files, view, failure = season.locate_files(capture), None, capture.failure
+        files = season.locate_files(capture)
+        view = None
+        failure = capture.failure
         if files.calibration is None and not (season.is_simulated or capture.taken.is_phone):
             with suppress(StorageError):  # The walk reports unreadable calibrations itself.
                 files = replace(files, calibration=find_current_calibration(season.folder.path))

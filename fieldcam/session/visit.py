@@ -79,7 +79,8 @@ class Standpoint:
             s for s in reversed(self._steps) if isinstance(s, events.Moved) or s.tag_id is not None
         )
         if (last := next(steps, None)) is None:
-            tag_id, tree = self.route.next_tag(), None
+            tag_id = self.route.next_tag()
+            tree = None
         else:
             is_done = isinstance(last, Capture) and last.action is Action.ACCEPT
             tag_id = self.route.next_tag(last.tag_id) if is_done else last.tag_id
@@ -148,12 +149,10 @@ class VisitReader:
     def build_state(self) -> WalkState:
         """Build the stored part of the state. The walk adds the camera and worker status."""
         now = self.now
-        season, route, (tag_id, tree), capture = (
-            now.season,
-            now.route,
-            now.location,
-            now.last_capture,
-        )
+        season = now.season
+        route = now.route
+        (tag_id, tree) = now.location
+        capture = now.last_capture
         shown = None if capture is None else DisplayedCapture.load(season, capture)
         has_ended = bool(route.stops) and (route.is_complete or (tag_id is None and shown is None))
         pending = [each for each in now.visit.captures if each.result is None]

@@ -93,7 +93,9 @@ class LiveWalk:
         finds a receiver. `previews` analyzes the live preview, whose frames are at least `frame_s`
         apart.
         """
-        self._store, self._notify, self._check_date = store, listener, another_day
+        self._store = store
+        self._notify = listener
+        self._check_date = another_day
         self._visit = OpenVisit(store, visit)
         self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
         self._machine = CaptureMachine(self._visit.now.route)
@@ -122,7 +124,8 @@ class LiveWalk:
             preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
             pressed=self.shoot,
         )
-        previews, position = previews or PreviewProcess(WorkerConfig(None)), self._gps.get_position
+        previews = previews or PreviewProcess(WorkerConfig(None))
+        position = self._gps.get_position
         self._shutter = Shutter(
             store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
         )
@@ -199,10 +202,12 @@ class LiveWalk:
 
     def _handle(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
         """Run an operator's request and report its outcome, refusal or need for confirmation."""
-        photo, visit = self._machine.in_flight, self._visit
+        photo = self._machine.in_flight
+        visit = self._visit
         is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
         visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_elsewhere
-        visit.is_confirmed, visit.date_change = confirmed, self._check_date()
+        visit.is_confirmed = confirmed
+        visit.date_change = self._check_date()
         try:
             done = task()
         except ConfirmationRequiredError as warning:
@@ -218,8 +223,10 @@ class LiveWalk:
 
     def _write(self, command: Callable[[], str | Outcome]) -> str:
         """Run a command in one transaction, tell the machine, and return the status message."""
-        before, outcome = self._visit.now.location, self._store.transact(command)
-        outcome, now = Outcome(outcome) if isinstance(outcome, str) else outcome, self._visit.now
+        before = self._visit.now.location
+        outcome = self._store.transact(command)
+        outcome = Outcome(outcome) if isinstance(outcome, str) else outcome
+        now = self._visit.now
         if outcome.finished is not None:
             self._machine.close_scan(outcome.finished)
         if outcome.reopened is not None:
@@ -252,7 +259,8 @@ class LiveWalk:
             raise DateChangedError(self._visit.date_change)
         self._update_machine()
         if not self._visit.is_confirmed:
-            subject, is_for_next = machine.subject, machine.is_pressed_for_next
+            subject = machine.subject
+            is_for_next = machine.is_pressed_for_next
             self._store.transact(move_to_subject, self._visit, subject, is_for_next)
             if subject is None or subject != self._visit.now.tag_id:
                 check_photo_is_due(self._visit.now)
@@ -346,11 +354,13 @@ class LiveWalk:
 
     def _publish(self) -> None:
         """Send the current walk state, with camera and analysis status, to the listener."""
-        state, self._is_stale = self._visit.build_state(), False
+        state = self._visit.build_state()
+        self._is_stale = False
         self._results.repair(state.unreadable)
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
-        machine, listed = self._machine, state.fruitlets
+        machine = self._machine
+        listed = state.fruitlets
         machine.note_walk(state.route, state.tag_id, listed, self._results.tags)
         published = replace(
             state,

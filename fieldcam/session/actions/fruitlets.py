@@ -67,7 +67,8 @@ def record_statement(
     **values: Any,  # noqa: ANN401
 ) -> ListedFruitlet:
     """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
-    season, row = visit.now.season, find_row(visit, pick)
+    season = visit.now.season
+    row = find_row(visit, pick)
     where = visit.get_id_on(pick.day), pick.tag_id
     event = kind(*where, number=row.number, seen_at=_locate_row(season, row), **values)
     if event not in season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent):
@@ -110,7 +111,8 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
 
 def strike(visit: OpenVisit, pick: Pick) -> str:
     """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand."""
-    season, row = visit.now.season, find_row(visit, pick)
+    season = visit.now.season
+    row = find_row(visit, pick)
     if not row.refs and row.before is not None:
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
     stated: list[events.Event] = []
@@ -128,8 +130,10 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
 
     Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
     """
-    season, (tag_id, day) = visit.now.season, (pick.tag_id, pick.day)
-    scan, listed = season.get_scan(tag_id, day), season.load_list(tag_id, day)
+    season = visit.now.season
+    (tag_id, day) = (pick.tag_id, pick.day)
+    scan = season.get_scan(tag_id, day)
+    listed = season.load_list(tag_id, day)
     if any(each.number == pick.number for each in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
     if not (scan.views or scan.state.is_finished):
@@ -150,7 +154,9 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
 
 def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     """Say that a fruitlet is the one with a number. Its own confirms the match, and 0 undoes it."""
-    season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
+    season = visit.now.season
+    row = find_row(visit, pick)
+    (tag_id, day) = (pick.tag_id, pick.day)
     listed = season.load_list(tag_id, day)
     other = listed.find(number)
     if other is not None and other is not row and any(map(_is_only_by_hand, (row, other))):
@@ -215,7 +221,9 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     matches it with that fruitlet. Any other renames it on all visits. A likely mistake needs
     confirmation.
     """
-    season, row, (tag_id, day) = visit.now.season, find_row(visit, pick), (pick.tag_id, pick.day)
+    season = visit.now.season
+    row = find_row(visit, pick)
+    (tag_id, day) = (pick.tag_id, pick.day)
     if not row.refs and number != row.number:
         raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
     if not row.refs and diameter_mm is None:

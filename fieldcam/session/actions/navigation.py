@@ -38,7 +38,8 @@ def go_to(visit: OpenVisit, tag_id: int) -> str:
 
 def step(visit: OpenVisit, by: int) -> str:
     """Move `by` clusters along the route, or backward if it is negative, wrapping around."""
-    tags, current = visit.now.season.route, visit.now.tag_id
+    tags = visit.now.season.route
+    current = visit.now.tag_id
     if not tags:
         raise CommandRefusedError("This block has no clusters yet.")
     if current not in tags:
@@ -48,7 +49,8 @@ def step(visit: OpenVisit, by: int) -> str:
 
 def go_to_next_tree(visit: OpenVisit) -> str:
     """Move to the next tree's first open cluster. After the last tree, begin a new one."""
-    tree, season = _choose_next_tree(visit.now), visit.now.season
+    tree = _choose_next_tree(visit.now)
+    season = visit.now.season
     if tree not in season.trees:
         visit.store.append(events.TreeListed(season.block.id, tree))
     walk_on(visit, visit.now.tag_id)
@@ -61,7 +63,9 @@ def go_to_next_tree(visit: OpenVisit) -> str:
 
 
 def _choose_next_tree(now: Standpoint) -> str:
-    stops, trees, current = now.route.stops, now.season.trees, now.location.tree
+    stops = now.route.stops
+    trees = now.season.trees
+    current = now.location.tree
     if stops and all(stop.tree is None for stop in stops):
         raise CommandRefusedError("These tags are not assigned to trees.", Alternative.ASSIGN_TREES)
     if current not in trees:
@@ -89,7 +93,8 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
     That is the one that the camera points at. Without a live preview, the caller knows whether the
     press `is_for_next` cluster.
     """
-    route, current = visit.now.route, visit.now.tag_id
+    route = visit.now.route
+    current = visit.now.tag_id
     has_next = route.next_tag(current) is not None or visit.now.is_learning
     if aimed is not None and (route.find_stop(aimed) is not None or not route.planned):
         follow_aim(visit, aimed)
@@ -105,11 +110,9 @@ def check_photo_is_due(now: Standpoint) -> None:
                 f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
             )
         return
-    stop, last, listed = (
-        now.route.find_stop(now.tag_id),
-        now.last_capture,
-        now.load_list(now.tag_id),
-    )
+    stop = now.route.find_stop(now.tag_id)
+    last = now.last_capture
+    listed = now.load_list(now.tag_id)
     is_rejected = last is not None and last.action is Action.RETAKE
     is_finished = stop is not None and stop.state.is_at_rest and not is_rejected
     if is_finished and (listed.next_step is NextStep.DONE or not listed.used):

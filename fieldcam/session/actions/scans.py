@@ -28,7 +28,8 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
         visit.check_not_exposing()
     tag_id, day = scan or (visit.require_tag(), visit.now.day)
     season = visit.now.season
-    undecided, used = season.get_scan(tag_id, day).undecided, season.load_list(tag_id, day).used
+    undecided = season.get_scan(tag_id, day).undecided
+    used = season.load_list(tag_id, day).used
     kept = [each.id for each in undecided if each.result is None and not (used and each.failure)]
     if kept:
         visit.confirm("This photo has no verdict. Keep it anyway?")

@@ -20,10 +20,13 @@ def undo_last(visit: OpenVisit) -> Outcome:
     A step is a command, or a photo of the current open scan. Such a photo is rejected, and never
     deleted. A scan that finished automatically is undone together with the step that completed it.
     """
-    tag_id, steps = visit.now.tag_id, _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    label, photo = "", _find_open_photo(visit, tag_id, steps)
+    tag_id = visit.now.tag_id
+    steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
+    label = ""
+    photo = _find_open_photo(visit, tag_id, steps)
     if photo is None and steps and steps[-1].reason == SCAN_DONE:
-        tag_id, label = _get_tag(visit, steps[-1]), revoke(visit.store, steps.pop())
+        tag_id = _get_tag(visit, steps[-1])
+        label = revoke(visit.store, steps.pop())
         photo = _find_open_photo(visit, tag_id, steps)
     if photo is not None:
         visit.store.append(events.Decided(photo.id, Action.RETAKE), why=PHOTO_UNDONE)
@@ -66,7 +69,8 @@ def revoke(store: Store, entry: Entry) -> str:
 
 def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
     """Return this device's undoable entries since the visit began, oldest first."""
-    entries, device = visit.now.season.entries, visit.store.identity.device
+    entries = visit.now.season.entries
+    device = visit.store.identity.device
     began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
     own = (
         each
