@@ -69,7 +69,8 @@ def measure_balls(
     Returns:
         The sizes, labeled with the photo's `name`, and the problems of the photo.
     """
-    expectation, settings = Expectation(UNTAGGED_ID), Settings(whole_image=True)
+    expectation = Expectation(UNTAGGED_ID)
+    settings = Settings(whole_image=True)
     result = pipeline.analyze(pair, calibration, expectation, settings)
     problems = [each for each in result.verdict.reasons if each.code in IMAGE_PROBLEMS]
     if pair.torn:
@@ -104,7 +105,8 @@ def fit_sphere(
     )
     if left is None or right is None:
         return None
-    axes, sines = np.array([left[0], right[0]]), np.array([left[1], right[1]])
+    axes = np.array([left[0], right[0]])
+    sines = np.array([left[1], right[1]])
     slopes = axes[:, 0] / axes[:, 2]
     if slopes[0] <= slopes[1]:
         return None
@@ -144,13 +146,12 @@ def _fit_cone(
                 np.arccos((rays @ scaled_axis * cosine).clip(-1, 1)) - np.arccos(cosine)
             )
             is_used = errors <= 2.5 * np.median(errors)
-        axis, sine = scaled_axis * cosine, float(np.sqrt(1 - cosine**2))
+        axis = scaled_axis * cosine
+        sine = float(np.sqrt(1 - cosine**2))
         if axis[2] <= 0 or np.median(errors) > EDGE_REACH * sine:
             return None
-        center_px, radius_px = (
-            calibration.project(axis),
-            sine * calibration.focal_px / axis[2] ** 1.5,
-        )
+        center_px = calibration.project(axis)
+        radius_px = sine * calibration.focal_px / axis[2] ** 1.5
     return (axis, sine) if np.median(errors) < MAX_ROUGHNESS * sine else None
 
 
@@ -167,7 +168,8 @@ def compute_accuracy(sizes: Sequence[BallSize], true_diameter_mm: float) -> Accu
     median = np.quantile(likely if len(likely) else ratios, 0.5, method="lower")
     is_ball = np.abs(ratios / median - 1) <= MAX_DEVIATION
     balls = tuple(each for each, keep in zip(sizes, is_ball, strict=True) if keep)
-    errors_pct, photos = 100 * (ratios[is_ball] - 1), [each.photo for each in balls]
+    errors_pct = 100 * (ratios[is_ball] - 1)
+    photos = [each.photo for each in balls]
     ranges_mm = np.array([each.range_mm for each in balls])
     trend = None
     if np.ptp(ranges_mm) > MIN_RANGE_SPAN * ranges_mm.mean():

@@ -36,7 +36,8 @@ class Backbone:
 
     def __init__(self, network: Network, threads: int = 1) -> None:
         """Run the network on up to `threads` tiles at a time."""
-        self._network, self._threads = network, threads
+        self._network = network
+        self._threads = threads
 
     @classmethod
     def from_file(cls, path: Path, threads: int = THREADS) -> Self:

@@ -189,7 +189,8 @@ def add_model(
     `<source>.json` that the export tools write. Without a sidecar, they are copied from the network
     that it replaces.
     """
-    added, content = describe_model(role, source, data, shipped), _read(source)
+    added = describe_model(role, source, data, shipped)
+    content = _read(source)
     write_durably(added.path, content)
     set_custom_entry(data, role, added.metadata)
     return added
@@ -282,7 +283,8 @@ def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Orig
     """Convert one manifest entry to a ModelFile, raising ModelError if it is invalid."""
     if not isinstance(metadata, dict):
         raise ModelError(f"The manifest in {folder} has no valid entry for {role}.")
-    name, digest = metadata.get("file"), metadata.get("sha256")
+    name = metadata.get("file")
+    digest = metadata.get("sha256")
     if not isinstance(name, str) or not isinstance(digest, str) or Path(name).name != name:
         raise ModelError(f"The manifest in {folder} lacks the name or hash of the {role} file.")
     return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(metadata))
@@ -342,10 +344,8 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
 
 def _parse_uncertainty(model: ModelFile) -> Uncertainty:
     """Read the parameters of the diameter error model from a network's manifest entry."""
-    parts, known = (
-        model.metadata.get("uncertainty", {}),
-        [each.name for each in fields(Uncertainty)],
-    )
+    parts = model.metadata.get("uncertainty", {})
+    known = [each.name for each in fields(Uncertainty)]
     if not isinstance(parts, dict) or parts.keys() - known:
         raise ModelError(
             f"The {model.role} network's uncertainty may only contain {', '.join(known)}."

@@ -165,7 +165,8 @@ def _depth_in_hull(points: Floats) -> Floats:
     hull = cv2.convexHull(points.astype(np.float32)).reshape(-1, 2).astype(np.float64)
     along = np.roll(hull, -1, axis=0) - hull
     length = np.linalg.norm(along, axis=1)
-    hull, along = hull[length > 0], along[length > 0] / length[length > 0, None]
+    hull = hull[length > 0]
+    along = along[length > 0] / length[length > 0, None]
     offset = points[:, None] - hull[None]
     cross = along[None, :, 0] * offset[..., 1] - along[None, :, 1] * offset[..., 0]
     return np.asarray(np.abs(cross).min(axis=1), dtype=np.float64)

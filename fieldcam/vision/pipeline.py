@@ -154,8 +154,11 @@ class Pipeline:
 
     def _run_stages(self, task: AnalysisTask, timer: StageTimer) -> AnalysisResult:
         """Run one analysis pass, from tag detection to fruitlet sizes and the verdict."""
-        pair, calibration, settings = task.pair, task.calibration, task.settings
-        stages, expected = self.stages, task.expectation
+        pair = task.pair
+        calibration = task.calibration
+        settings = task.settings
+        stages = self.stages
+        expected = task.expectation
         with timer.stage("tags"):
             tag, tags = stages.find_tags(task)
         with timer.stage("segmentation"):

@@ -80,7 +80,9 @@ def estimate_motion(
     for tag in tags:
         radius_px = CARD_RADIUS * max(math.dist(tag.center_px, each) for each in tag.corners_px)
         is_clear = np.linalg.norm(end / scale - tag.center_px, axis=1) > radius_px
-        start, end, is_coherent = start[is_clear], end[is_clear], is_coherent[is_clear]
+        start = start[is_clear]
+        end = end[is_clear]
+        is_coherent = is_coherent[is_clear]
     if len(start) < MIN_CORNERS or not is_coherent.any():
         return None
     # The stubs omit that OpenCV returns None for corners on one line.
@@ -135,7 +137,8 @@ def _shrink(gray: ImageU8) -> ImageU8:
 
 def _match_corners(first: ImageU8, second: ImageU8, corners: Floats) -> tuple[Floats, Floats]:
     """Return the (M, 2) places in both images of those (N, 1, 2) corners that can be tracked."""
-    starts, ends = [], []
+    starts = []
+    ends = []
     for levels in PYRAMID_LEVELS:
         ahead = _track(first, second, corners, levels)
         back = _track(second, first, ahead, levels)

@@ -157,7 +157,10 @@ def _find_features(small: ImageU8, region: Region, most: int) -> list[tuple[int,
         slice(s.start // COARSE_FACTOR, s.stop // COARSE_FACTOR) for s in region.slices
     )
     inside[rows, columns] = 1
-    inside[:half], inside[-half:], inside[:, :half], inside[:, -half:] = 0, 0, 0, 0
+    inside[:half] = 0
+    inside[-half:] = 0
+    inside[:, :half] = 0
+    inside[:, -half:] = 0
     corners = cv2.goodFeaturesToTrack(small, most, 0.02, PATCH_PX * 0.6, mask=inside)
     return [] if corners is None else [(round(x), round(y)) for x, y in corners.reshape(-1, 2)]
 
@@ -192,8 +195,10 @@ def _find_best_match(
     The patch is `side` pixels wide and centered on `spot`. The search extends `reach` (x, y) pixels
     around `guess`. The result is None if the patch does not fit.
     """
-    half, (height, width) = side // 2, left.shape[:2]
-    (x, y), (u, v) = spot, guess
+    half = side // 2
+    (height, width) = left.shape[:2]
+    (x, y) = spot
+    (u, v) = guess
     x0, x1 = max(u - reach[0] - half, 0), min(u + reach[0] + half + 1, width)
     y0, y1 = max(v - reach[1] - half, 0), min(v + reach[1] + half + 1, height)
     patch = left[max(y - half, 0) : y + half + 1, max(x - half, 0) : x + half + 1]
@@ -202,10 +207,8 @@ def _find_best_match(
     compared = cv2.matchTemplate(right[y0:y1, x0:x1], patch, cv2.TM_CCOEFF_NORMED)
     scores = np.asarray(compared, np.float32)
     row, column = np.unravel_index(int(scores.argmax()), scores.shape)
-    down, across = (
-        _interpolate_peak(scores[:, column], int(row)),
-        _interpolate_peak(scores[row], int(column)),
-    )
+    down = _interpolate_peak(scores[:, column], int(row))
+    across = _interpolate_peak(scores[row], int(column))
     return x0 + half + across, y0 + half + down, float(scores[row, column])
 
 
@@ -307,7 +310,8 @@ def measure_edge_blur_px(gray: ImageU8) -> float | None:
     sqrt((s^2 + 4) / (s^2 + 1)).
     """
     image = gray.astype(np.float32)
-    fine, coarse = _compute_gradients(image, FINE_PX), _compute_gradients(image, COARSE_PX)
+    fine = _compute_gradients(image, FINE_PX)
+    coarse = _compute_gradients(image, COARSE_PX)
     steepness = cv2.magnitude(*fine)
     clear = steepness > MIN_SLOPE
     clear &= steepness >= cv2.dilate(steepness, np.ones((3, 3), np.uint8)) * 0.95
@@ -363,7 +367,8 @@ def _profile_blur_px(profile: Floats) -> float | None:
     first = int(profile[: len(profile) // 2].argmin())
     last = len(profile) // 2 + int(profile[len(profile) // 2 :].argmax())
     profile = profile[first : last + 1]
-    dark, light = float(profile[0]), float(profile[-1])
+    dark = float(profile[0])
+    light = float(profile[-1])
     if light - dark < MIN_RISE:
         return None
     level = np.maximum.accumulate((profile - dark) / (light - dark))

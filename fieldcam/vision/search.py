@@ -65,11 +65,14 @@ def get_tag_region(tag: TagPose, calibration: Calibration, width_px: int, height
     It is widened to include the surroundings of the image center if that lies inside it, because
     an operator aims at the cluster on whichever side of it the tag hangs.
     """
-    whole, range_mm = Region.whole(width_px, height_px), tag.range_mm
+    whole = Region.whole(width_px, height_px)
+    range_mm = tag.range_mm
     if range_mm is None:
         return whole
-    px_per_mm, half_px = calibration.px_per_mm(range_mm), _side_px(range_mm, calibration) / 2
-    square, aim_px = Region.around([tag.center_px], half_px), (width_px / 2, height_px / 2)
+    px_per_mm = calibration.px_per_mm(range_mm)
+    half_px = _side_px(range_mm, calibration) / 2
+    square = Region.around([tag.center_px], half_px)
+    aim_px = (width_px / 2, height_px / 2)
     x, y, _ = EXTRA_HEIGHT_MM * px_per_mm * tag.up
     regions = [square, Region.around([(tag.center_px[0] + x, tag.center_px[1] + y)], half_px)]
     if math.dist(aim_px, tag.center_px) < half_px:
@@ -132,7 +135,8 @@ class AnalysisTask:
 
     def _locate_known_cluster(self, tag: TagPose) -> Region | None:
         """Return the square around a cluster that an earlier view located, if it is in view."""
-        offset_mm, whole = self.expectation.cluster_mm, Region.whole(*self.pair.size_px)
+        offset_mm = self.expectation.cluster_mm
+        whole = Region.whole(*self.pair.size_px)
         if offset_mm is None or tag.id != self.expectation.tag_id or tag.rotation is None:
             return None
         center_mm = np.array(tag.rotation) @ offset_mm + np.array(tag.translation_mm)
@@ -188,7 +192,8 @@ class AnalysisTask:
         at_px: PointPx | SpanPx,
     ) -> DisparityWindow:
         """Compute the disparity around a point or span, which the `known` map may not cover."""
-        center_px, px_per_mm = get_center_px(at_px), self.estimate_px_per_mm(tag)
+        center_px = get_center_px(at_px)
+        px_per_mm = self.estimate_px_per_mm(tag)
         margin_px = STEREO_MARGIN_MM * px_per_mm + math.dist(at_px[:2], center_px)
         region = Region.around([center_px], margin_px).intersect(Region.whole(*self.pair.size_px))
         range_mm = None if tag is None or self.searches_whole_image else tag.range_mm

@@ -98,8 +98,11 @@ class Segmenter:
         backbone: Backbone | None = None,
         max_faint_width_sd: float = 0.0,
     ) -> None:
-        self.network, self._score_threshold, self._scale = network, score_threshold, scale
-        self._backbone, self._max_faint_width_sd = backbone, max_faint_width_sd
+        self.network = network
+        self._score_threshold = score_threshold
+        self._scale = scale
+        self._backbone = backbone
+        self._max_faint_width_sd = max_faint_width_sd
 
     @classmethod
     def from_model(cls, model: SegmentationModel, threads: int = THREADS) -> Self:
@@ -149,7 +152,8 @@ class Segmenter:
         region = Region.around([point_px], POINT_REACH_MM * px_per_mm).intersect(whole)
         inputs = self.make_inputs(image[region.slices], px_per_mm)
         halves = np.array(POINT_BOX_SIDES_MM)[:, None] * px_per_mm / 2 * (-1, -1, 1, 1)
-        boxes_px, candidates = np.tile(point_px, 2) + 0.5 + halves, []
+        boxes_px = np.tile(point_px, 2) + 0.5 + halves
+        candidates = []
         for _ in range(POINT_REFINEMENTS + 1):
             raw = self._run(inputs, region, boxes_px)
             indices = range(len(raw.scores) - len(boxes_px), len(raw.scores))
@@ -294,7 +298,8 @@ def find_faint_centers(
 def _decode_instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
     """Convert one network detection to image-resolution masks, or None if it is tiny."""
     box = tuple(float(v) for v in raw.mask_boxes_px[index])
-    (left, top), (right, bottom) = map(math.floor, box[:2]), map(math.ceil, box[2:])
+    (left, top) = map(math.floor, box[:2])
+    (right, bottom) = map(math.ceil, box[2:])
     window = Region(left, top, right, bottom).intersect(region)
     if min(window.width, window.height) < 2:
         return None

@@ -281,7 +281,8 @@ def _is_plausible(state: Floats) -> bool:
     a, b, d = (float(v) for v in state[2:])
     if not math.isfinite(a + b + d + float(state[0]) + float(state[1])):
         return False
-    mean, half = (a + d) / 2, math.hypot((a - d) / 2, b)
+    mean = (a + d) / 2
+    half = math.hypot((a - d) / 2, b)
     return mean - half > 0.05 and mean + half < 50.0
 
 
@@ -383,7 +384,8 @@ def compute_diameter(
 ) -> tuple[float, float]:
     """Return the equatorial diameter and the robust spread of the depth estimates, in mm."""
     focal = calibration.focal_px
-    ray, short_px = fit.center_px, fit.ellipse.minor_px
+    ray = fit.center_px
+    short_px = fit.ellipse.minor_px
     oblique = 1.0
     if corrections.perspective:
         offset = (np.array(ray) - (calibration.cx_px, calibration.cy_px)) / focal
@@ -451,7 +453,8 @@ def size_fruitlet(
     This is the default method. The result's flags name any problems, such as occlusion or missing
     depth.
     """
-    parameters, corrections = parameters or SizingParameters(), corrections or Corrections()
+    parameters = parameters or SizingParameters()
+    corrections = corrections or Corrections()
     surface = Surface.from_observation(observed)
     median = surface.median_px
     fit = _fit_outline(observed.instance, observed.occluders, parameters, corrections)

@@ -99,7 +99,8 @@ class Stages:
 
     def detect(self, task: AnalysisTask, tag: TagPose | None) -> Detections:
         """Run Mask R-CNN on the search region."""
-        region, px_per_mm = task.select_region(tag), task.estimate_px_per_mm(tag)
+        region = task.select_region(tag)
+        px_per_mm = task.estimate_px_per_mm(tag)
         return self.segmenter.segment(task.pair.left, region, px_per_mm)
 
     def match(
@@ -116,7 +117,8 @@ class Stages:
         timer: StageTimer | None = None,
     ) -> tuple[Detection, ...]:
         """Compute each instance's point cloud and size. The fruitlets are in no cluster yet."""
-        calibration, timer = task.calibration, timer or StageTimer()
+        calibration = task.calibration
+        timer = timer or StageTimer()
         filters = self._get_parameters(task.settings.method).clouds
         with timer.stage("clouds"):
             clouds = [compute_cloud(i.visible, window, calibration, filters) for i in instances]
@@ -164,11 +166,9 @@ class Stages:
             and (each.width_sd or 0.0) <= parameters.max_width_sd
         ]
         centroids = np.array([fruitlets[k].centroid_mm for k in placed], np.float64).reshape(-1, 3)
-        found, limits, best = (
-            find_clusters(centroids, parameters.clustering),
-            parameters.clustering,
-            None,
-        )
+        found = find_clusters(centroids, parameters.clustering)
+        limits = parameters.clustering
+        best = None
         if not is_paper:
             certain = parameters.sizing.min_score
             sure = [n for n, k in enumerate(placed) if instances[k].score >= certain]

@@ -103,7 +103,8 @@ NO_DEPTH = retake(
 
 def judge_range(subject: str, range_mm: float, calibration: Calibration) -> Iterator[Finding]:
     """Check that an object, named by `subject`, is at a range where sizing works."""
-    working, distance = calibration.working_range, f"The {subject} is {range_mm / 10:.0f} cm away."
+    working = calibration.working_range
+    distance = f"The {subject} is {range_mm / 10:.0f} cm away."
     if range_mm < working.near_mm:
         yield retake(ReasonCode.TOO_NEAR, f"{distance} Step back to {working.label}.")
     elif range_mm > working.far_mm:
@@ -226,7 +227,8 @@ def _format_tag_size_hint(size_error: float, printed_mm: float) -> str:
 
 def _judge_stereo_by_patches(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Yield findings of swapped, mismatched or misaligned images, from matched patches."""
-    matches, camera = evidence.quality.matches, evidence.calibration
+    matches = evidence.quality.matches
+    camera = evidence.calibration
     # Close up, leaves look so different to the two cameras that most patches match wrongly or not
     # at all. A few that match on their own row, at the cluster's distance, cannot be chance.
     near = matches.shifts_px[:, 0] > camera.disparity_px(NEAR_FACTOR * camera.working_range.far_mm)
@@ -283,7 +285,8 @@ def judge(evidence: PhotoEvidence) -> Verdict:
     Returns:
         The most severe status. Causes are listed before their consequences.
     """
-    torn, light = list(_judge_completeness(evidence)), list(_judge_image_quality(evidence))
+    torn = list(_judge_completeness(evidence))
+    light = list(_judge_image_quality(evidence))
     findings = [*torn, *light, *judge_stereo(evidence, degraded=bool(light))]
     if evidence.other_camera:
         findings.append(OTHER_CAMERA)
@@ -354,7 +357,8 @@ def _is_too_dark(quality: Quality) -> bool:
 
 def _is_blurred(evidence: PhotoEvidence) -> bool:
     """Return whether the blur, measured in millimeters on the tag, is too large for sizing."""
-    quality, tag = evidence.quality, evidence.tag
+    quality = evidence.quality
+    tag = evidence.tag
     if quality.tag_blur_px is not None:
         range_mm = None if tag is None else tag.range_mm
         px_per_mm = 0.0 if range_mm is None else evidence.calibration.px_per_mm(range_mm)
@@ -364,7 +368,8 @@ def _is_blurred(evidence: PhotoEvidence) -> bool:
 
 def _judge_tag(evidence: PhotoEvidence, degraded: bool) -> Iterator[Finding]:
     """Check the tag. `degraded` means that the image is too poor to detect one."""
-    tag, expected = evidence.tag, evidence.expectation.tag_id
+    tag = evidence.tag
+    expected = evidence.expectation.tag_id
     if tag is None:
         yield retake(ReasonCode.NO_TAG, _explain_missing_tag(evidence, degraded))
         return
@@ -392,7 +397,8 @@ def _explain_missing_tag(evidence: PhotoEvidence, degraded: bool) -> str:
 
 def _judge_fruit(evidence: PhotoEvidence) -> Iterator[Finding]:
     """Check that the tagged cluster is in the image and has depth."""
-    tag, target = evidence.tag, evidence.target
+    tag = evidence.tag
+    target = evidence.target
     if tag is None:
         return
     if _is_at_border(evidence, tag):
@@ -455,7 +461,8 @@ def _is_near_tag(evidence: PhotoEvidence, fruitlet: Detection, tag: TagPose) -> 
     """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True
-    (u, v), (x, y) = fruitlet.center_px, tag.center_px
+    (u, v) = fruitlet.center_px
+    (x, y) = tag.center_px
     reach_px = CLUSTER_MM * evidence.calibration.px_per_mm(tag.range_mm)
     return (u - x) ** 2 + (v - y) ** 2 < reach_px**2
 
