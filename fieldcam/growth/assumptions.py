@@ -57,7 +57,8 @@ class Assumption(Enum):
     ODD_TREES_MEDIAN = Question.ODD_TREES, "median"
 
     def __init__(self, question: Question, answer: str) -> None:
-        self.question, self.answer = question, answer
+        self.question = question
+        self.answer = answer
 
 
 @dataclass(frozen=True, slots=True)

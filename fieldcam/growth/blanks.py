@@ -98,10 +98,14 @@ def _fill(
     block: BlockRecord, visits: Sequence[BlockVisit], means_fallen: bool, answer: Assumption
 ) -> tuple[BlockRecord, int, list[Assumption]]:
     """Return the filled block, the number of clusters in doubt, and the plausible answers."""
-    likely, none = Assumption.SKIPPED_LIKELY, Assumption.SKIPPED_NONE
-    visited, fruitlets = dict(block.visited), list(block.fruitlets)
+    likely = Assumption.SKIPPED_LIKELY
+    none = Assumption.SKIPPED_NONE
+    visited = dict(block.visited)
+    fruitlets = list(block.fruitlets)
     unused = block.table.clusters - {tag for each in visits for tag in each.clusters}
-    on_trees, scattered, chi2 = set[int](), set[int](), 0.0
+    on_trees = set[int]()
+    scattered = set[int]()
+    chi2 = 0.0
     seen = Sighting(Presence.FALLEN if means_fallen else Presence.NOT_SEEN)
     for visit in visits:
         hanging = [k for k, each in enumerate(fruitlets) if _was_hanging(each, visit)]
@@ -198,10 +202,12 @@ def _find_skipped_clusters(hanging: Hanging, vanished: Set[int]) -> tuple[set[in
     """
     if not vanished:
         return set(), 0.0
-    drops, is_vanished = _Drops(hanging), np.array([tag in vanished for tag in hanging])
+    drops = _Drops(hanging)
+    is_vanished = np.array([tag in vanished for tag in hanging])
     skipped = 0.5 * is_vanished
     for _ in range(EM_STEPS):
-        fraction, (chances, patterns) = skipped.mean(), drops.fit(1 - skipped)
+        fraction = skipped.mean()
+        (chances, patterns) = drops.fit(1 - skipped)
         likelihoods = (1 - fraction) * patterns + fraction * is_vanished
         skipped = fraction * is_vanished / likelihoods
     chi2 = round(2 * float(np.log(likelihoods / drops.fit(np.ones(len(hanging)))[1]).sum()), 6)
@@ -226,7 +232,8 @@ class _Drops:
         Returns:
             Each cluster's probability of losing all its fruitlets, and that of its actual losses.
         """
-        own, thirds = weights[self._cluster], self._thirds
+        own = weights[self._cluster]
+        thirds = self._thirds
         rates = (np.bincount(thirds, self._gone * own) + 0.5) / (np.bincount(thirds, own) + 1)
         actual = np.where(self._gone, rates[thirds], 1 - rates[thirds])
         emptying, losses = (np.bincount(self._cluster, np.log(p)) for p in (rates[thirds], actual))

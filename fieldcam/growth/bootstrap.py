@@ -77,7 +77,8 @@ def estimate_distributions(likelihood: F32, weights: Floats) -> F32:
     `likelihood` is (N, G), for N fruitlets and G candidate rates. `weights` is (R, N), for R
     bootstrap resamples. The result is (R, G).
     """
-    weight, steps = weights.astype(np.float32), likelihood.shape[1]
+    weight = weights.astype(np.float32)
+    steps = likelihood.shape[1]
     found = np.full((len(weight), steps), 1.0 / steps, np.float32)
     for _ in range(EM_STEPS):
         found *= (weight / (found @ likelihood.T)) @ likelihood
@@ -131,13 +132,16 @@ def impute_true_rates(
     """Draw (IMPUTATIONS, N) true rates in mm/day, given N fruitlets' growth and cluster indices."""
     weights = draw_cluster_weights(rng, int(clusters.max()) + 1, IMPUTATIONS)[:, clusters]
     grid = make_rate_grid(growth, noise)
-    likelihoods, rates = compute_likelihoods(growth, noise, grid), np.empty(weights.shape)
+    likelihoods = compute_likelihoods(growth, noise, grid)
+    rates = np.empty(weights.shape)
     # Large fruitlets grow faster and have larger errors, so each size class has a distribution of
     # its own. The error of the sum of two sizes is independent of that of their difference.
     order = np.argsort([each.start_mm + each.end_mm for each in growth], kind="stable")
     for part in np.array_split(order, np.clip(len(order) // MIN_CLASS_RATES, 1, MAX_CLASSES)):
-        own, likelihood = weights[:, part], likelihoods[part]
-        distribution, fractions = estimate_distributions(likelihood, own), own / own.sum(1)[:, None]
+        own = weights[:, part]
+        likelihood = likelihoods[part]
+        distribution = estimate_distributions(likelihood, own)
+        fractions = own / own.sum(1)[:, None]
         rates[:, part] = draw_rates(rng, distribution, likelihood, fractions, grid)
     return rates
 

@@ -38,7 +38,8 @@ class CropPlan:
             trees: The bloom count and trunk girth of each tree, where known.
             wanted: The target. A target per tree takes precedence over one per cm² TCSA.
         """
-        plan, unusual = cls._average(trees, wanted), find_unusual_values(trees)
+        plan = cls._average(trees, wanted)
+        unusual = find_unusual_values(trees)
         if plan is None or not unusual:
             return plan
         typical = [dict(tree) for tree in trees]

@@ -117,7 +117,8 @@ class Counts:
 def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     """Count fruitlets by state, excluding new ones."""
     states = Counter(each.state for each in fruitlets)
-    fallen, not_seen = states[FruitletState.FALLEN], states[FruitletState.NOT_SEEN]
+    fallen = states[FruitletState.FALLEN]
+    not_seen = states[FruitletState.NOT_SEEN]
     abscise = states[FruitletState.ABSCISE] + fallen
     initial = states[FruitletState.PERSIST] + abscise + not_seen
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
@@ -183,7 +184,8 @@ class _Sample:
         self.mean_rows = self.errors.weigh_rows_on_average()
         self.growth = [each.growth for each in ordered if each.growth is not None]
         self.rates = np.array([each.rate_mm_per_day for each in self.growth])
-        self.source, rng = source, np.random.default_rng(bootstrap.SEED)
+        self.source = source
+        rng = np.random.default_rng(bootstrap.SEED)
         self.true_rates = bootstrap.impute_true_rates(
             rng, self.growth, self.cluster[self.is_rated], NOISE[source]
         )
@@ -204,7 +206,8 @@ class _Sample:
             None if only the growing fruitlets count, and they are too few or too slow to be told
             from misread sizes.
         """
-        rates, true_rates = self.rates[self.in_reference], self.true_rates[:, self.in_reference]
+        rates = self.rates[self.in_reference]
+        true_rates = self.true_rates[:, self.in_reference]
         measured, count = compute_reference_rates(rates, np.ones(len(rates)), rule)
         is_group = count >= (LEADERS if measured >= SLOW_MM_PER_DAY else REFERENCE_COUNT)
         weights = np.full(true_rates.shape, self.reference_weight)
@@ -242,7 +245,9 @@ class _Sample:
 
     def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
         """Return (R,) bootstrap values of the fruit set (%) and of the fruit per cluster."""
-        rng, sets_pct, per_cluster = np.random.default_rng(bootstrap.SEED + 1), [], []
+        rng = np.random.default_rng(bootstrap.SEED + 1)
+        sets_pct = []
+        per_cluster = []
         errors = bootstrap.draw_shared_errors(rng, self.growth, NOISE[self.source])
         count = bootstrap.RESAMPLES_PER_IMPUTATION
         for index, rates in enumerate(self.true_rates + errors):
@@ -305,7 +310,9 @@ def _match_donors(
     for recipients, known in stages:
         is_shared = (sizes_mm > 0) & (sizes_mm[known] > 0).any(axis=0)
         last_visit = sizes_mm.shape[1] - 1 - is_shared[:, ::-1].argmax(axis=1)
-        groups, donors = np.zeros(len(fruitlets), np.intp), [known]  # Group 0 ignores the size.
+        # Group 0 ignores the size.
+        groups = np.zeros(len(fruitlets), np.intp)
+        donors = [known]
         for visit in np.unique(last_visit[recipients]):
             size_mm = sizes_mm[:, visit]
             if not (sized := known & (size_mm > 0)).any():
@@ -397,14 +404,16 @@ class Forecast:
     @cached_property
     def completeness(self) -> Completeness | None:
         """How complete the lists are, or None unless a camera looked for most of the rows."""
-        sample, tags = self._sample, self.baseline.clusters & self.end.clusters
+        sample = self._sample
+        tags = self.baseline.clusters & self.end.clusters
         is_counted = np.array([f.fruitlet.tag_id in tags for f in sample.fruitlets])
         is_counted &= [not each.has_fallen for each in sample.fruitlets]
         is_scanned = [f.history.recapture is not Recapture.NO_EVIDENCE for f in sample.fruitlets]
         is_listed = is_counted & (sample.missed_visits == 0)
         if 2 * (is_counted & is_scanned).sum() <= is_counted.sum():
             return None
-        rows, rated = sample.mean_rows, int((sample.is_rated & is_counted).sum())
+        rows = sample.mean_rows
+        rated = int((sample.is_rated & is_counted).sum())
         on_tree = float(rows.on_tree[0, is_counted].sum())
         found = float(np.minimum(rows.presence, rows.on_tree)[0, is_listed].sum())
         strays = int(is_listed.sum()) - found
@@ -524,7 +533,9 @@ def _exclude_suspect_sizes(
     possible = len(on_trees) + sum(not each.is_certain for each in typos)
     choice = assumptions.choose([Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP], possible)
     if choice.chosen is Assumption.SUSPECT_KEEP:
-        trees, on_trees, typos = {}, [], [each for each in typos if each.is_certain]
+        trees = {}
+        on_trees = []
+        typos = [each for each in typos if each.is_certain]
     cleaned = exclude_sizes(block, [*on_trees, *(each.size for each in typos)])
     return cleaned, typos, sorted(trees), choice
 
@@ -562,7 +573,8 @@ def _predict_fruitlets(
     unseen: Assumption,
 ) -> tuple[FruitletForecast, ...]:
     """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
-    rows, keys = sample.mean_rows, [id(each) for each in sample.fruitlets]
+    rows = sample.mean_rows
+    keys = [id(each) for each in sample.fruitlets]
     weights = dict(zip(keys, rows.initial[0].tolist(), strict=True))
     persistence: dict[int, float] = {}
     fruit: dict[int, float] = {}

@@ -52,7 +52,8 @@ def summarize_interval(
 ) -> list[FruitletInterval]:
     """Return the growth, flags and status of each fruitlet that was seen on or before `end`."""
     visits = [each for each in group_visits(block) if each.first <= end.first]
-    between, summary = visits_between(block, start, end), []
+    between = visits_between(block, start, end)
+    summary = []
     for fruitlet in block.fruitlets:
         sightings = [visit.sighting(fruitlet) for visit in visits]
         last = max((k for k, seen in enumerate(sightings) if is_present(seen)), default=None)
@@ -61,7 +62,8 @@ def summarize_interval(
         has_fallen = any(seen and seen[1].presence is Presence.FALLEN for seen in sightings[last:])
         missed = sum(fruitlet.tag_id in visit.clusters for visit in visits[last + 1 :])
         first, ended = find_endpoints(fruitlet, between)
-        growth, flags = compute_growth(first, ended), []
+        growth = compute_growth(first, ended)
+        flags = []
         if growth is not None and first is not None:
             since = (seen[1] for seen in sightings if seen and seen[0] > first[0])
             flags += [GrowthFlag.MATCH] if any(map(is_uncertain_match, since)) else []

@@ -171,7 +171,8 @@ def recommend(
         decisive = ranked if is_changed else []
     if not decisive:
         return replace(best, alternatives=others)
-    obstacle, question = ForecastWarning(WarningCode.OPEN_QUESTION), choices[decisive[0].question]
+    obstacle = ForecastWarning(WarningCode.OPEN_QUESTION)
+    question = choices[decisive[0].question]
     return Recommendation(RecommendationCode.NONE, best.evidence, obstacle, question, others)
 
 
@@ -187,14 +188,16 @@ def decide(evidence: CropEvidence) -> Recommendation:
         return Recommendation(RecommendationCode.NONE, evidence, obstacle)
     crop = evidence.crop
     assert crop and crop.interval90_fruit and crop.plan.target_fruit  # Otherwise, see above.
-    (low, high), target = crop.interval90_fruit, crop.plan.target_fruit
+    (low, high) = crop.interval90_fruit
+    target = crop.plan.target_fruit
     if low > target and evidence.can_spray_in(0):
         return Recommendation(RecommendationCode.THIN_AGAIN, evidence)
     if low > target:
         return Recommendation(RecommendationCode.HAND_THIN, evidence)
     if high < target:
         return Recommendation(RecommendationCode.DO_NOT_THIN, evidence)
-    half_width, allowed = (high - low) / 2, MAX_HALF_WIDTH * target
+    half_width = (high - low) / 2
+    allowed = MAX_HALF_WIDTH * target
     if half_width <= allowed:
         return Recommendation(RecommendationCode.ON_TARGET, evidence)
     # The width of the interval shrinks with the square root of the number of clusters.
@@ -222,7 +225,8 @@ def check_spray(evidence: CropEvidence) -> Iterator[ForecastWarning]:
     """Yield an obstacle if the last spray had not acted by the later visit, or is misdated."""
     if not evidence.sprays:
         return
-    (start, end), sprayed_on = evidence.visits, max(each.sprayed_on for each in evidence.sprays)
+    (start, end) = evidence.visits
+    sprayed_on = max(each.sprayed_on for each in evidence.sprays)
     if abs(end - sprayed_on) > MAX_SEASON:
         yield ForecastWarning(WarningCode.SPRAY_IN_OTHER_SEASON, (sprayed_on, end))
         return

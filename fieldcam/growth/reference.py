@@ -81,7 +81,8 @@ def list_plausible_rules(rates: Floats) -> list[Assumption]:
     If the published reference is right, a group of fruitlets lies well above its cutoff. If that
     cutoff is among stalled fruitlets, their number only falls from there on.
     """
-    top20, growing = Assumption.REFERENCE_TOP20, Assumption.REFERENCE_GROWING
+    top20 = Assumption.REFERENCE_TOP20
+    growing = Assumption.REFERENCE_GROWING
     fastest = np.sort(rates)[-REFERENCE_COUNT:]
     cutoff = CUTOFF_FRACTION * fastest.mean()
     if cutoff <= 0:

@@ -65,7 +65,8 @@ class GrowthReport:
     @property
     def warnings(self) -> list[ForecastWarning]:
         """All problems except the one that the recommendation explains, most important first."""
-        evidence, explained = self.recommendation.evidence, self.recommendation.obstacle
+        evidence = self.recommendation.evidence
+        explained = self.recommendation.obstacle
         obstacles = [*evidence.obstacles, *check_spray(evidence)]
         found = [*self.problems, *(each for each in obstacles if each != explained)]
         return sorted(found, key=lambda each: list(WarningCode).index(each.code))
@@ -73,7 +74,8 @@ class GrowthReport:
     @property
     def last_spray(self) -> SprayRecord | None:
         """The last spray on or before the later of the two visits."""
-        sprays, end = self.recommendation.evidence.sprays, self.forecast.end.first
+        sprays = self.recommendation.evidence.sprays
+        end = self.forecast.end.first
         past = (spray for spray in sprays if spray.sprayed_on <= end)
         return max(past, key=lambda spray: spray.sprayed_on, default=None)
 
@@ -174,9 +176,11 @@ def _compare_readings(
         if each is None or _judge_crop(each) is not verdict:
             return WarningCode.UNREAD
         if forecast.crop and each.crop:
-            value, interval = each.crop.fruit, forecast.crop.interval90_fruit
+            value = each.crop.fruit
+            interval = forecast.crop.interval90_fruit
         else:
-            value, interval = each.set_pct or 0.0, forecast.interval90_pct
+            value = each.set_pct or 0.0
+            interval = forecast.interval90_pct
         if interval is None or not interval[0] <= value <= interval[1]:
             code = WarningCode.UNREAD_FIGURES
     # Without a verdict, the figures are all that the user gets.
@@ -210,7 +214,8 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
 
 def _could_reach_target(forecast: Forecast) -> bool:
     """Return whether the target is unknown, or reached if all that has not fallen persists."""
-    plan, counts = forecast.plan, forecast.counts
+    plan = forecast.plan
+    counts = forecast.counts
     if plan is None or plan.target_fruit is None:
         return True
     per_cluster = (counts.initial - counts.fallen) / len(forecast.baseline.clusters)

@@ -66,7 +66,8 @@ def compute_tree_forecasts(
                     plan, scale * persisting, (scale * low, scale * high)
                 )
             if initial:
-                set_pct, scale = 100 * persisting / initial, 100 / initial
+                set_pct = 100 * persisting / initial
+                scale = 100 / initial
                 interval_pct = scale * low, min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))

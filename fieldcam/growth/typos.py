@@ -72,7 +72,8 @@ def find_typos(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> list[T
         return []
     before_mm, after_mm = np.array([(a.diameter_mm, b.diameter_mm) for _, a, b in pairs]).T
     days = np.array([(b.day - a.day).days for _, a, b in pairs])
-    rates, deviations = (after_mm - before_mm) / days, _compute_deviations(before_mm)
+    rates = (after_mm - before_mm) / days
+    deviations = _compute_deviations(before_mm)
     is_tiny = deviations < -FENCE_IQR
     # However many rates are impossible, they must not set the standard for the others.
     is_impossible = rates > MAX_MM_PER_DAY

@@ -105,7 +105,9 @@ def check_dates(days: Sequence[date], today: date | None) -> Iterator[ForecastWa
 
 def check_date_order(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Yield an obstacle if even the largest fruitlets shrank from one visit to the next."""
-    block, first, last = forecast.block, forecast.baseline.first, forecast.end.first
+    block = forecast.block
+    first = forecast.baseline.first
+    last = forecast.end.first
     for before, after in pairwise(v for v in group_visits(block) if first <= v.first <= last):
         pairs = [(a.diameter_mm, b.diameter_mm) for _, a, b in pair_sizes(block, before, after)]
         largest = sorted(pairs, key=sum)[-REFERENCE_COUNT:]
@@ -142,7 +144,10 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     yield from warn_of(WarningCode.BARE_TREE, forecast.bare_trees)
     yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
     yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)
-    block, start, end, clusters = forecast.block, forecast.start, forecast.end, forecast.by_tag
+    block = forecast.block
+    start = forecast.start
+    end = forecast.end
+    clusters = forecast.by_tag
     mixed_up = [
         tag
         for tag, fruitlets in clusters.items()
@@ -155,7 +160,8 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     is_missing = any(_was_emptied(each, forecast) for each in clusters.values())
     if is_replaced or is_missing or start.clusters - end.clusters:
         yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
-    visits, mixed = visits_between(block, start, end), set()
+    visits = visits_between(block, start, end)
+    mixed = set()
     for each in forecast.fruitlets:
         if each.growth and any(seen.source for seen in each.fruitlet.sightings.values()):
             ends = filter(None, find_endpoints(each.fruitlet, visits))
