@@ -55,7 +55,8 @@ def save_images(objects: Objects, raw: RawPair | SideBySideFrame) -> tuple[Store
 def get_exposure(raw: RawPair | SideBySideFrame) -> Exposure:
     """Return what the camera reported about a pair."""
     if isinstance(raw, SideBySideFrame):
-        stamps, serials = (raw.timestamp_ns, raw.timestamp_ns), (raw.serial, raw.serial)
+        stamps = (raw.timestamp_ns, raw.timestamp_ns)
+        serials = (raw.serial, raw.serial)
     else:
         stamps = raw.left_timestamp_ns, raw.right_timestamp_ns
         serials = raw.left_serial, raw.right_serial
@@ -89,7 +90,8 @@ class CaptureContent:
         Raises:
             ImageReadError: If a file is corrupted.
         """
-        saved, exposure = self.saved, self.saved.exposure
+        saved = self.saved
+        exposure = self.saved.exposure
         if exposure.pixel_format.is_side_by_side:
             frame = _decode_image("stereo", saved.left.name, self.left, decode)
             left, right = split_frame(frame, exposure.pixel_format)

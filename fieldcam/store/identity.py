@@ -130,7 +130,8 @@ def _read_record(folder: Path) -> _Record:
 
 def find_last_pushed(folder: Path, device: EntryId) -> int:
     """Return a device's highest sequence number on any remote, or 0 if none is known."""
-    name, last = re.compile(rf"/{device}/\d+-(\d+)-"), 0
+    name = re.compile(rf"/{device}/\d+-(\d+)-")
+    last = 0
     for path in folder.glob(f"{SYNC_STATE_FOLDER}/*.json"):
         with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
             sent = msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent

@@ -132,7 +132,8 @@ class Journal:
     """Reads entries from the database. Threads may share it."""
 
     def __init__(self, database: Database) -> None:
-        self._database, self._lock = database, threading.RLock()
+        self._database = database
+        self._lock = threading.RLock()
         self._blocks: dict[EntryId | None, _BlockCache] = {}
 
     def close(self) -> None:
@@ -161,7 +162,8 @@ class Journal:
             cache = self._blocks.pop(block, None) or _BlockCache()
             sql = f"SELECT rowid, {_SIGNED} FROM journal WHERE block IS ? AND rowid > ?"
             for row in self.query(f"{sql} ORDER BY rowid", block, cache.last_row):
-                entry, cache.last_row = _decode_row(row), row["rowid"]
+                entry = _decode_row(row)
+                cache.last_row = row["rowid"]
                 cache.entries += [] if entry is None else [entry]
                 cache.corrupt += entry is None
             self._blocks = dict([*self._blocks.items(), (block, cache)][-CACHED_BLOCKS:])
@@ -353,7 +355,9 @@ def reconcile(database: Database, log: Path, *, may_write_log: bool = True) -> R
     """
     rows = fetch_rows(database, f"SELECT {_SIGNED} FROM journal ORDER BY rowid")
     stored = {signed.id: signed for signed in map(_to_signed, rows)}
-    logged, restored, damaged = set[EntryId](), 0, 0
+    logged = set[EntryId]()
+    restored = 0
+    damaged = 0
     for signed in iter_log(log):
         try:
             if signed is None:

@@ -206,7 +206,8 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     Raises:
         StorageError: If there is no data folder that this version can read.
     """
-    objects, file = open_existing_folder(path).objects, find_database(path)
+    objects = open_existing_folder(path).objects
+    file = find_database(path)
     # Files are listed first, so that one that is being saved does not appear to be left over.
     present = sorted(objects.iter_paths())
     broken = {each.name for each in progress(present) if not objects.is_intact(each.name)}
@@ -255,7 +256,8 @@ def _check_database(file: Path) -> list[str]:
             return [f"{file.name} is empty."]
         journal.check_schema(database)
         index = Journal(database)
-        corrupt, lost = index.iter_corrupt_ids(), index.count_lost_rows()
+        corrupt = index.iter_corrupt_ids()
+        lost = index.count_lost_rows()
         messages = [f"Record {key} in {file.name} does not match its checksum." for key in corrupt]
         if lost:
             messages.append(f"{file.name} has lost {format_count(lost, 'record')}.")
@@ -264,7 +266,8 @@ def _check_database(file: Path) -> list[str]:
 
 def _check_log(log: Path) -> tuple[set[EntryId], int]:
     """Return the IDs of the log's intact entries, and how many of its lines are damaged."""
-    logged, damaged = set(), 0
+    logged = set()
+    damaged = 0
     for signed in journal.iter_log(log):
         with suppress(InvalidEntryError):
             if signed is not None:

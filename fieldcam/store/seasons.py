@@ -85,7 +85,8 @@ class StoredSeason(Season):
 
     def locate_files(self, capture: Capture) -> SavedCapture:
         """Return a capture's paths, with all else that its analysis needs."""
-        path, taken = self.folder.objects.path, capture.taken
+        path = self.folder.objects.path
+        taken = capture.taken
         return SavedCapture(
             capture.id,
             path(taken.left.name),

@@ -35,7 +35,8 @@ class SigningKey:
     """A device's private key."""
 
     def __init__(self, private: Ed25519PrivateKey) -> None:
-        self._private, self._public = private, private.public_key().public_bytes_raw()
+        self._private = private
+        self._public = private.public_key().public_bytes_raw()
         self.device = _derive_device(self._public)
 
     @classmethod

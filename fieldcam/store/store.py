@@ -75,13 +75,16 @@ class StoreReader:
         self, folder: DataFolder, database: Database, space: DiskSpace, log_bytes: int | None = None
     ) -> None:
         """Take over a database. If it is a copy in memory, `log_bytes` is the log's size then."""
-        self.folder, self.objects, self.space = folder, folder.objects, space
+        self.folder = folder
+        self.objects = folder.objects
+        self.space = space
         self.journal = Journal(database)
         self.own_devices = read_own_devices(folder.path)
         """The identities that the folder has had. The current one is last."""
         self._latest: tuple[object, StoredSeason] | None = None
         self._unmerged: list[tuple[Path, VerifiedEntry]] | None = None
-        self._log_bytes, self._file_id = log_bytes, self._read_file_id()
+        self._log_bytes = log_bytes
+        self._file_id = self._read_file_id()
 
     def is_outdated(self) -> bool:
         """Return whether the folder must be opened again for its newer entries to be seen."""
@@ -109,7 +112,8 @@ class StoreReader:
         Raises:
             StorageError: If there is no such block.
         """
-        pending, latest = self._list_pending(), self._latest
+        pending = self._list_pending()
+        latest = self._latest
         key = block, self.journal.version, [entry.id for entry in pending]
         if latest is not None and latest[0] == key:
             return latest[1]
@@ -208,8 +212,10 @@ class Store(StoreReader):
         """The name of whoever makes the new entries, or empty if that is unknown."""
         self.reconciled = Reconciled()
         """What had to be repaired on opening."""
-        self.database_path, self._log = find_database(folder.path), folder.path / LOG_NAME
-        self.space, self._clock = space, clock
+        self.database_path = find_database(folder.path)
+        self._log = folder.path / LOG_NAME
+        self.space = space
+        self._clock = clock
         # SQLite sleeps and retries when the database is locked. Threads of one store wait on this
         # lock instead, which wakes them immediately.
         self._write_lock = threading.RLock()
@@ -325,7 +331,9 @@ class Store(StoreReader):
         return self.transact(self._append, (first, *more), why, at or self._clock())
 
     def _append(self, stated: tuple[events.Event, ...], why: str, at: Moment) -> EntryId:
-        first, pending, device = stated[0], self._list_pending(), self.identity.device
+        first = stated[0]
+        pending = self._list_pending()
+        device = self.identity.device
         is_about_block = first.parent is None or isinstance(first, events.BlockEvent)
         devices = self.journal.list_devices()
         seen = {key: each.last_seq for key, each in devices.items()}
@@ -488,7 +496,9 @@ def open_read_only(path: Path) -> StoreReader:
     If the database is missing or behind the log, the log is read into memory instead.
     """
     check_journal_exists(folder := open_existing_folder(path))
-    file, log, database = find_database(path), path / LOG_NAME, None
+    file = find_database(path)
+    log = path / LOG_NAME
+    database = None
     with ExitStack() as opened:
         # On a full or read-only disk, SQLite cannot open a file that still has a write-ahead log.
         with suppress(StorageFullError if os.access(path, os.W_OK) else StorageError):

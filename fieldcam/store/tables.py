@@ -97,7 +97,8 @@ def build_detection_rows(
     Raises:
         CorruptResultError: If the result is unreadable.
     """
-    view, numbers = season.load_view(capture), listed.numbers
+    view = season.load_view(capture)
+    numbers = listed.numbers
     for each in view.result.fruitlets:
         yield _locate(season, capture.day, capture.tag_id) | {
             "view": capture.taken.view,
@@ -118,7 +119,9 @@ def build_detection_rows(
 
 def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
     """Return a capture's row. The columns that are unknown are left out."""
-    taken, result, position = capture.taken, capture.result, capture.taken.position
+    taken = capture.taken
+    result = capture.result
+    position = capture.taken.position
     row: Row = _locate(season, capture.day, capture.tag_id) | msgspec.to_builtins(taken.exposure)
     row |= {
         "view": taken.view,
@@ -150,7 +153,8 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
 def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
     """Yield a row for each statement by an operator that was not undone, oldest first."""
     for each in season.iter_corrections():
-        event, entry = each.statement.event, each.statement.entry
+        event = each.statement.event
+        entry = each.statement.entry
         yield _locate(season, each.day, each.tag_id) | {
             "at": entry.moment.at.isoformat(),
             "operator": entry.operator or None,
