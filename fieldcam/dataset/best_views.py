@@ -145,7 +145,8 @@ def _choose_view(row: ListedFruitlet, load_photo: _PhotoLoader) -> FruitletView 
 def _measure_scale(photo: DisplayedCapture, detections: Sequence[Detection]) -> float:
     """Return the pixels per mm at some detections, or else at the tag or in the working range."""
     assert photo.result is not None
-    camera, tag = photo.result.calibration, photo.result.tag
+    camera = photo.result.calibration
+    tag = photo.result.tag
     if ranges_mm := [each.range_mm for each in detections if each.range_mm is not None]:
         return camera.px_per_mm(median(ranges_mm))
     if tag is not None and tag.range_mm is not None:

@@ -60,9 +60,11 @@ def load_rectified_region(files: SavedCapture, region: Region) -> ImageU8:
     The result is (h, w, 3) RGB at full resolution, and black outside the image. See
     `load_stored_image` for the errors.
     """
-    raw, pixel_format = load_raw_image(files), files.exposure.pixel_format
+    raw = load_raw_image(files)
+    pixel_format = files.exposure.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
-    found, inside = np.zeros((region.height, region.width, 3), np.uint8), region.intersect(whole)
+    found = np.zeros((region.height, region.width, 3), np.uint8)
+    inside = region.intersect(whole)
     if not (inside.width and inside.height):
         return found
     file = files.calibration
@@ -102,7 +104,8 @@ def demosaic_region(raw: ImageU8, pixel_format: PixelFormat, region: Region) -> 
 
 def _convert_yuyv(raw: ImageU8, region: Region) -> ImageU8:
     """Convert a region of an (H, W, 2) YUYV image to RGB, by ITU-R BT.601."""
-    rows, even = raw[region.y0 : region.y1], np.arange(region.x0, region.x1) // 2 * 2
+    rows = raw[region.y0 : region.y1]
+    even = np.arange(region.x0, region.x1) // 2 * 2
     luma = (raw[region.slices][..., 0] - np.float32(16)) * np.float32(1.164)
     u, v = (rows[:, columns, 1] - np.float32(128) for columns in (even, even + 1))
     channels = luma + 1.596 * v, luma - 0.391 * u - 0.813 * v, luma + 2.018 * u

@@ -101,7 +101,8 @@ def list_accepted_captures(season: Season) -> list[Capture]:
 
 def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCapture:
     """Load an accepted capture with the operator's corrections, or raise CorruptResultError."""
-    view, listed = season.load_view(capture), season.load_list(capture.tag_id, capture.day)
+    view = season.load_view(capture)
+    listed = season.load_list(capture.tag_id, capture.day)
     numbers = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == capture.id}
     detections = tuple(replace(each, in_target=each.id in numbers) for each in view.fruitlets)
     without_mask = len(_list_possible_fruitlets(season, capture, listed) - set(numbers.values()))

@@ -57,7 +57,8 @@ def forecast_block(
     from fieldcam.growth.trees import compute_tree_forecasts
 
     clusters = load_clusters(season, method, size_rule, progress)
-    record, today = build_record(season, clusters), None if season.is_simulated else date.today()
+    record = build_record(season, clusters)
+    today = None if season.is_simulated else date.today()
     every = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(every, season.get_settings())
     report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
@@ -98,7 +99,9 @@ def load_clusters(
 
 def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockRecord:
     """Build the growth model's input from the lists, with the counts of what was left out."""
-    unanalyzed, undecided, methods = Counter[date](), Counter[date](), Counter[object]()
+    unanalyzed = Counter[date]()
+    undecided = Counter[date]()
+    methods = Counter[object]()
     for day, visit in season.visits.items():
         for scan in visit.scans:
             is_unanalyzed = any(each.result is None for each in scan.kept)

@@ -42,7 +42,8 @@ class BlockDay:
 
 def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
     """Return a block's visits that have captures or caliper sizes, in date order."""
-    clusters, found = {tag_id: season.load_lists(tag_id).by_day for tag_id in season.clusters}, []
+    clusters = {tag_id: season.load_lists(tag_id).by_day for tag_id in season.clusters}
+    found = []
     for day, visit in season.visits.items():
         lists = {tag_id: own[day] for tag_id, own in clusters.items() if day in own}
         sizes_mm = (each.diameter_mm for listed in lists.values() for each in listed.fruitlets)
@@ -113,7 +114,8 @@ def load_history(
     choices = requested, state.tag_id, *season.route[-1:], *tags
     if (tag_id := next((each for each in choices if each is not None), None)) is None:
         return ClusterHistory()
-    cluster, lists = season.get_cluster(tag_id), season.load_lists(tag_id).by_day
+    cluster = season.get_cluster(tag_id)
+    lists = season.load_lists(tag_id).by_day
     scans = [
         scan
         for scan in cluster.scans.values()

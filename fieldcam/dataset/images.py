@@ -61,7 +61,8 @@ def render_thumbnails(
         if (capture := find_fullest_photo(season, earlier)) is None:
             continue
         with suppress(StorageError, ImageReadError, CalibrationError):
-            result, numbers = season.load_view(capture).result, earlier[-1].numbers
+            result = season.load_view(capture).result
+            numbers = earlier[-1].numbers
             refs = {DetectionRef(capture.id, each.id): each for each in result.fruitlets}
             labeled = {str(numbers[ref]): each for ref, each in refs.items() if ref in numbers}
             left = load_rectified_pair(season, capture, result.calibration).left

@@ -292,7 +292,8 @@ class ImportPlan:
         shown = [each.file for each, is_match in zip(others, is_shown, strict=True) if is_match]
         if not shown:
             return
-        name, day = played.video.path.name, played.video.day
+        name = played.video.path.name
+        day = played.video.day
         if other_day := next((each.day for each in shown if each.day != day), None):
             self._object(
                 f"{name}, of {day}, has the same frames as another of the videos, of {other_day}.",

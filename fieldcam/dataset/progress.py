@@ -37,7 +37,8 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
     found = []
     with open_read_only(data) as store:
         for block in store.list_recent_blocks()[:MAX_BLOCKS]:
-            season, advice = store.load_season(block.id), None
+            season = store.load_season(block.id)
+            advice = None
             with suppress(InputError):  # A single visit gives no forecast.
                 advice = forecast_block(season).report.recommendation
             visits = season.visits.values()

@@ -132,7 +132,8 @@ def forecast_table(table: CaliperTable, sheet: Spreadsheet, today: date) -> Fore
     # This loads SciPy, which the app must not do at startup.
     from fieldcam.growth.trees import compute_tree_forecasts
 
-    bloom, assumptions = sheet.bloom_clusters, sheet.load_assumptions()
+    bloom = sheet.bloom_clusters
+    assumptions = sheet.load_assumptions()
     plan = None if bloom is None else CropPlan(bloom, sheet.target_fruit, None)
     sprays = [] if sheet.sprayed_on is None else [SprayRecord(sheet.sprayed_on)]
     report = compute_growth_report(table.observed, (None, None), plan, sprays, today, assumptions)
@@ -151,7 +152,8 @@ def is_provisional(table: CaliperTable, sheet: Spreadsheet, today: date) -> bool
 
 def write_spreadsheet_report(sheet: Spreadsheet, today: date) -> Path:
     """Write a spreadsheet's HTML report beside it, or else in Documents, and return its path."""
-    forecast, path = forecast_spreadsheet(sheet, today), Path(sheet.path)
+    forecast = forecast_spreadsheet(sheet, today)
+    path = Path(sheet.path)
     name = f"{path.stem} {sheet.group or ''}"
     if not any(part.startswith(".") for part in path.parent.parts):
         with suppress(StorageError):  # The folder may be read-only.

@@ -72,7 +72,8 @@ class Video:
         """Return whether it may be the next part of one recording, as far as the files say."""
         if self.day != previous.day:
             return False
-        start, earlier_start = self.info.recorded_at, previous.info.recorded_at
+        start = self.info.recorded_at
+        earlier_start = previous.info.recorded_at
         if start is None or earlier_start is None or start == earlier_start:
             return True
         gap_s = (start - earlier_start).total_seconds() - (previous.info.duration_s or 0.0)
