@@ -34,7 +34,8 @@ class CameraFinder:
     """An opener for a data folder's stereo camera that reopens the same one after unplugging."""
 
     def __init__(self, data: Path | None, usb: Usb = SYSTEM_USB) -> None:
-        self._data, self._usb = data, usb
+        self._data = data
+        self._usb = usb
         self._serials: tuple[str, str] | None = None
         self._uvc: UvcDevice | None = None
 
@@ -104,7 +105,8 @@ def choose_calibrated_mode(device: UvcDevice, data: Path | None) -> Mode:
     size_px = serials = None
     with suppress(CalibrationError):  # The walk reports an unusable calibration.
         if data is not None and (path := find_current_calibration(data)) is not None:
-            size_px, serials = load_camera(path).size_px, read_serials(path)
+            size_px = load_camera(path).size_px
+            serials = read_serials(path)
     if serials not in (None, (device.serial, device.serial)):
         size_px = None
     mode = device.choose_mode(size_px)

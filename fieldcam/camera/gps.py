@@ -145,7 +145,8 @@ class FixBuilder:
 
     def set_deviations(self, east_m: object, north_m: object) -> None:
         """Record the standard deviations of a GST message; empty fields clear them."""
-        self._deviation_m, self._deviation_age = combine_errors_m(east_m, north_m), 0
+        self._deviation_m = combine_errors_m(east_m, north_m)
+        self._deviation_age = 0
 
     @property
     def accuracy_m(self) -> float:
@@ -159,7 +160,8 @@ class FixBuilder:
 
     def build(self, latitude_deg: object, longitude_deg: object, clock: object) -> Fix | None:
         """Return a fix, or None if a coordinate is missing or out of range."""
-        latitude, longitude = to_finite_float(latitude_deg), to_finite_float(longitude_deg)
+        latitude = to_finite_float(latitude_deg)
+        longitude = to_finite_float(longitude_deg)
         if latitude is None or longitude is None or abs(latitude) > 90 or abs(longitude) > 180:
             return None
         self._deviation_age += 1
@@ -173,7 +175,8 @@ def to_finite_float(value: object) -> float | None:
 
 def combine_errors_m(east: object, north: object) -> float | None:
     """Combine east and north errors into a horizontal error, or return None."""
-    east_m, north_m = to_finite_float(east), to_finite_float(north)
+    east_m = to_finite_float(east)
+    north_m = to_finite_float(north)
     return None if east_m is None or north_m is None else math.hypot(east_m, north_m)
 
 
@@ -193,7 +196,8 @@ class Receiver:
 
     def __init__(self, source: Source, changed: Callable[[], None] = lambda: None) -> None:
         """Start listening. `changed` runs on that thread when the error or fix changes."""
-        self._source, self._changed = source, changed
+        self._source = source
+        self._changed = changed
         self._last: _TimedFix | None = None
         self._accepted: _TimedFix | None = None
         self._last_jump_s = 0.0
@@ -264,7 +268,8 @@ class Receiver:
             return NO_FIX
         if fix.distance_m(NULL_ISLAND) < NULL_ISLAND_RADIUS_M:
             return AT_NULL_ISLAND
-        repeated, self._was_inaccurate = self._was_inaccurate, fix.accuracy_m > MAX_ERROR_M
+        repeated = self._was_inaccurate
+        self._was_inaccurate = fix.accuracy_m > MAX_ERROR_M
         if self._was_inaccurate:
             # The sentence with the accuracy may follow the first position.
             return INACCURATE if repeated else self._error
@@ -338,12 +343,15 @@ def read_nmea(chunks: Iterable[bytes]) -> Iterator[NMEAMessage]:
     sentences are found by their shape and checksum. The stream ends after `SILENCE_TIMEOUT_S`
     without a sentence: a limit in bytes would mistake raw measurements for a wrong baud rate.
     """
-    buffer, deadline_s = b"", monotonic() + SILENCE_TIMEOUT_S
+    buffer = b""
+    deadline_s = monotonic() + SILENCE_TIMEOUT_S
     for chunk in chunks:
-        buffer, end = buffer + chunk, 0
+        buffer = buffer + chunk
+        end = 0
         for match in _SENTENCE.finditer(buffer):
             if (sentence := parse_nmea(match[0])) is not None:
-                end, deadline_s = match.end(), monotonic() + SILENCE_TIMEOUT_S
+                end = match.end()
+                deadline_s = monotonic() + SILENCE_TIMEOUT_S
                 yield sentence
         buffer = buffer[end:][-MAX_SENTENCE_BYTES:]
         if monotonic() > deadline_s:
@@ -436,7 +444,8 @@ def gpsd_fixes(host: str, port: int) -> Iterator[Fix | None]:
 def decode_reports(lines: Iterable[bytes]) -> Iterator[Fix | None]:
     """Yield the fixes in gpsd's output, using TPV reports only if it relays no sentences."""
     builder = FixBuilder()
-    decoder, has_nmea = NmeaDecoder(builder), False
+    decoder = NmeaDecoder(builder)
+    has_nmea = False
     for line in lines:
         if line.startswith(b"$") and (sentence := parse_nmea(line)) is not None:
             has_nmea = True
@@ -479,7 +488,8 @@ def find_receiver(environ: Mapping[str, str]) -> Source | None:
         return partial(nmea_fixes, Path(named), deque(SPEEDS))
     try:
         address = urlsplit(named if "://" in named else f"{named}://")
-        host, port = address.hostname or GPSD_HOST, address.port or GPSD_PORT
+        host = address.hostname or GPSD_HOST
+        port = address.port or GPSD_PORT
     except ValueError:
         return partial(_raise_invalid_setting, named)
     if address.scheme != "gpsd":

@@ -64,7 +64,8 @@ def grab_pairs(
         taken_s = perf_counter()
         pair = demosaic_pair(raw)
         file = _write_pair(pair, raw.taken_at, folder, tag_id)
-        saved_s, is_encoded = perf_counter(), raw.pixel_format.is_side_by_side
+        saved_s = perf_counter()
+        is_encoded = raw.pixel_format.is_side_by_side
         yield GrabbedPair(
             raw,
             file,

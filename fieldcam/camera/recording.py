@@ -88,7 +88,9 @@ class RecordedCamera:
         """
         if not path.is_file():
             raise VideoError(f"{path} is not a file.", "Give the path of a video.")
-        self._path, self._started_at, self._simulated = path, started_at, simulated
+        self._path = path
+        self._started_at = started_at
+        self._simulated = simulated
         self._playback = playback
         self._is_phone = is_phone
         self._photos = 0

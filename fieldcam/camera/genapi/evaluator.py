@@ -75,7 +75,8 @@ class Evaluator:
     """The library's node map, with plain values and fieldcam's errors."""
 
     def __init__(self, port: ParentPort) -> None:
-        self._port, self._nodes = port, genapi.NodeMap()
+        self._port = port
+        self._nodes = genapi.NodeMap()
         self._faults: dict[str, str] = {}
         """Why each faulty node was left out."""
 

@@ -33,7 +33,8 @@ def remove_faults(xml: str, find_error: Callable[[str], str]) -> tuple[str, dict
     faults: dict[int, str] = {}
 
     def add_needed(chosen: Sequence[int]) -> set[int]:
-        found, new = set[int](), set(chosen)
+        found = set[int]()
+        new = set(chosen)
         while new:
             found |= new
             new = {needed for k in new for needed in needs[k]} - found

@@ -344,7 +344,8 @@ def _build_feature_file(root: Element) -> FeatureFile:
         for name, node in nodes.items()
         if node.tag == "Port" and not any(each.tag.endswith("ID") for each in node)
     )
-    vendor, model = root.get("VendorName", ""), root.get("ModelName", "")
+    vendor = root.get("VendorName", "")
+    model = root.get("ModelName", "")
     xml = tostring(clean, "us-ascii").decode()
     return FeatureFile(vendor, model, f"{major}.{minor}", nodes, tuple(ports), xml)
 

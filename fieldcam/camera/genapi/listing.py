@@ -90,7 +90,8 @@ def _describe_declared(document: FeatureFile, name: str) -> Entry:
     while name in document.nodes and len(chain) < MAX_XML_DEPTH:
         chain.append(document.nodes[name])
         name = chain[-1].findtext("pValue", "")
-    node, children = chain[0], [child for each in chain for child in each]
+    node = chain[0]
+    children = [child for each in chain for child in each]
     for each in children:
         if each.tag.startswith("p") and each.text not in document.nodes:
             raise MissingFeatureError(f"This feature refers to the missing node {each.text}.")
@@ -126,7 +127,8 @@ def _find_constant(document: FeatureFile, node: Element, tag: str = "Value") -> 
         holder = document.nodes.get(node.findtext(f"p{tag}", ""))
         if holder is None or node.tag.endswith("Converter"):
             break
-        node, tag = holder, "Value"
+        node = holder
+        tag = "Value"
     text = node.findtext(tag, "")[:40]
     with suppress(ValueError):
         return int(text, 0)

@@ -206,7 +206,8 @@ class RigCamera:
 
     def _to_frame(self, frame: UsbFrame) -> SideFrame:
         """Decode a USB frame and add its timestamp on the host's clock, if that is known."""
-        clock, leader = self.clock, frame.leader
+        clock = self.clock
+        leader = frame.leader
         host_time_ns = None if clock is None else clock.to_host_ns(leader.timestamp_ns)
         return SideFrame(*decode_frame(frame), leader.block_id, leader.timestamp_ns, host_time_ns)
 

@@ -197,11 +197,14 @@ class UsbStereoRig:
         self._open_cameras = open_cameras
         self._lock = threading.RLock()
         self._rig: OpenRig | None = open_cameras()
-        self.serials, self.notes = self._rig.serials, self._rig.notes
+        self.serials = self._rig.serials
+        self.notes = self._rig.notes
         settings = self._rig.settings
         self._settings = settings
         self._aiming = _PreviewState(settings.preview_us)
-        self._streaming, self._light, self._flashed_s = False, Lighting.FLASH, float("-inf")
+        self._streaming = False
+        self._light = Lighting.FLASH
+        self._flashed_s = float("-inf")
         self._triggers = 0
         self._watch: ShutterWatch | None = None
         self._pool = ThreadPoolExecutor(MAX_CAMERAS, thread_name_prefix="camera")
@@ -326,7 +329,8 @@ class UsbStereoRig:
 
     def _stop_watching(self) -> None:
         """Stop the button thread without holding the lock, which that thread may need."""
-        watch, self._watch = self._watch, None
+        watch = self._watch
+        self._watch = None
         if watch is not None:
             watch.close()
 
@@ -336,7 +340,8 @@ class UsbStereoRig:
             return
         features = rig.leader.features
         if light is Lighting.DAY:
-            line, exposure_us = self._settings.strobe_line, self._aiming.exposure_us
+            line = self._settings.strobe_line
+            exposure_us = self._aiming.exposure_us
             adjust(features, plan_preview(features, line, exposure_us))
         else:
             adjust(features, plan_flash(self._settings))
@@ -384,7 +389,8 @@ class UsbStereoRig:
 
     def _adjust_preview_exposure(self, rig: OpenRig, pair: FramePair) -> None:
         """Record the daylight level from a preview pair and adapt the preview exposure to it."""
-        mean, before_us = measure_brightness(pair.left.image), self._aiming.exposure_us
+        mean = measure_brightness(pair.left.image)
+        before_us = self._aiming.exposure_us
         self._aiming.per_us = mean / before_us
         exposure_us = next_exposure_us(before_us, mean)
         if exposure_us != before_us:
@@ -423,7 +429,8 @@ def camera_log(folder: Path) -> Iterator[None]:
     )
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(message)s"))
     logger = logging.getLogger(LOGGER_NAME)
-    level, logger.propagate = logger.level, False
+    level = logger.level
+    logger.propagate = False
     logger.setLevel(logging.INFO)
     logger.addHandler(handler)
     try:

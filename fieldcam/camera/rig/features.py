@@ -103,7 +103,8 @@ def _set(features: NodeMap, wanted: Adjustment) -> tuple[Value, Value]:
         offered = features.list_choices(selector)
         usable = (each for each in (entry, *wanted.alternative_entries) if each in offered)
         features.write(selector, next(usable, entry))
-    name, value = wanted.name, wanted.value
+    name = wanted.name
+    value = wanted.value
     if wanted.alternative_values and features.is_available(name):
         offered = features.list_choices(name)
         value = next((k for k in (value, *wanted.alternative_values) if k in offered), value)
@@ -116,7 +117,8 @@ def _set(features: NodeMap, wanted: Adjustment) -> tuple[Value, Value]:
 
 def _is_close(found: Value, wanted: Value) -> bool:
     """Return whether a value read back matches the requested one, within a tolerance."""
-    found, wanted = _normalize_switch(found), _normalize_switch(wanted)
+    found = _normalize_switch(found)
+    wanted = _normalize_switch(wanted)
     if isinstance(found, str) or isinstance(wanted, str):
         return found == wanted
     return abs(found - wanted) <= READBACK_TOLERANCE * abs(wanted)
@@ -200,7 +202,8 @@ def _exposure(settings: RigSettings) -> list[Adjustment]:
 
     Automatic controls are disabled because they would make the two images and sizes differ.
     """
-    all_gains, ratio = ("GainSelector", "All"), "BalanceRatio"
+    all_gains = ("GainSelector", "All")
+    ratio = "BalanceRatio"
     others = ("AnalogAll", "Tap1", "DigitalAll")
     found = [
         Adjustment("ExposureMode", "Timed", need=Need.IF_PRESENT),
@@ -221,7 +224,8 @@ def _exposure(settings: RigSettings) -> list[Adjustment]:
 
 def _trigger(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
     """Return the adjustments that make a camera expose on its role's trigger source."""
-    selector, others = ("TriggerSelector", "FrameStart"), ("ExposureStart",)
+    selector = ("TriggerSelector", "FrameStart")
+    others = ("ExposureStart",)
     source = settings.follower_line if role is CameraRole.FOLLOWER else settings.trigger
     return [
         Adjustment("TriggerSource", source, selector, Need.MUST, others),
@@ -255,7 +259,8 @@ def _strobe(settings: RigSettings) -> list[Adjustment]:
 
 def _line_source(line: str, source: str, need: Need) -> list[Adjustment]:
     """Return the adjustments that put a signal on a line. Hikrobot's lines also have a switch."""
-    selector, others = ("LineSelector", line), EXPOSURE_SIGNALS if source == EXPOSURE_ACTIVE else ()
+    selector = ("LineSelector", line)
+    others = EXPOSURE_SIGNALS if source == EXPOSURE_ACTIVE else ()
     return [
         Adjustment("LineSource", source, selector, need, alternative_values=others),
         Adjustment("StrobeEnabled", True, selector, Need.IF_PRESENT),

@@ -39,7 +39,8 @@ class ShutterWatch:
 
         `registers` must be held while the camera's features are used.
         """
-        self._pressed, self._failed = pressed, failed
+        self._pressed = pressed
+        self._failed = failed
         self._closing = threading.Event()
         with registers:
             self._went_down = detect_by_event(camera, line) or detect_by_polling(
@@ -55,7 +56,8 @@ class ShutterWatch:
 
     def _run(self) -> None:
         """Call the press callback for each debounced button press until closed."""
-        last_s, failing = float("-inf"), False
+        last_s = float("-inf")
+        failing = False
         while not self._closing.is_set():
             try:
                 if self._went_down() and time.monotonic() - last_s > BOUNCE_S:
@@ -79,7 +81,8 @@ def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
     This enables the line's rising-edge event on the camera and disables the others. The result is
     None if the camera has no such event.
     """
-    features, name = camera.features, f"{line}RisingEdge"
+    features = camera.features
+    name = f"{line}RisingEdge"
     if not _has_event(features, name):
         return None
     others = [e for e in features.list_choices("EventSelector") if e != name]
@@ -111,7 +114,8 @@ def detect_by_polling(
         closing.wait(POLL_EVERY_S)
         with registers:
             high = is_line_high(features, line)
-        rose, was_high = high and not was_high, high
+        rose = high and not was_high
+        was_high = high
         return rose
 
     return went_down
@@ -136,8 +140,11 @@ class IdleTimer:
         self, after_s: float, on_idle: Callable[[], None], failed: Callable[[Exception], None]
     ) -> None:
         """Start the timer; `failed` receives any exception that `on_idle` raises."""
-        self._after_s, self._on_idle, self._failed = after_s, on_idle, failed
-        self._activity, self._closing = threading.Event(), threading.Event()
+        self._after_s = after_s
+        self._on_idle = on_idle
+        self._failed = failed
+        self._activity = threading.Event()
+        self._closing = threading.Event()
         self._thread = threading.Thread(target=self._run, name="rest", daemon=True)
         self._thread.start()
 

@@ -120,7 +120,8 @@ def _choose_by_serial(
     If only the serial number `left` is configured, a single other attached camera is taken as the
     right one.
     """
-    units, notes = [_find_camera(attached, Side.LEFT, left)], []
+    units = [_find_camera(attached, Side.LEFT, left)]
+    notes = []
     others = [camera for camera in attached if camera.names.serial != left]
     if settings.right is not None:
         units.append(_find_camera(attached, Side.RIGHT, settings.right))

@@ -78,7 +78,8 @@ def read_bootstrap(registers: Registers) -> Bootstrap:
     """
     sbrm = read_u64(registers, 0x1D8)
     capability = read_u64(registers, sbrm + 0x04)
-    command_bytes, ack_bytes = read_u32(registers, sbrm + 0x14), read_u32(registers, sbrm + 0x18)
+    command_bytes = read_u32(registers, sbrm + 0x14)
+    ack_bytes = read_u32(registers, sbrm + 0x18)
     for length, overhead in ((command_bytes, WRITE_OVERHEAD_BYTES), (ack_bytes, HEADER_BYTES)):
         if length < overhead + 4:
             raise UnsupportedCameraError(
@@ -191,7 +192,8 @@ def fit_clock(samples: Sequence[ClockSample]) -> DeviceClock:
     first = samples[0]
     device = np.array([float(sample.device_ns - first.device_ns) for sample in samples])
     host = np.array([float(sample.host_ns - first.host_ns) for sample in samples])
-    center, offset = float(weight @ device), float(weight @ (host - device))
+    center = float(weight @ device)
+    offset = float(weight @ (host - device))
     drift = 0.0
     spread = device - center
     uncertainty_ns = max(sample.uncertainty_ns for sample in samples) + 1_000

@@ -205,7 +205,8 @@ class ControlChannel:
         _check_range(address, len(data))
         step = _align_down(self._limits.command_bytes - WRITE_OVERHEAD_BYTES)
         for offset in range(0, len(data), step):
-            chunk_address, chunk = address + offset, data[offset : offset + step]
+            chunk_address = address + offset
+            chunk = data[offset : offset + step]
             command = partial(pack_write, address=chunk_address, data=chunk)
             ack = self._transact(command, PENDING_ACK_BYTES, self._write_attempts)
             if ack.status != GencpStatus.OK:

@@ -228,7 +228,8 @@ class OpenCamera:
 
     def __init__(self, link: UsbLink) -> None:
         """Read the bootstrap registers. If that raises a DeviceError, the link stays open."""
-        self._link, self._node_maps = link, ExitStack()
+        self._link = link
+        self._node_maps = ExitStack()
         self.speed = link.speed
         self.registers = ControlChannel(link.control_out, link.control_in)
         self._bootstrap = read_bootstrap(self.registers)

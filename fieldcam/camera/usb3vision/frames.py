@@ -311,7 +311,9 @@ class FrameAssembler:
 
     def abandon(self, reason: str) -> IncompleteFrame | None:
         """Handle a failed transfer, and return the frame that it ruined, if any."""
-        block, self._block, self._resyncing = self._block, None, False
+        block = self._block
+        self._block = None
+        self._resyncing = False
         if block is None:
             return None
         self.counts.incomplete += 1

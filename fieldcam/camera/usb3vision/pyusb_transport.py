@@ -219,10 +219,12 @@ def _camera_interfaces(device: usb.core.Device) -> CameraInterfaces | None:
     """Return a device's USB3 Vision interfaces and endpoints, or None if not a camera."""
     for configuration in device:
         by_role = _by_role(configuration)
-        control, stream = by_role.get(InterfaceRole.CONTROL), by_role.get(InterfaceRole.STREAM)
+        control = by_role.get(InterfaceRole.CONTROL)
+        stream = by_role.get(InterfaceRole.STREAM)
         if control is None or stream is None:
             continue
-        control_out, control_in = _endpoint(control, 0), _endpoint(control, _DIRECTION_IN)
+        control_out = _endpoint(control, 0)
+        control_in = _endpoint(control, _DIRECTION_IN)
         stream_in = _endpoint(stream, _DIRECTION_IN)
         if control_out is None or control_in is None or stream_in is None:
             continue

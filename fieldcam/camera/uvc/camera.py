@@ -38,10 +38,12 @@ class UvcCamera:
 
     def __init__(self, device: UvcDevice, mode: Mode, max_exposure_us: float) -> None:
         """Start streaming in this mode, or raise DeviceError."""
-        self.device, self.mode = device, mode
+        self.device = device
+        self.mode = mode
         self.serials = device.serial, device.serial
         self.notes = tuple(filter(None, [device.format_warning(mode)]))
-        self._process, self._captures = FunctionProcess(), 0
+        self._process = FunctionProcess()
+        self._captures = 0
         try:
             self._call(OPEN_TIMEOUT_S, _open, device, mode, max_exposure_us)
         except BaseException:

@@ -146,10 +146,12 @@ def to_device_error(name: str, error: OSError) -> DeviceError:
 
 def _inspect(entry: Path) -> UvcDevice | None:
     """Describe the node of a sysfs entry, or return None if it captures no USB video."""
-    usb, node = (entry / "device").resolve().parent, f"/dev/{entry.name}"
+    usb = (entry / "device").resolve().parent
+    node = f"/dev/{entry.name}"
     if not (vendor := _read_attribute(usb / "idVendor")):
         return None
-    usb_id, speed = f"{vendor}:{_read_attribute(usb / 'idProduct')}", _read_attribute(usb / "speed")
+    usb_id = f"{vendor}:{_read_attribute(usb / 'idProduct')}"
+    speed = _read_attribute(usb / "speed")
     links = (link for folder in STABLE_FOLDERS for link in _list_folder(folder))
     device = UvcDevice(
         node,

@@ -46,7 +46,8 @@ def decode_complete_jpeg(content: bytes, size_px: tuple[int, int]) -> ImageU8 | 
 
 def _remove_header_padding(content: bytes) -> bytes:
     """Return a validated JPEG without the bytes between its header segments."""
-    segments, position = [JPEG_SIGNATURE], len(JPEG_SIGNATURE)
+    segments = [JPEG_SIGNATURE]
+    position = len(JPEG_SIGNATURE)
     while (marker := JPEG_MARKER.search(content, position)) and marker[0][1] != START_OF_SCAN:
         position = marker.end() + int.from_bytes(content[marker.end() : marker.end() + 2])
         segments.append(content[marker.start() : position])
@@ -57,7 +58,8 @@ def _is_padding(warning: bytes, content: bytes) -> bool:
     """Return whether libjpeg skipped only padding. After a gap, it may skip image data instead."""
     if (skipped := EXTRANEOUS.search(warning)) is None:
         return False
-    count, marker = int(skipped[1]), bytes([0xFF, int(skipped[2], 16)])
+    count = int(skipped[1])
+    marker = bytes([0xFF, int(skipped[2], 16)])
     end = content.find(marker, content.find(bytes([0xFF, START_OF_SCAN])))
     return count <= MAX_ALIGNMENT_BYTES or len(set(content[end - count : end])) == 1
 
@@ -65,7 +67,8 @@ def _is_padding(warning: bytes, content: bytes) -> bool:
 @contextmanager
 def _capture_stderr() -> Iterator[int]:
     """Redirect what native libraries print, and yield the descriptor of a file that holds it."""
-    original, printed = os.dup(2), os.memfd_create("stderr")
+    original = os.dup(2)
+    printed = os.memfd_create("stderr")
     os.dup2(printed, 2)
     try:
         yield printed

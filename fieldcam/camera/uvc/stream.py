@@ -68,7 +68,8 @@ class ExposureControl:
         modes = node.query_control(Control.EXPOSURE_MODE)
         if times is None or modes is None:
             raise OSError(errno.EINVAL, "The camera has no exposure control.")
-        self._node, self._default_mode = node, modes.default
+        self._node = node
+        self._default_mode = modes.default
         self._shortest = max(times.minimum, 1)
         self._longest = max(self._shortest, min(times.maximum, limit_us // EXPOSURE_UNIT_US))
         self._light = self._longest / 2
@@ -87,7 +88,8 @@ class ExposureControl:
             return False
         step = min(max(ratio**GAMMA, 1 / MAX_EXPOSURE_STEP), MAX_EXPOSURE_STEP)
         most = self._longest * (1 if self._gains is None else 2**GAIN_STOPS)
-        before, self._light = self._light, min(max(self._light * step, self._shortest), most)
+        before = self._light
+        self._light = min(max(self._light * step, self._shortest), most)
         if self._light != before:
             self._apply()
         return self._light != before
@@ -113,7 +115,8 @@ class Stream:
     def __init__(self, device: UvcDevice, mode: Mode, max_exposure_us: float) -> None:
         os.environ["OPENCV_VIDEOIO_V4L_SELECT_TIMEOUT"] = str(FRAME_TIMEOUT_S)
         cv2.setNumThreads(1)  # The analysis needs the cores.
-        self._device, self._mode = device, mode
+        self._device = device
+        self._mode = mode
         self._exposure: ExposureControl | None = None
         with ExitStack() as stack:
             try:
@@ -156,7 +159,8 @@ class Stream:
         """
         frame = next(self._iter_frames(after_s))
         self._adjust_exposure(frame)
-        width, step = self._mode.half_px[0], PREVIEW_DOWNSAMPLE
+        width = self._mode.half_px[0]
+        step = PREVIEW_DOWNSAMPLE
         if frame.data.ndim == 1:
             image = np.asarray(cv2.imdecode(frame.data, cv2.IMREAD_COLOR_RGB))[::step, :width]
         else:
@@ -173,7 +177,8 @@ class Stream:
 
     def _set_mode(self) -> None:
         """Set the mode and read it back, because a driver silently picks the nearest one."""
-        mode, video = self._mode, self._video
+        mode = self._mode
+        video = self._video
         if not video.isOpened():
             self.check_connected()
             raise CameraRefusedError(f"Cannot open {self._device.name}.", "Plug it in again.")
