@@ -520,7 +520,8 @@ class FieldcamApp(BaseApp[None]):
         self.call_later(self._show_frame)
 
     def _show_frame(self) -> None:
-        frame, self._frame = self._frame, None
+        frame = self._frame
+        self._frame = None
         if frame is not None and self.screen_stack and isinstance(self.screen, WalkScreen):
             self.screen.show_preview(frame)
 

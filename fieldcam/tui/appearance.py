@@ -136,7 +136,8 @@ def choose_appearance(
 
     If pixel graphics are possible, `ask` is called to query the terminal.
     """
-    terminal, named = environ.get("TERM", ""), environ.get(IMAGE_STYLE_VARIABLE, "")
+    terminal = environ.get("TERM", "")
+    named = environ.get(IMAGE_STYLE_VARIABLE, "")
     if environ.get("NO_COLOR") or terminal in ("dumb", "unknown") or terminal.startswith("vt"):
         return Appearance(ImageStyle.NONE, color=False)
     style = ImageStyle(named) if named in tuple(ImageStyle) else None

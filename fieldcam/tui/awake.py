@@ -23,7 +23,8 @@ def inhibit_idle() -> Iterator[bool]:
             return
         is_held = False
         with suppress(OSError):  # The lock lasts until `cat` ends, even if we are killed.
-            command, pipe = (*INHIBIT, "sh", "-c", "echo; exec cat"), subprocess.PIPE
+            command = (*INHIBIT, "sh", "-c", "echo; exec cat")
+            pipe = subprocess.PIPE
             process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
             stack.enter_context(process)
             is_held = process.stdout is not None and bool(process.stdout.readline())
@@ -34,7 +35,8 @@ def inhibit_idle() -> Iterator[bool]:
 @contextmanager
 def stay_awake(report: Callable[[str], object]) -> Iterator[None]:
     """Hold `inhibit_idle` in a thread, which calls `report` if that fails or takes too long."""
-    ended, watchdog = threading.Event(), threading.Timer(PATIENCE_S, report, [MAY_SLEEP])
+    ended = threading.Event()
+    watchdog = threading.Timer(PATIENCE_S, report, [MAY_SLEEP])
 
     def hold() -> None:
         with inhibit_idle() as is_held:

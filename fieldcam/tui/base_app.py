@@ -174,7 +174,9 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
             os.environ.pop("NO_COLOR", None)  # Textual would honor even an empty value.
         # Without color, keep the terminal's own colors. Bold and reverse video still work.
         super().__init__(ansi_color=None if appearance.color else True)
-        self.appearance, self.switches, self._saving = appearance, load_switches(), Lock()
+        self.appearance = appearance
+        self.switches = load_switches()
+        self._saving = Lock()
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name

@@ -30,7 +30,8 @@ class MonitorApp(BaseApp[None]):
         self, start: Callable[[Callable[[MonitorUpdate], None]], Callable[[], None]]
     ) -> None:
         super().__init__()
-        self._start, self._parent_pid = start, os.getppid()
+        self._start = start
+        self._parent_pid = os.getppid()
         self._stop: Callable[[], None] | None = None
         self._latest: WalkState | NoWalk = NoWalk("Looking for a running walk …")
         self._preview: Previewed | None = None

@@ -42,8 +42,10 @@ def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS, zoom: int = 1) -> s
     text[is_first, 0] = np.where(is_new_band[is_first], ord("-"), ord("$"))
     text[is_first, 1:5] = _NUMBERS[lines[is_first] & 255, 1:]
     text[is_first, 1] = ord("#")
-    text[:, 5:10], text[:, 10] = _COUNTS[gaps], np.where(gaps > 0, ord("?"), 0)
-    text[:, 11:16], text[:, 16] = _COUNTS[lengths], sixels + ord("?")
+    text[:, 5:10] = _COUNTS[gaps]
+    text[:, 10] = np.where(gaps > 0, ord("?"), 0)
+    text[:, 11:16] = _COUNTS[lengths]
+    text[:, 16] = sixels + ord("?")
     body = text.tobytes().translate(None, b"\0").decode("ascii")
     return f'\x1bP0;1q"1;1;{width};{height}{"".join(registers)}{body}\x1b\\'
 
@@ -63,7 +65,8 @@ def _find_runs(colors: ImageU8, zoom: int) -> tuple[np.ndarray, ...]:
     keys = (bands << 8 | colors) << 20 | columns << 6 | (2**zoom - 1) << first_bits
     keys = np.sort(keys, axis=None)
     starts = np.flatnonzero(np.diff(keys >> 6, prepend=-1))
-    cells, sixels = keys[starts] >> 6, np.add.reduceat(keys & 63, starts)
+    cells = keys[starts] >> 6
+    sixels = np.add.reduceat(keys & 63, starts)
     firsts = np.flatnonzero((np.diff(cells, prepend=-2) != 1) | (np.diff(sixels, prepend=0) != 0))
     lengths = np.diff(firsts, append=len(cells))
     return cells[firsts] >> 14, zoom * (cells[firsts] & 0x3FFF), sixels[firsts], zoom * lengths
@@ -73,7 +76,8 @@ def encode_kitty(image: ImageU8, image_id: int, cells: tuple[int, int]) -> str:
     """Encode an (h, w, 3) image that replaces the one with this ID and fills columns and rows."""
     data = b64encode(zlib.compress(image.tobytes(), 1)).decode("ascii")
     size = f"s={image.shape[1]},v={image.shape[0]},c={cells[0]},r={cells[1]}"
-    head, chunks = f"a=T,f=24,o=z,i={image_id},p=1,C=1,{size},", []
+    head = f"a=T,f=24,o=z,i={image_id},p=1,C=1,{size},"
+    chunks = []
     for start in range(0, len(data), KITTY_CHUNK):
         end = start + KITTY_CHUNK
         chunks.append(f"\x1b_G{head}q=2,m={int(end < len(data))};{data[start:end]}\x1b\\")

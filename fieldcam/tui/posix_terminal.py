@@ -37,7 +37,10 @@ def query_graphics() -> Graphics:
     """Ask the terminal. This discards keys that were typed so far, so call it before the app."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         return Graphics()
-    keyboard, screen, answers, cell_px = sys.stdin.fileno(), sys.stdout.fileno(), "", None
+    keyboard = sys.stdin.fileno()
+    screen = sys.stdout.fileno()
+    answers = ""
+    cell_px = None
     with suppress(OSError, termios.error):
         size = fcntl.ioctl(screen, termios.TIOCGWINSZ, bytes(8))
         rows, columns, width_px, height_px = struct.unpack("4H", size)
@@ -72,7 +75,8 @@ def _reaches_screen(environ: Mapping[str, str]) -> bool:
 
 def _read_answers(keyboard: int) -> str:
     """Read until the last answer or the timeout, allowing more time for one that has begun."""
-    answers, start_s = "", monotonic()
+    answers = ""
+    start_s = monotonic()
     while not ATTRIBUTES.search(answers):
         left_s = start_s + TIMEOUT_S * (4 if ANSWER_START.search(answers) else 1) - monotonic()
         is_ready = left_s > 0 and select.select([keyboard], [], [], left_s)[0]

@@ -60,6 +60,7 @@ def parse_reading(number: str, unit: str) -> tuple[float, bool]:
     if found is None:
         raise InputError(f"{number} {unit}".strip() + " is not a diameter in mm.")
     digits = found[1].replace(",", ".")
-    value, decimals = float(digits), len(digits.partition(".")[2])
+    value = float(digits)
+    decimals = len(digits.partition(".")[2])
     is_inches = unit.lower() != "mm" if unit else 0 < value < MAX_INCHES and decimals >= 3
     return (round(value * MM_PER_INCH, 2) if is_inches else value), is_inches

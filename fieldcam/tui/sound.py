@@ -102,7 +102,8 @@ class Output:
         for _ in range(len(self.speakers)):
             self.close()
             with suppress(OSError):
-                pipe, quiet = subprocess.PIPE, subprocess.DEVNULL
+                pipe = subprocess.PIPE
+                quiet = subprocess.DEVNULL
                 self._process = subprocess.Popen(self.speakers[0], 0, None, pipe, pipe, quiet)
                 if self._send(self._process, samples, OPEN_S):
                     return True
@@ -144,7 +145,10 @@ class Player:
         report: Callable[[str], object],
     ) -> None:
         """Open the output. `ring` and `report` are called from the player's own thread."""
-        self._output, self._voice, self._ring, self._report = output, voice, ring, report
+        self._output = output
+        self._voice = voice
+        self._ring = ring
+        self._report = report
         self._changed = threading.Condition()
         self._wanted: tuple[Tune, str] | None = None
         self._failed_s: float | None = None
@@ -162,7 +166,8 @@ class Player:
             with self._changed:
                 while self._wanted is None:
                     self._changed.wait()
-                (tune, words), self._wanted = self._wanted, None
+                (tune, words) = self._wanted
+                self._wanted = None
             speech = speak(self._voice, words) if self._voice and words else b""
             if not self._play(synthesize(tune) + speech):
                 self._ring_bell(RINGS.get(tune, 2))

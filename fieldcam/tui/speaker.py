@@ -26,12 +26,16 @@ HISS = struct.pack(f"<{RATE_HZ}h", *Random(0).choices(range(-2, 3), k=RATE_HZ))
 
 def stream_samples(sounds: list[bytes]) -> Generator[bytes, int, None]:
     """Yield as many frames as are sent: of the first of `sounds`, which it removes, or hiss."""
-    frames, played, rest = (yield b""), 0, b""
+    frames = yield b""
+    played = 0
+    rest = b""
     while True:
         if sounds and played >= WAKE_S * RATE_HZ:
             rest = sounds.pop(0)
             os.write(sys.stdout.fileno(), b".")
-        part, rest, played = rest[: 2 * frames], rest[2 * frames :], played + frames
+        part = rest[: 2 * frames]
+        rest = rest[2 * frames :]
+        played = played + frames
         frames = yield part + HISS[len(part) : 2 * frames]
 
 

@@ -62,7 +62,8 @@ class Graphics:
     @classmethod
     def parse(cls, answers: str, cell_px: tuple[int, int] | None = None) -> Self:
         """Read the answers to `QUERIES`, ignoring keys. `cell_px` is the kernel's cell size."""
-        attributes, size = ATTRIBUTES.search(answers), _CELL_SIZE.search(answers)
+        attributes = ATTRIBUTES.search(answers)
+        size = _CELL_SIZE.search(answers)
         sizes = cell_px, size and (int(size[2]), int(size[1]))
         limits = [(int(width), int(height)) for width, height in _SIXEL_SIZE.findall(answers)]
         colors = _SIXEL_COLORS.search(answers)
@@ -86,7 +87,8 @@ class Link:
         self.has_answers = self.is_slow = False
         self._under_way: deque[tuple[float, int]] = deque()
         """When each picture was sent, and its length."""
-        self._picture_chars, self._arrived_s = 0, 0.0
+        self._picture_chars = 0
+        self._arrived_s = 0.0
 
     @property
     def needs_probe(self) -> bool:
@@ -116,7 +118,8 @@ class Link:
             self._arrived_s = monotonic()
             took_s = self._arrived_s - sent_s
             if not self.is_slow:
-                self.is_slow, self._picture_chars = took_s > SLOW_S, chars
+                self.is_slow = took_s > SLOW_S
+                self._picture_chars = chars
             elif took_s * self._picture_chars / chars < FAST_S:
                 self.is_slow = False
 

@@ -85,7 +85,8 @@ def parse_size_mm(text: str) -> float | None:
 
 def parse_days(texts: Sequence[str], today: date) -> tuple[date, ...]:
     """Parse dates as a table's are, so that one of them can settle the order of day and month."""
-    cells, problems = [DateCell(text.strip(), "Date") for text in texts], Problems("The entry")
+    cells = [DateCell(text.strip(), "Date") for text in texts]
+    problems = Problems("The entry")
     days = parse_dates(cells, problems, today).days
     problems.raise_if_any()
     return tuple(days[cell.text] for cell in cells)

@@ -124,7 +124,8 @@ class TextDialog(PromptDialog[str]):
     def __init__(self, question: str, kind: InputKind = "text") -> None:
         """Create the prompt. `kind` can restrict the input to integers or numbers."""
         super().__init__()
-        self._question, self._kind = question, kind
+        self._question = question
+        self._kind = kind
 
     def body(self) -> ComposeResult:
         """Yield the question and the input field."""
@@ -203,7 +204,9 @@ class FormDialog(PromptDialog[Answer]):
     def __init__(self, question: str, fields: Sequence[Field], make: Callable[..., Answer]) -> None:
         """Create a form. `make` receives each field's text and raises InputError if invalid."""
         super().__init__()
-        self._question, self._fields, self._make = question, tuple(fields), make
+        self._question = question
+        self._fields = tuple(fields)
+        self._make = make
 
     def body(self) -> ComposeResult:
         """Yield the question, fields and buttons."""
@@ -253,7 +256,8 @@ class FormDialog(PromptDialog[Answer]):
 
     def _check(self, line: Input) -> bool:
         """Return whether a field is valid; if not, show the error, mark it and focus it."""
-        field, problem = self._fields[list(self.query(Input)).index(line)], ""
+        field = self._fields[list(self.query(Input)).index(line)]
+        problem = ""
         try:
             if field.check is not None:
                 field.check(line.value)
@@ -271,7 +275,8 @@ class ChoiceDialog(PromptDialog[int]):
 
     def __init__(self, question: str, lines: Sequence[str]) -> None:
         super().__init__()
-        self._question, self._lines = question, tuple(lines)
+        self._question = question
+        self._lines = tuple(lines)
 
     def body(self) -> ComposeResult:
         """Yield the question and the choices."""

@@ -59,8 +59,10 @@ class FileDialog(PromptDialog[Answer]):
         are hidden but may be typed. `start` is the initial folder, by default the home folder.
         """
         super().__init__()
-        self._question, self._make = question, make
-        self._suffixes, self._start = suffixes, start or Path.home()
+        self._question = question
+        self._make = make
+        self._suffixes = suffixes
+        self._start = start or Path.home()
 
     def body(self) -> ComposeResult:
         """Yield the question, input field and folder tree."""

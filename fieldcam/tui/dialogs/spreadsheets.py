@@ -195,7 +195,8 @@ async def _correct(
     """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
     from fieldcam.spreadsheets.calipers import list_parts
 
-    roles, parts = sheet.load_roles(), await asyncio.to_thread(list_parts, Path(sheet.path))
+    roles = sheet.load_roles()
+    parts = await asyncio.to_thread(list_parts, Path(sheet.path))
     dates = [f"date {day}" for day in days if str(day) not in roles.values()]
     parts = list(dict.fromkeys([*dates, *roles, *parts]))
     lines = [

@@ -41,8 +41,11 @@ class TreeTable(PromptDialog[None]):
     ) -> None:
         """Create the table. `save` receives a value, or None for unknown, and its tree."""
         super().__init__()
-        self._question, self._setting, self._parse = question, setting, parse
-        self._state, self._save = state, save
+        self._question = question
+        self._setting = setting
+        self._parse = parse
+        self._state = state
+        self._save = save
         self._questioned: tuple[int, float | None] | None = None
         """The row and implausible value that a second Enter confirms."""
 

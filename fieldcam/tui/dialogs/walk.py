@@ -27,7 +27,8 @@ class Confirmations:
     """A presenter of one confirmation dialog at a time."""
 
     def __init__(self, app: App[None], announce: Callable[[Notice], None]) -> None:
-        self._app, self._announce = app, announce
+        self._app = app
+        self._announce = announce
         self._open: tuple[ConfirmDialog, Subject] | None = None
         """The open dialog and its subject."""
 
@@ -66,7 +67,8 @@ def _get_subject(state: WalkState | None) -> Subject:
 
 def format_date_question(day: DateChange) -> str:
     """Return the question to ask when the date changes during a visit."""
-    visit_date, now = format_day(day.visit_date), format_day(day.now)
+    visit_date = format_day(day.visit_date)
+    now = format_day(day.now)
     return (
         f"This walk is dated {visit_date}, but today is {now}. Start a new visit for {now}?"
         f" Press N to continue the visit of {visit_date}."
@@ -88,8 +90,10 @@ class DatePrompts:
         announce: Callable[[Notice], None],
     ) -> None:
         """Create the prompts. `open_visit` starts a day's walk with an optional first message."""
-        self._app, self._setup = app, setup
-        self._open_visit, self._announce = open_visit, announce
+        self._app = app
+        self._setup = setup
+        self._open_visit = open_visit
+        self._announce = announce
         self._asking = False
 
     def confirm_and_open_visit(self) -> None:

@@ -108,7 +108,8 @@ class FullScreen(Screen[None]):
     @property
     def too_small(self) -> bool:
         """Whether the window is too small, so that only a notice is shown."""
-        (columns, rows), (least_columns, least_rows) = self.app.size, self.min_size
+        (columns, rows) = self.app.size
+        (least_columns, least_rows) = self.min_size
         return columns < least_columns or rows < least_rows
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -117,7 +118,8 @@ class FullScreen(Screen[None]):
 
     def on_resize(self, event: Resize) -> None:
         """Show a size warning and disable the keys while the window is too small."""
-        (columns, rows), (least_columns, least_rows) = event.size, self.min_size
+        (columns, rows) = event.size
+        (least_columns, least_rows) = self.min_size
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
         self.query_one("#small", PlainText).update(
@@ -132,7 +134,8 @@ class Page(FullScreen):
     def __init__(self, walk: Walk, state: WalkState | None = None) -> None:
         """Create the page with the latest state, if there is one."""
         super().__init__()
-        self.walk, self.state = walk, state
+        self.walk = walk
+        self.state = state
 
     def on_mount(self) -> None:
         """Display the walk state, if there already is one."""

@@ -80,7 +80,8 @@ class CaliperScreen(RoutePage):
         self._has_camera = has_camera
         self._sheet: CaliperSheet | None = None
         self._photo: DisplayedCapture | None = None
-        self._typed, self._unit = "", ""
+        self._typed = ""
+        self._unit = ""
         self._picked: int | None = None
         """The number of the fruitlet that the operator selected, or None for the next one."""
 
@@ -116,10 +117,12 @@ class CaliperScreen(RoutePage):
         if character in NUMBER_CHARACTERS:
             # Letters between digits are a typo, or the end of a prefix such as the channel `01A`.
             has_prefix = self._unit and character in "+-"
-            self._typed, self._unit = ("" if has_prefix else self._typed) + character, ""
+            self._typed = ("" if has_prefix else self._typed) + character
+            self._unit = ""
             self._typed = self._typed[:MAX_TYPED]
         elif event.key == "backspace":
-            self._typed, self._unit = self._typed if self._unit else self._typed[:-1], ""
+            self._typed = self._typed if self._unit else self._typed[:-1]
+            self._unit = ""
         elif self._typed and (character.isalpha() or character in (" ", '"')):
             self.add_to_unit(character)
         elif self._typed and event.key in TERMINATORS:
@@ -137,8 +140,10 @@ class CaliperScreen(RoutePage):
 
     def action_save(self) -> None:
         """Submit the typed size or tag number, or finish the cluster if nothing was typed."""
-        typed, unit = self._typed, self._unit
-        self._typed, self._unit = "", ""
+        typed = self._typed
+        unit = self._unit
+        self._typed = ""
+        self._unit = ""
         try:
             if typed:
                 diameter_mm, is_inches = parse_reading(typed, unit)
@@ -189,7 +194,8 @@ class CaliperScreen(RoutePage):
         self, value: float | Answer, may_be_tag: bool = False, is_inches: bool = False
     ) -> None:
         self.walk.do(calipers.enter_caliper, value, self._picked, may_be_tag, is_inches)
-        self._typed, self._picked = "", None
+        self._typed = ""
+        self._picked = None
 
     @property
     def _selected(self) -> SheetRow | None:
@@ -218,7 +224,9 @@ class CaliperScreen(RoutePage):
     def _redraw(self) -> None:
         if (state := self.state) is None:
             return
-        row, table, digits = self._selected, self.query_one(Table), self.query_one(Digits)
+        row = self._selected
+        table = self.query_one(Table)
+        digits = self.query_one(Digits)
         rows = self._sheet.rows if row is not None and self._sheet is not None else ()
         self.query_one(BandPanel).show(build_caliper_band(state, row, self._has_camera))
         table.fill(HEADINGS, map(format_sheet_row, rows))

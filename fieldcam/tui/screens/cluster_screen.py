@@ -85,7 +85,8 @@ class ClusterScreen(Page):
     ) -> None:
         """Open on a cluster, day and fruitlet, by default the current cluster's last day."""
         super().__init__(walk, state)
-        self._tag_id, self._wanted = tag_id, number
+        self._tag_id = tag_id
+        self._wanted = number
         self._capture: EntryId | date | None = day
         self._history = ClusterHistory()
         self._table = FruitletTable("fruitlets")
@@ -116,7 +117,9 @@ class ClusterScreen(Page):
         self.load_in_background(load, partial(self._set_history, state))
 
     def _set_history(self, state: WalkState, history: ClusterHistory) -> None:
-        self._history, self._tag_id, listed = history, history.tag_id, history.fruitlets
+        self._history = history
+        self._tag_id = history.tag_id
+        listed = history.fruitlets
         place = format_place(state.route, history.tag_id)
         self.query_one(TopBar).show(
             place, state.block, state.day, state.simulated, state.free_bytes
@@ -126,7 +129,8 @@ class ClusterScreen(Page):
             rows = (*listed.unsettled, *(e for e in listed.fruitlets if e.is_uncertain))
             first = next(iter((*rows, *listed.fruitlets)), None)
             self._table.pick(self._wanted or (first.number if first else None))
-        self._wanted, numbers = None, {each.id: n for n, each in enumerate(history.captures, 1)}
+        self._wanted = None
+        numbers = {each.id: n for n, each in enumerate(history.captures, 1)}
         self.query_one("#days", Table).fill(
             text.DAY_HEADINGS, starmap(text.format_day_row, history.days)
         )
@@ -138,7 +142,8 @@ class ClusterScreen(Page):
         self._draw_photos()
 
     def _draw_photos(self) -> None:
-        history, chosen = self._history, self._table.picked_number
+        history = self._history
+        chosen = self._table.picked_number
         missing = mark_expected(history.shown, history.fruitlets) if history.shown else ()
         now = sketch_photo(history.shown, Tone.GOOD, chosen, missing)
         self.query_one("#now", Picture).draw(now, NO_PHOTO)
@@ -176,7 +181,8 @@ class ClusterScreen(Page):
 
     def action_browse(self, by: int) -> None:
         """Show the previous or next photo, or a visit that has none."""
-        history, pages = self._history, self._history.pages
+        history = self._history
+        pages = self._history.pages
         if pages and self.state is not None:
             # The display may lag one key behind the selection.
             shown = history.day if history.shown is None else history.shown.id
@@ -188,7 +194,8 @@ class ClusterScreen(Page):
         """Show the next or previous tag."""
         if self.state is not None and (tags := self._history.tags):
             index = tags.index(self._tag_id) if self._tag_id in tags else -by
-            self._tag_id, self._capture = tags[(index + by) % len(tags)], None
+            self._tag_id = tags[(index + by) % len(tags)]
+            self._capture = None
             self.show_notice(Notice(""))
             self.show(self.state)
 
@@ -250,7 +257,8 @@ class ClusterScreen(Page):
 
     def action_finish(self) -> None:
         """Finish the displayed photo's scan."""
-        shown, tag_id = self._history.shown, self._history.tag_id
+        shown = self._history.shown
+        tag_id = self._history.tag_id
         if shown is None or tag_id is None or shown.capture.action is not None:
             self.show_notice(Notice("There is no unfinished scan in this photo."))
         else:
@@ -303,7 +311,8 @@ class ClusterScreen(Page):
 
     def _require_selection(self) -> Pick | None:
         """Return the selected fruitlet of the displayed visit, or say that there is none."""
-        history, row = self._history, self._table.picked
+        history = self._history
+        row = self._table.picked
         if history.tag_id is None or row is None:
             self.show_notice(Notice("Select a fruitlet first." if history.shown else NO_PHOTO))
             return None

@@ -115,7 +115,8 @@ class DeviceScreen(Page):
             return
 
         def show(sizes: TagSizes) -> None:
-            self._checked, self._sizes = found.results, sizes
+            self._checked = found.results
+            self._sizes = sizes
             self._show_status(state, found)
 
         # The calibration check is slow, so it runs after the rest is shown.

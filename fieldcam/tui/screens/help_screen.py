@@ -18,7 +18,8 @@ class HelpScreen(InfoDialog):
     def __init__(self, about: str, commands: Sequence[KeyCommand]) -> None:
         """Create the page. `about` describes the screen below."""
         super().__init__()
-        self._about, self._commands = about, tuple(commands)
+        self._about = about
+        self._commands = tuple(commands)
 
     def body(self) -> ComposeResult:
         """Yield the screen's purpose, and its keys in two columns."""

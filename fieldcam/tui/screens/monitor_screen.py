@@ -33,7 +33,8 @@ class MonitorScreen(FullScreen):
             return
         if frame is not None:
             latest = replace(latest, fruitlets=frame.cue.advice.apply(latest.fruitlets))
-        bar, band = self.query_one(TopBar), build_band(latest, frame.cue if frame else None)
+        bar = self.query_one(TopBar)
+        band = build_band(latest, frame.cue if frame else None)
         place = format_place(latest.route, latest.tag_id)
         bar.show(place, latest.block, latest.day, latest.simulated, latest.free_bytes)
         bar.show_progress(latest)

@@ -71,8 +71,10 @@ class PhotoScreen(Page):
     ) -> None:
         """Create the screen for an analyzed capture, with the crosshair at `center_px`."""
         super().__init__(walk, state)
-        self._shown, self._center_px = shown, center_px
-        self._level, self._has_overlay = FIRST_LEVEL, True
+        self._shown = shown
+        self._center_px = center_px
+        self._level = FIRST_LEVEL
+        self._has_overlay = True
         self._loaded_state: WalkState | None = None
         self._edges_px: list[Point] | None = None
         """The edges that were marked so far, or None if none are being marked."""
@@ -88,7 +90,8 @@ class PhotoScreen(Page):
         """Display a new state and reload the capture, which may have gained a fruitlet."""
         super().show(state)
         self._redraw()
-        capture, loaded = state.season.captures.get(self._shown.id), self._loaded_state
+        capture = state.season.captures.get(self._shown.id)
+        loaded = self._loaded_state
         if capture is not None and (loaded is None or loaded.season is not state.season):
             load = partial(DisplayedCapture.load, state.season, capture)
             self.load_in_background(load, partial(self._set_capture, state))
@@ -96,7 +99,8 @@ class PhotoScreen(Page):
     def action_move(self, dx: int, dy: int) -> None:
         """Move the crosshair by one step, staying inside the image."""
         assert self._shown.result is not None
-        step_px, (x, y) = HEIGHTS_PX[self._level] / STEPS_PER_HEIGHT, self._center_px
+        step_px = HEIGHTS_PX[self._level] / STEPS_PER_HEIGHT
+        (x, y) = self._center_px
         if self._edges_px is not None:
             step_px = EDGE_STEP_PX
         width, height = self._shown.result.calibration.size_px
@@ -144,7 +148,8 @@ class PhotoScreen(Page):
             if self._center_px in centers_px
             else 0
         )
-        self._center_px, self._has_overlay = centers_px[index], True
+        self._center_px = centers_px[index]
+        self._has_overlay = True
         self.show_notice(
             Notice(f"Possible fruitlet {index + 1} of {len(centers_px)}. Press Enter to add it.")
         )
@@ -174,7 +179,8 @@ class PhotoScreen(Page):
             self._edges_px.append(point_px)
         else:
             at_px = (*self._edges_px[0], *point_px) if self._edges_px else point_px
-            self._edges_px, self._has_overlay = None, True
+            self._edges_px = None
+            self._has_overlay = True
             self.show_notice(Notice("Measuring …"))
             self.walk.measure_at(self._shown.id, at_px)
         self._redraw()
@@ -186,7 +192,8 @@ class PhotoScreen(Page):
             self._redraw()
 
     def _redraw(self) -> None:
-        shown, edges_px = self._shown, self._edges_px
+        shown = self._shown
+        edges_px = self._edges_px
         marks = Marks(has_crosshair=self._has_overlay)
         band = Band(Tone.PLAIN, "○ ZOOM", "Click a missed fruitlet to measure it.")
         if edges_px is not None:  # Rings would hide the edges.
@@ -208,7 +215,8 @@ class PhotoScreen(Page):
         window = self._center_px, HEIGHTS_PX[self._level]
         self.query_one(Picture).draw(PhotoSketch(shown, marks, window))
         self.query_one(BandPanel).show(band, f"{len(shown.numbers)} in this photo")
-        name, day = cluster_name(shown.capture.tag_id).capitalize(), shown.capture.day
+        name = cluster_name(shown.capture.tag_id).capitalize()
+        day = shown.capture.day
         self.query_one("#photo-panel").border_title = f"{name}, {format_day(day)}"
 
 

@@ -67,14 +67,16 @@ class Grid(Table, can_focus=True):
         self._refill()
 
     def _refill(self) -> None:
-        (headings, rows), (width, height) = self._content, self.content_size
+        (headings, rows) = self._content
+        (width, height) = self.content_size
         room = width - max((len(row[0][0]) for row in rows), default=0) - 2 * len(headings) - 5
         row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
         self.cell_size = room // max(len(headings) - 1, 1), row_height
         super()._refill()
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
-        (width, height), text = self.cell_size, super()._to_text(cell, heading)
+        (width, height) = self.cell_size
+        text = super()._to_text(cell, heading)
         beside = text.plain.replace("\n ", "")
         text.plain = beside if height == 1 and len(beside) <= width else text.plain
         return text
@@ -104,7 +106,9 @@ class RouteScreen(Page):
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
         grid = Grid("trees")
-        grid.cursor_type, grid.show_cursor, grid.fixed_columns = "cell", True, 1
+        grid.cursor_type = "cell"
+        grid.show_cursor = True
+        grid.fixed_columns = 1
         grid.border_subtitle = LEGEND
         yield BandPanel()
         with Horizontal(id="findings"):
@@ -127,12 +131,12 @@ class RouteScreen(Page):
 
     def _fill_grid(self, state: WalkState) -> None:
         trees = [list(stops) for _, stops in groupby(state.route.stops, key=lambda stop: stop.tree)]
-        grid, is_first, longest = (
-            self.query_one(Grid),
-            not self._tags,
-            max(map(len, trees), default=0),
-        )
-        self._tags, rows, today = {}, [], self._today
+        grid = self.query_one(Grid)
+        is_first = not self._tags
+        longest = max(map(len, trees), default=0)
+        self._tags = {}
+        rows = []
+        today = self._today
         questions, tallies = (today.questions, today.tallies) if today else (frozenset(), {})
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
@@ -166,10 +170,8 @@ class RouteScreen(Page):
             self.load_in_background(load, self._show_cluster, group="cluster")
 
     def _show_cluster(self, history: ClusterHistory) -> None:
-        day, table = (
-            history.shown.capture.day if history.shown else None,
-            self.query_one(FruitletTable),
-        )
+        day = history.shown.capture.day if history.shown else None
+        table = self.query_one(FruitletTable)
         table.border_title = f"Tag {history.tag_id}" + (f", {format_day(day)}" if day else "")
         table.show(history.fruitlets)
         photo = sketch_photo(history.shown, Tone.GOOD)

@@ -46,7 +46,10 @@ class SetUpScreen(FullScreen):
         `listener` receives each change's outcome in a worker thread. `hidden` lines are left out.
         """
         super().__init__()
-        self._setup, self._listener, self._ask, self._hidden = setup, listener, ask, hidden
+        self._setup = setup
+        self._listener = listener
+        self._ask = ask
+        self._hidden = hidden
         self.state: SetupState | None = None
 
     def body(self) -> ComposeResult:
@@ -81,7 +84,8 @@ class SetUpScreen(FullScreen):
         if isinstance(self.app.screen, TreeTable):
             self.app.screen.show(state)
         if self._ask is not None:
-            options.highlighted, self._ask = options.get_option_index(self._ask.name), None
+            options.highlighted = options.get_option_index(self._ask.name)
+            self._ask = None
             options.action_select()
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:

@@ -39,7 +39,9 @@ class SpreadsheetScreen(ForecastScreen):
 
     def __init__(self, data: Path, sheet: Spreadsheet, today: date) -> None:
         super().__init__()
-        self._data, self._sheet, self._today = data, sheet, today
+        self._data = data
+        self._sheet = sheet
+        self._today = today
 
     def on_mount(self) -> None:
         """Start computing the forecast."""

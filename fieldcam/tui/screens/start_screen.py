@@ -60,7 +60,8 @@ class StartScreen(FullScreen):
 
     def __init__(self, data: Path, today: Callable[[], date]) -> None:
         super().__init__()
-        self._data, self._today = data, today
+        self._data = data
+        self._today = today
         self._blocks: Sequence[BlockProgress] = ()
         self._actions: list[Callable[[], object]] = []
         """What each line of the list does."""
@@ -186,7 +187,8 @@ class StartScreen(FullScreen):
 
     @work(exclusive=True, group="open")
     async def _open(self, sheet: Spreadsheet | None) -> None:
-        app, today = self.app, self._today()
+        app = self.app
+        today = self._today()
         self.show_notice(Notice(""))
         try:
             known = load_spreadsheets(self._data)

@@ -102,7 +102,9 @@ class WalkScreen(RoutePage):
     def __init__(self, walk: Walk, play: Callable[[Tune, str], None], ask: Listener) -> None:
         """Create the screen, which calls `play` whenever the band asks for something new."""
         super().__init__(walk)
-        self._play, self._ask, self._unsaved = play, ask, ""
+        self._play = play
+        self._ask = ask
+        self._unsaved = ""
         self._frame: Previewed | None = None
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
@@ -178,19 +180,22 @@ class WalkScreen(RoutePage):
     @property
     def last(self) -> DisplayedCapture | None:
         """The current cluster's photo of its last visit, or None if it has none or is loading."""
-        last, state = self._last, self.state
+        last = self._last
+        state = self.state
         if last is None or state is None or last.capture.tag_id != state.tag_id:
             return None
         return last.with_list(state.fruitlets)
 
     def _set_last(self, state: WalkState, last: DisplayedCapture | None) -> None:
-        self._loaded_for, self._last = state, last
+        self._loaded_for = state
+        self._last = last
         self._redraw()
 
     @property
     def comparison(self) -> Comparison | None:
         """The best views of the current scan, or None if they are not loaded or were put away."""
-        found, state = self._comparison, self.state
+        found = self._comparison
+        state = self.state
         if found is None or state is None or not found.pairs or self._wants_live:
             return None
         is_current = found.tag_id == state.tag_id and found.listed.used == state.fruitlets.used
@@ -216,7 +221,8 @@ class WalkScreen(RoutePage):
         self._redraw()
 
     def _show_scan(self, state: WalkState, band: Band) -> None:
-        panel, comparison = self.query_one(ScanPanel), None
+        panel = self.query_one(ScanPanel)
+        comparison = None
         if band.is_result and panel.can_show_strip:
             self._request_comparison(state)
             comparison = self.comparison
@@ -238,7 +244,8 @@ class WalkScreen(RoutePage):
             self.refresh_bindings()
         heard = band.tune, band.speech, state.tag_id, state.shown and state.shown.id
         if band.tune is not None and heard != self._heard and self.is_active:
-            self._heard, self._heard_s = heard, monotonic()
+            self._heard = heard
+            self._heard_s = monotonic()
             self._play(band.tune, band.speech)
 
     def _show_answers(self, is_asking: bool, labels: tuple[str, str]) -> None:
@@ -320,7 +327,8 @@ class WalkScreen(RoutePage):
         """Answer about the cluster, a selected fruitlet without a size, or the first such."""
         if (state := self.state) is None or self._is_repeat(answer):
             return
-        picked, first = self.query_one(ScanPanel).table.picked, state.fruitlets.unsettled[:1]
+        picked = self.query_one(ScanPanel).table.picked
+        first = state.fruitlets.unsettled[:1]
         row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
         if has_question(state) and state.fruitlets.ambiguity and answer is Answer.FALLEN:
             self.walk.do(captures.switch_target)
@@ -341,7 +349,8 @@ class WalkScreen(RoutePage):
         return Pick.of(self.state.tag_id, self.state.day, row)
 
     def _is_repeat(self, action: str) -> bool:
-        (last, at_s), self._last_press = self._last_press, (action, monotonic())
+        (last, at_s) = self._last_press
+        self._last_press = (action, monotonic())
         return last == action and monotonic() - at_s < REPEAT_S
 
     def action_other_target(self) -> None:

@@ -19,7 +19,8 @@ ABSENCES = {Presence.FALLEN: "fallen", Presence.NOT_SEEN: "not found"}
 def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool) -> Band:
     """Return the band that names the tag and says what to enter next."""
     if state.tag_id is None and not state.learning:
-        done, rest = build_end_band(state), format_unfinished(state.route)
+        done = build_end_band(state)
+        rest = format_unfinished(state.route)
         return (
             done if has_camera else replace(done, sentence=f"{rest} {KEYS_WITHOUT_CAMERA}".strip())
         )
@@ -37,7 +38,10 @@ def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool)
 
 def format_sheet_row(row: SheetRow) -> list[Cell]:
     """Return a fruitlet's cells under `HEADINGS`."""
-    before, when, today, change = "", "" if row.is_known else "new", "", ""
+    before = ""
+    when = "" if row.is_known else "new"
+    today = ""
+    change = ""
     if row.has_fallen:
         when = "fell earlier"
     elif row.last is not None:

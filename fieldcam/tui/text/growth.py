@@ -51,7 +51,8 @@ def build_advice_band(summary: ForecastSummary) -> Band:
 
 def list_figures(summary: ForecastSummary) -> Iterator[tuple[str, str]]:
     """Yield the figure of each of the `TILES` with its unit, and its caption."""
-    prediction, plan = summary.prediction, summary.plan
+    prediction = summary.prediction
+    plan = summary.plan
 
     def likely(interval: Interval | None) -> str:
         if summary.is_provisional:

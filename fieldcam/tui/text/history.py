@@ -28,10 +28,12 @@ def format_caption(capture: Capture, number: int, count: int) -> str:
 
 def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
     """Return a scan's cells under `DAY_HEADINGS`. It has a list once it is finished."""
-    when, photos = format_day(scan.day), str(len(scan.captures))
+    when = format_day(scan.day)
+    photos = str(len(scan.captures))
     if listed is None:
         return when, photos, "", "", "not finished"
-    rows, present = [e for e in listed.fruitlets if e.is_listed], (Presence.SIZED, Presence.SEEN)
+    rows = [e for e in listed.fruitlets if e.is_listed]
+    present = (Presence.SIZED, Presence.SEEN)
     absent = Counter(each.presence for each in rows if each.presence not in present)
     sizes_mm = sorted(each.diameter_mm for each in rows if each.diameter_mm)
     sizes = [f"{size_mm:.1f}" for size_mm in sizes_mm]
@@ -46,7 +48,8 @@ def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
 
 def format_correction(correction: Correction, numbers: Mapping[EntryId, int]) -> str:
     """Format a correction. `numbers` holds each capture's number, counted from 1."""
-    event, entry = correction.statement.event, correction.statement.entry
+    event = correction.statement.event
+    entry = correction.statement.entry
     who = f" {entry.operator}" if entry.operator else ""
     number = numbers.get(correction.capture or "")
     capture = "" if number is None else f", photo {number}"

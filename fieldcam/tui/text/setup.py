@@ -76,7 +76,8 @@ def format_visit(visit: Visit) -> str:
     if visit.started_on == visit.day:
         return line
     entry = visit.facts.select(VisitRedated)[-1].entry
-    who, reason = entry.operator and f" ({entry.operator})", entry.reason and f": {entry.reason}"
+    who = entry.operator and f" ({entry.operator})"
+    reason = entry.reason and f": {entry.reason}"
     return f"{line}   was {visit.started_on}{who}{reason}"
 
 

@@ -13,7 +13,8 @@ _NEEDS_ANSWER = (WarningCode.NO_BLOOM_COUNT, WarningCode.NO_TARGET, WarningCode.
 
 def format_due(season: BlockProgress, today: date) -> str:
     """Return the one thing that is due next in a block."""
-    advice, last = season.advice, season.last_visit
+    advice = season.advice
+    last = season.last_visit
     if season.problem:
         return "It can't be read. Open it to see why."
     if last is None:

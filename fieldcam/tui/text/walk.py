@@ -54,7 +54,8 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
     band = _find_trouble(state, unsaved) or _guide_aim(state, cue) or _find_activity(state)
     if band is not None:
         return band
-    listed, shown = state.fruitlets, state.shown
+    listed = state.fruitlets
+    shown = state.shown
     if state.tag_id is None and shown is None:
         return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
     if has_question(state):
@@ -149,19 +150,21 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
     restart = f"{format_menu_hint('Device')}, then R to restart it."
     if unsaved:
-        headline, sentence = "NOT SAVED", unsaved
+        headline = "NOT SAVED"
+        sentence = unsaved
     elif state.camera is CameraState.LOST:
         cause = state.camera_error or "The camera is not responding. Check its cable."
-        headline, sentence = (
-            "NO CAMERA",
-            f"{cause} Press {get_key_label('M')} to use calipers.",
-        )
+        headline = "NO CAMERA"
+        sentence = f"{cause} Press {get_key_label('M')} to use calipers."
     elif state.analysis.state is AnalysisState.STOPPED:
-        headline, sentence = "NO ANALYSIS", f"The analysis stopped. {restart} Space saves photos."
+        headline = "NO ANALYSIS"
+        sentence = f"The analysis stopped. {restart} Space saves photos."
     elif state.uncalibrated and state.camera is CameraState.READY:
-        headline, sentence = "NO CALIBRATION", f"{state.uncalibrated} Space saves photos."
+        headline = "NO CALIBRATION"
+        sentence = f"{state.uncalibrated} Space saves photos."
     elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.capture.action:
-        headline, sentence = "NO SIZES", f"{state.shown.failure} Press Space to try again."
+        headline = "NO SIZES"
+        sentence = f"{state.shown.failure} Press Space to try again."
     else:
         return None
     return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
@@ -211,14 +214,17 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
 
 def _announce_done(state: WalkState) -> Band:
     """Return the band for a scan that needs no more views."""
-    listed, result = state.fruitlets, state.shown.result if state.shown else None
-    sized, tally = listed.count(Presence.SIZED), format_tally(listed)
+    listed = state.fruitlets
+    result = state.shown.result if state.shown else None
+    sized = listed.count(Presence.SIZED)
+    tally = format_tally(listed)
     parts = [_format_next(state)]
     if listed.unsettled and listed.used:
         parts.insert(0, f"{_name_unsettled(listed)} no size.")
     if result is not None and result.verdict.status is Status.CONFIRM:
         parts += [reason.text for reason in result.verdict.reasons]
-    tone, badge = Tone.GOOD if len(parts) == 1 else Tone.ASK, tally and f"✓ {tally}"
+    tone = Tone.GOOD if len(parts) == 1 else Tone.ASK
+    badge = tally and f"✓ {tally}"
     headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
     if not listed.used:
         return Band(tone, headline, " ".join(parts))
@@ -227,7 +233,8 @@ def _announce_done(state: WalkState) -> Band:
 
 def _format_next(state: WalkState) -> str:
     """Say where to go from the current cluster."""
-    route, here = state.route, state.route.find_stop(-1 if state.tag_id is None else state.tag_id)
+    route = state.route
+    here = state.route.find_stop(-1 if state.tag_id is None else state.tag_id)
     if state.next_tag not in (None, state.tag_id) and (
         stop := route.find_stop(state.next_tag or 0)
     ):
@@ -249,10 +256,12 @@ def _ask_for_new_tag(state: WalkState, cue: Cue | None) -> Band:
 
 def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
     """Return the band that asks for a scan's first view, a retake or another angle."""
-    listed, shown = state.fruitlets, state.shown
+    listed = state.fruitlets
+    shown = state.shown
     press = " Then press Space." if cue is None else ""
     if listed.next_step.is_move:
-        step, arrow = listed.next_step, ARROWS[listed.next_step]
+        step = listed.next_step
+        arrow = ARROWS[listed.next_step]
         circle = f"Circle the cluster by {listed.turn_deg}°"
         reason = f"{circle} to check for hidden fruit."
         if listed.unsettled:
@@ -261,7 +270,8 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
             reason = f"{circle} to confirm number {uncertain[0]}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
             reason = f"Keep tag {state.tag_id} in view."
-        headline, badge = f"{arrow} MOVE {step.upper()}", f"{arrow} {step.upper()}"
+        headline = f"{arrow} MOVE {step.upper()}"
+        badge = f"{arrow} {step.upper()}"
         return Band(Tone.ASK, headline, reason + press, badge, Tune(step), step)
     if shown is None or shown.result is None or shown.capture.action is Action.RETAKE:
         count = listed.count_before

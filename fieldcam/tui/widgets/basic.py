@@ -35,7 +35,8 @@ def titled(widget: Widget, title: str) -> Widget:
 def set_titles(panel: Widget, title: str, subtitle: str = "") -> None:
     """Set a panel's titles unless they are unchanged, because that would repaint its picture."""
     if (panel.border_title or "", panel.border_subtitle or "") != (title, subtitle):
-        panel.border_title, panel.border_subtitle = title, subtitle
+        panel.border_title = title
+        panel.border_subtitle = subtitle
 
 
 class PlainText(Static):
@@ -122,7 +123,8 @@ class Table(DataTable[Text], can_focus=False):
             self.post_message(self.Clicked(row))
 
     def _refill(self) -> None:
-        (headings, rows), cursor = self._content, self.cursor_coordinate
+        (headings, rows) = self._content
+        cursor = self.cursor_coordinate
         self.clear(columns=True)
         for index, heading in enumerate(headings):
             cells = [heading.removeprefix("<"), *(row[index] for row in rows)]
@@ -188,7 +190,8 @@ class TopBar(Horizontal):
 
     def show_progress(self, state: WalkState) -> None:
         """Display how many clusters are finished, and whether photos are waiting."""
-        route, bar = state.route, self.query_one(ProgressBar)
+        route = state.route
+        bar = self.query_one(ProgressBar)
         done = sum(stop.state.is_settled for stop in route.stops)
         bar.display = bool(route.stops)
         if (bar.progress, bar.total) != (done, len(route.stops)) and route.stops:

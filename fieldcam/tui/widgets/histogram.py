@@ -35,7 +35,8 @@ class RateHistogram(Widget):
             bins, counts = rates.count_bins(step)
             if len(bins) * (MIN_BAR_CELLS + 1) <= room:
                 break
-        width, most = max(room // len(bins), 1), max(counts.values())
+        width = max(room // len(bins), 1)
+        most = max(counts.values())
         lines = [_draw_row(counts, bins, width, most, row, rows - 3) for row in range(rows - 3)]
         left, right = -bins.start * width, bins.stop * width + 1
         axis = f"{'0 └':>{AXIS_CELLS}}{'─' * left}┴{'─' * right}"

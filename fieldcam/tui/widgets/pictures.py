@@ -98,7 +98,8 @@ class Picture(Widget):
     def __init__(self, id: str) -> None:
         super().__init__(id=id)
         self.sketch: Sketch | StripSketch | None = None
-        self._drawn, self._placeholder = Drawn(), ""
+        self._drawn = Drawn()
+        self._placeholder = ""
         self._is_drawing = self._is_outdated = False
         self._cells: Cells = (0, 0)
 
@@ -110,7 +111,8 @@ class Picture(Widget):
     def draw(self, sketch: Sketch | StripSketch | None, placeholder: str = "") -> None:
         """Display a sketch, or for None the placeholder, redrawing only on a change."""
         before = self.sketch and self.sketch.key, self._placeholder
-        self.sketch, self._placeholder = sketch, placeholder
+        self.sketch = sketch
+        self._placeholder = placeholder
         if (sketch and sketch.key, placeholder) != before:
             self._redraw()
 
@@ -160,7 +162,8 @@ class Picture(Widget):
 
     def render_line(self, y: int) -> Strip:
         """Return one line of the drawing, or of the text that replaces it."""
-        (width, height), style = self.size, self.rich_style
+        (width, height) = self.size
+        style = self.rich_style
         if y < len(self._drawn.strips):
             return self._drawn.strips[y].apply_style(style).adjust_cell_length(width, style)
         lines = wrap(self._drawn.text, max(1, width - 2))
@@ -201,7 +204,8 @@ class Picture(Widget):
             self._redraw()
 
     def _show(self, drawn: Drawn) -> None:
-        before, self._drawn = self._drawn, drawn
+        before = self._drawn
+        self._drawn = drawn
         self.present(before)
 
 
@@ -210,13 +214,15 @@ class DiagramPicture(Picture):
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Put each fruitlet's number where it is, and a box where the tag is."""
-        marks, (columns, rows) = sketch.marks, cells
+        marks = sketch.marks
+        (columns, rows) = cells
         points = [*list_extremes(marks.rings), *(marks.tag.corners_px if marks.tag else ())]
         if not points:
             is_live = isinstance(sketch, LiveSketch)
             return Drawn(text="No tag is in view." if is_live else "No fruitlets to show.")
         crop = Crop.around(points, (columns, 2 * rows), 1.3 if marks.rings else 4.0)
-        grid, placed = [[Segment(" ")] * columns for _ in range(rows)], list[Placed]()
+        grid = [[Segment(" ")] * columns for _ in range(rows)]
+        placed = list[Placed]()
         if marks.tag is not None:
             x, y = crop.to_picture(np.mean(marks.tag.corners_px, axis=0))
             inside = f" {marks.tag.id} ".center(5)
@@ -305,7 +311,8 @@ class PixelPicture(DiagramPicture):
     def __init__(self, id: str, appearance: Appearance, needs_photo: bool = False) -> None:
         super().__init__(id)
         self._needs_photo = needs_photo
-        self._appearance, self._image_id = appearance, next(_image_ids)
+        self._appearance = appearance
+        self._image_id = next(_image_ids)
         self._is_kitty = appearance.image_style is ImageStyle.KITTY
         self._true_cell_px = KITTY_CELL_PX if self._is_kitty else appearance.cell_px
         self._is_due = False
@@ -315,7 +322,8 @@ class PixelPicture(DiagramPicture):
         self.app.theme_changed_signal.subscribe(self, lambda _: self._redraw())
         self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
         if (screen := self._appearance.framebuffer) is not None:
-            (width, height), (columns, rows) = screen.size_px, self.app.size
+            (width, height) = screen.size_px
+            (columns, rows) = self.app.size
             self._true_cell_px = max(width // columns, 1), max(height // rows, 1)
 
     @property
@@ -386,7 +394,9 @@ class PixelPicture(DiagramPicture):
         return super().render_lines(crop)
 
     def _send(self, may_drop: bool = False) -> None:
-        self._is_due, pixels, (x, y, width, _) = False, self._drawn.pixels, self.region
+        self._is_due = False
+        pixels = self._drawn.pixels
+        (x, y, width, _) = self.region
         if pixels is None or not width or not self.screen.is_active:
             return
         if self._is_too_slow:

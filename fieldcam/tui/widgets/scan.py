@@ -55,7 +55,8 @@ class FruitletTable(Table):
 
     def show(self, listed: FruitletList, notes: Mapping[int, str] | None = None) -> None:
         """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
-        added, picked = listed.numbers.keys() - self._listed.numbers.keys(), self.picked
+        added = listed.numbers.keys() - self._listed.numbers.keys()
+        picked = self.picked
         if listed.used != self._listed.used:
             self._picked = None
         elif len(added) == 1:  # It was just pointed at, so its outline should be checked.
@@ -87,7 +88,8 @@ class FruitletTable(Table):
 
 def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     """Return a fruitlet's number, size, uncertainty, growth, bar or remark, and symbol."""
-    number, rate = str(row.number), row.rate_mm_per_day
+    number = str(row.number)
+    rate = row.rate_mm_per_day
     remark = format_remark(row, listed)
     if row.diameter_mm is not None:
         sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
@@ -104,11 +106,13 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
         if row.is_uncertain:
             return [*size, "", (remark, "$warning"), ("?", "$warning")]
         return [*size, "", (remark, "$secondary"), ("✓", "$success")]
-    symbol, style = "·", "$secondary"
+    symbol = "·"
+    style = "$secondary"
     if not listed.used and row.presence is Presence.NOT_SEEN and row.answer is None:
         remark = "" if row.last_mm is None else f"was {row.last_mm:.1f}"
     elif not row.is_settled:
-        symbol, style = "?", "$warning"
+        symbol = "?"
+        style = "$warning"
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
@@ -161,7 +165,8 @@ class ScanPanel(Horizontal):
         super().__init__()
         self._main = create_picture(appearance, "main")
         self._side = create_picture(appearance, "side")
-        self._main_panel, self._side_panel = Container(id="main-panel"), Container(id="side-panel")
+        self._main_panel = Container(id="main-panel")
+        self._side_panel = Container(id="side-panel")
         self._map = PlainText(id="map")
         self.table = FruitletTable("fruitlets")
 
@@ -199,7 +204,8 @@ class ScanPanel(Horizontal):
             comparison: The best views of a scan that needs no more. Their strip is shown until the
                 operator selects a fruitlet or aims again.
         """
-        listed, cue = state.fruitlets, frame.cue if frame else None
+        listed = state.fruitlets
+        cue = frame.cue if frame else None
         self.table.show(listed)
         chosen = self.table.picked_number
         shown = self.choose_photo(state, comparison)
@@ -226,7 +232,8 @@ class ScanPanel(Horizontal):
         main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)
         title = "Photo"
         if frame is not None and not is_checking:
-            main, title = _add_badge(LiveSketch(frame, mark_live(frame, state)), band), "Live"
+            main = _add_badge(LiveSketch(frame, mark_live(frame, state)), band)
+            title = "Live"
         self._main.draw(main, "Waiting for the camera.")
         set_titles(self._main_panel, title, later)
         self.query_one("#range", PlainText).update(format_range(cue))

@@ -115,7 +115,8 @@ class PhotoSketch:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
         whole = load_raw_image(self.shown.files)
         if self.window is not None:
-            (x, y), scale = self.window[0], self.window[1] / size[1]
+            (x, y) = self.window[0]
+            scale = self.window[1] / size[1]
             crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
         elif self.marks.rings:
             crop = Crop.around(list_extremes(self.marks.rings), size)
@@ -147,7 +148,8 @@ class LiveSketch:
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the frame's center, which is as wide as a cluster with its tag needs."""
-        image, cue = brighten(as_rgb(self.frame.image)), self.frame.cue
+        image = brighten(as_rgb(self.frame.image))
+        cue = self.frame.cue
         if (camera := cue.seen.calibration) is None:
             return _render_center(image, 1.0, size, np.inf)
         field_px = LIVE_FIELD_MM * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
@@ -191,7 +193,8 @@ def mark_live(frame: Previewed, state: WalkState) -> Marks:
     """Return the marks of a live frame. Its fruitlets are placed by their tag, and not detected."""
     if (camera := frame.cue.seen.calibration) is None or (tag := frame.cue.seen.aimed) is None:
         return Marks()
-    step, rings = camera.width_px / frame.image.shape[1], []
+    step = camera.width_px / frame.image.shape[1]
+    rings = []
     for each in state.fruitlets.fruitlets if tag.id == state.tag_id else ():
         refs = (*each.refs, *each.earlier_refs)
         if each.place_mm is None or each.presence is Presence.FALLEN or not refs:
@@ -199,7 +202,8 @@ def mark_live(frame: Previewed, state: WalkState) -> Marks:
         center_mm = np.array(tag.rotation) @ each.place_mm + np.array(tag.translation_mm)
         x, y = camera.project(center_mm).tolist()
         width_px = (each.diameter_mm or each.last_mm or TYPICAL_MM) * camera.px_per_mm(center_mm[2])
-        outline, is_sized = Ellipse((x, y), width_px, width_px, 0.0), each.diameter_mm is not None
+        outline = Ellipse((x, y), width_px, width_px, 0.0)
+        is_sized = each.diameter_mm is not None
         text, tone = (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
         rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
     corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
@@ -250,7 +254,8 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
     """
     if (result := shown.result) is None:
         return []
-    ids, center = {seen.id for seen in shown.target}, get_cluster_center(shown)
+    ids = {seen.id for seen in shown.target}
+    center = get_cluster_center(shown)
     members_mm = [each.centroid_mm for each in shown.target if each.centroid_mm]
     spots = (
         each.center_px

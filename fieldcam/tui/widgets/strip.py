@@ -75,11 +75,14 @@ class StripSketch:
         sizes = _format_sizes(pair)
         remark = format_remark(row, self.comparison.listed)
         if row.is_uncertain or not row.is_settled:
-            tone, color = Tone.ASK, "warning"
+            tone = Tone.ASK
+            color = "warning"
         elif row.diameter_mm is None:
-            tone, color = Tone.PLAIN, "secondary"
+            tone = Tone.PLAIN
+            color = "secondary"
         else:
-            tone, color = Tone.GOOD, "primary"
+            tone = Tone.GOOD
+            color = "primary"
         if row.rate_mm_per_day is not None:
             remark = f"{row.rate_mm_per_day:+.2f}"
         is_chosen = row.number == self.chosen
@@ -98,7 +101,8 @@ def load_tiles(comparison: Comparison) -> dict[FruitletVisit, Tile]:
 
 
 def _build_tile(visit: FruitletVisit, comparison: Comparison, field_mm: float) -> Tile:
-    row, view = visit.row, visit.view
+    row = visit.row
+    view = visit.view
     is_today = visit.day == comparison.day
     tone = Tone.GOOD if is_today else Tone.BUSY
     notes = []
