@@ -239,7 +239,8 @@ def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool
         camera = found.rectified
         files = format_calibration_files(found, read_serials(path))
     else:
-        camera, files = found, {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
+        camera = found
+        files = {CALIBRATION_NAMES[0]: format_rectified_calibration(found)}
     target = out or _get_default_output(data)
     write_folder_durably(target, files)
     if out is None:
@@ -335,8 +336,10 @@ def _format_views(result: CalibrationResult) -> list[list[str]]:
 
 def _format_summary(result: CalibrationResult) -> Iterator[str]:
     """Yield summary lines with the pairs used, the errors, baseline and focal length."""
-    camera, (left, right) = result.rig.rectified, (result.camera.left, result.camera.right)
-    used, taken = len(result.kept), len(result.views) + len(result.unseen)
+    camera = result.rig.rectified
+    (left, right) = (result.camera.left, result.camera.right)
+    used = len(result.kept)
+    taken = len(result.views) + len(result.unseen)
     yield (
         f"Used {used} of {taken} pairs. Reprojection error: {result.rms_px:.2f} px (median view)."
     )

@@ -131,7 +131,8 @@ def _measure_photos(
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.pipeline import Pipeline
 
-    pipeline, camera = Pipeline.from_models(load_verified_models(data)), None
+    pipeline = Pipeline.from_models(load_verified_models(data))
+    camera = None
     sizes: list[BallSize] = []
     for photo in photos:
         try:

@@ -130,7 +130,8 @@ def open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
     A terminal shows a bar, and any other stream gets a few lines of text. `noun` names one counted
     item.
     """
-    started_s, printed = monotonic(), 0
+    started_s = monotonic()
+    printed = 0
 
     def describe(done: int, total: int) -> str:
         left = format_time_left((monotonic() - started_s) / done * (total - done)) if done else ""

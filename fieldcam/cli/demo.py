@@ -97,7 +97,8 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
         season = store.load_season(block)
     found = forecast_block(season).advice
     samples = count_sample_clusters()
-    advice, code = f"{found.title}: {found.reason}", found.code
+    advice = f"{found.title}: {found.reason}"
+    code = found.code
     document = {"simulated": True, "note": models.notice, "data": str(path), "scans": scans}
     document |= {"sample_clusters": samples, "recommendation": {"code": code, "text": advice}}
     basis = f"With {samples} more clusters, whose sizes are samples from a table:"

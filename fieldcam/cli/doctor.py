@@ -176,7 +176,8 @@ def _run_self_test(models: Models) -> Check:
     from fieldcam.vision.pipeline import Pipeline
     from fieldcam.vision.self_test import CAMERA, TAG_ID, make_synthetic_pair
 
-    pipeline, pair = Pipeline.from_models(models), make_synthetic_pair()
+    pipeline = Pipeline.from_models(models)
+    pair = make_synthetic_pair()
     try:
         pipeline.analyze(pair, CAMERA)
         started = perf_counter()
@@ -296,7 +297,8 @@ def check_gps() -> Iterator[Check]:
 
     if (source := find_receiver(os.environ)) is None:
         return
-    receiver, until_s = Receiver(source), perf_counter() + GPS_TIMEOUT_S
+    receiver = Receiver(source)
+    until_s = perf_counter() + GPS_TIMEOUT_S
     found = receiver.status()
     while found.position is None and not found.error and perf_counter() < until_s:
         sleep(0.1)

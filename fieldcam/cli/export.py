@@ -113,7 +113,8 @@ def export_geojson(out: Path, /, *, block: OneBlock = None, data: DataFolder = N
 
     check_new_target(out, ".geojson", GEOJSON_REASON)
     found = forecast_block(_load_measured_season(block, data))
-    trees, name = found.trees, found.block_name
+    trees = found.trees
+    name = found.block_name
     unplaced = [tree.label for tree in trees if tree.location is None]
     if len(unplaced) == len(trees):
         raise InputError(

@@ -109,7 +109,8 @@ def _print_status(path: Path, *, as_json: bool) -> None:
     from fieldcam.sync.office import list_device_statuses
 
     with open_read_only(path.parent) as store:
-        devices, conflicts = list_device_statuses(store), list(_iter_conflicts(store))
+        devices = list_device_statuses(store)
+        conflicts = list(_iter_conflicts(store))
     own = format_fingerprint(store.own_devices[-1]) if store.own_devices else "not known yet"
     lines = [f"This office's fingerprint is {own}.", *_format_statuses(devices)]
     for conflict in conflicts:
@@ -193,7 +194,8 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
     from fieldcam.store.signing import format_fingerprint
 
-    document, at = asdict(status), status.last_at
+    document = asdict(status)
+    at = status.last_at
     document["fingerprint"] = format_fingerprint(status.device)
     document["last_at"] = None if at is None else at.isoformat()
     return document

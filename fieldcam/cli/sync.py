@@ -203,7 +203,8 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
             f"Use another folder: `fieldcam --data {get_demo_path(data)} sync {target} --pull`.",
         )
     with open_with_tables(data, kind) as store:
-        admits, known = _make_confirmation(store, confirmed), store.journal.list_devices().keys()
+        admits = _make_confirmation(store, confirmed)
+        known = store.journal.list_devices().keys()
         # The receipts say which devices were retired, and after the pull, what is confirmed.
         if read_trusted_offices(data):
             refresh_remote_state(store, transport, target)

@@ -42,7 +42,8 @@ def run_guarded(run_ui: Callable[[], None]) -> None:
     if _launched or not sys.stdin.isatty():
         run_ui()
         return
-    terminal, launcher = sys.stdin.fileno(), os.getpid()
+    terminal = sys.stdin.fileno()
+    launcher = os.getpid()
     before = termios.tcgetattr(terminal)
     for stream in (sys.stdout, sys.stderr):
         stream.flush()

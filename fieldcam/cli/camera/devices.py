@@ -70,7 +70,8 @@ def camera_to_dict(camera: AttachedCamera) -> dict[str, Any]:
     """Describe a camera as a JSON object."""
     from fieldcam.camera.usb3vision.pyusb_transport import find_holder
 
-    names, error = camera.names, camera.error
+    names = camera.names
+    error = camera.error
     return {
         "driver": "usb3vision",
         "vendor": names.vendor,

@@ -132,7 +132,8 @@ def _build_document(
 
 def _pair_to_dict(grabbed: GrabbedPair) -> Entry:
     """Convert a captured pair's paths, timing and brightness to a JSON object."""
-    raw, file = grabbed.raw, grabbed.file
+    raw = grabbed.raw
+    file = grabbed.file
     return {
         "left": str(file.left),
         "right": str(file.right),
