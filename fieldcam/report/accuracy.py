@@ -62,7 +62,8 @@ def format_accuracy(result: AccuracyResult) -> Iterator[str]:
 
 def accuracy_document(result: AccuracyResult) -> Json:
     """Return the document of `fieldcam check-accuracy --json`. Unknown figures are null."""
-    bias, trend = result.bias_pct, result.trend_pct_per_100mm
+    bias = result.bias_pct
+    trend = result.trend_pct_per_100mm
     return {
         "outcome": result.outcome.value,
         "count": len(result.balls),
@@ -80,7 +81,8 @@ def accuracy_document(result: AccuracyResult) -> Json:
 def draw_accuracy(result: AccuracyResult) -> ImageU8:
     """Plot each ball's error against its distance as an (H, W, 3) RGB image. It needs a ball."""
     assert result.bias_pct is not None
-    bias, errors = result.bias_pct, [result.compute_error_pct(each) for each in result.balls]
+    bias = result.bias_pct
+    errors = [result.compute_error_pct(each) for each in result.balls]
     ranges_cm = [each.range_mm / 10 for each in result.balls]
     xs = _choose_ticks(min(ranges_cm) - 1, max(ranges_cm) + 1)
     ys = _choose_ticks(min(*errors, -TOLERANCE_PCT) - 0.5, max(*errors, TOLERANCE_PCT) + 0.5)
@@ -121,7 +123,8 @@ def draw_accuracy(result: AccuracyResult) -> ImageU8:
 
 
 def _explain_outcome(result: AccuracyResult) -> str:
-    bias, limit = result.bias_pct, f"±{TOLERANCE_PCT:g}%"
+    bias = result.bias_pct
+    limit = f"±{TOLERANCE_PCT:g}%"
     if bias is None:
         return "no ball was measured. Check the photos, the calibration and the balls' color."
     if result.outcome is AccuracyOutcome.PASS:

@@ -95,7 +95,9 @@ def _draw_distances(
 ) -> None:
     """Plot the distance of each board view from the camera along a scale in mm."""
     canvas.draw_text((box.x0, box.y0 - 12), "distances, mm", TEXT_PX, INK)
-    y, first_mm, last_mm = box.center[1], working.interpolate_mm(-0.3), working.interpolate_mm(1.6)
+    y = box.center[1]
+    first_mm = working.interpolate_mm(-0.3)
+    last_mm = working.interpolate_mm(1.6)
 
     def at(range_mm: float) -> float:
         fraction = (range_mm - first_mm) / (last_mm - first_mm)

@@ -73,7 +73,8 @@ def _format_subtitle(summary: ForecastSummary) -> str:
         f" {format_count(len(summary.baseline.clusters), 'cluster')},"
         f" {format_count(summary.counts.initial, 'fruitlet')}."
     )
-    spray, since = summary.last_spray, summary.days_since_spray
+    spray = summary.last_spray
+    since = summary.days_since_spray
     if spray is None or since is None:
         return text
     what = f"spray of {spray.product}" if spray.product else "spray"

@@ -75,7 +75,8 @@ def format_condition(recommendation: Recommendation) -> str | None:
 
 def format_reason(report: GrowthReport) -> str:
     """Return what the grower should do, or what would allow a recommendation."""
-    advice, crop = report.recommendation, report.crop
+    advice = report.recommendation
+    crop = report.crop
     if advice.obstacle is not None:
         sentences = [format_warning(advice.obstacle)]
         if advice.question is not None:
@@ -144,7 +145,9 @@ def key_figures(report: GrowthReport) -> dict[str, str]:
 
 
 def _format_completeness(lists: Completeness) -> str:
-    on_tree, missed, strays = round(lists.on_tree), round(lists.missed), round(lists.strays)
+    on_tree = round(lists.on_tree)
+    missed = round(lists.missed)
+    strays = round(lists.strays)
     about = "about " if missed or strays else ""
     rated = f"{lists.rated} of {about}{format_count(on_tree, 'fruitlet')} ({lists.rated_pct:.0f}%)"
     return f"{rated}; {missed} missed, {format_count(strays, 'stray')}" if about else rated
@@ -154,7 +157,8 @@ def _format_crop_load(crop: CropForecast | None) -> str:
     """Return the predicted fruit per tree with its confidence interval and the target."""
     if crop is None:
         return "unknown"
-    interval, target = crop.interval90_fruit, crop.plan.target_fruit
+    interval = crop.interval90_fruit
+    target = crop.plan.target_fruit
     within = "" if interval is None else f" (90% CI {format_interval(interval)})"
     against = "" if target is None else f", target {target:.10g}"
     return f"{crop.fruit:.0f} fruit/tree{within}{against}"
@@ -162,7 +166,8 @@ def _format_crop_load(crop: CropForecast | None) -> str:
 
 def basis_lines(report: GrowthReport) -> Iterator[str]:
     """Yield the counts and rates behind a forecast."""
-    counts, reference = report.forecast.counts, report.forecast.reference
+    counts = report.forecast.counts
+    reference = report.forecast.reference
     fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
     estimated = "unknown" if reference is None else "estimated from their size"
     unknown = f", {counts.not_seen} {estimated}" if counts.not_seen else ""
@@ -232,7 +237,8 @@ def _limit_lines(lines: Sequence[str]) -> Sequence[str]:
 
 
 def _format_outcome(recommendation: Recommendation) -> str:
-    crop, set_pct = recommendation.evidence.crop, recommendation.evidence.set_pct
+    crop = recommendation.evidence.crop
+    set_pct = recommendation.evidence.set_pct
     return f"{crop.fruit:.0f} fruit/tree" if crop else f"fruit set {format_percent(set_pct)}"
 
 
@@ -323,7 +329,8 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
         )
     if forecast.reference is None:
         return
-    measured, used = forecast.reference.measured_mm_per_day, forecast.reference.rate_mm_per_day
+    measured = forecast.reference.measured_mm_per_day
+    used = forecast.reference.rate_mm_per_day
     if measured != used:
         yield (
             f"The fastest fruitlets grew {measured:.2f} mm/day as measured. The reference"

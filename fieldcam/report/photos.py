@@ -275,7 +275,8 @@ def _place_beside(
 def draw_labels(canvas: Canvas, placed: Sequence[Placed]) -> None:
     """Draw the labels, with a leader line to each one that does not lie beside its ring."""
     for each in placed:
-        fruit, label = each.fruit, each.label
+        fruit = each.fruit
+        label = each.label
         if fruit.measure_gap(label) > label.radius / 2:
             nearest_x = np.clip(fruit.x, label.x - label.stretch, label.x + label.stretch)
             end = np.array([nearest_x, label.y])

@@ -47,7 +47,8 @@ def plot_tree_map(trees: Sequence[TreeForecast]) -> Html | None:
         _Spot(tree, north, -east) if rotated else _Spot(tree, east, north)
         for (tree, _), (east, north) in zip(placed, offsets, strict=True)
     ]
-    long_m, short_m = max(east_m, north_m), min(east_m, north_m)
+    long_m = max(east_m, north_m)
+    short_m = min(east_m, north_m)
     height_in = min(max(WIDTH_IN * short_m / long_m + 0.8, HEIGHTS_IN[0]), HEIGHTS_IN[1])
 
     def draw(figure: Figure) -> None:
@@ -116,7 +117,8 @@ def _format_tree_label(tree: TreeForecast) -> str:
 def _draw_scale(axes: Axes, extent_m: float) -> None:
     """Draw a scale bar of a round length, at most a third of the map's extent."""
     length_m = max((each for each in SCALES_M if each <= extent_m / 3), default=SCALES_M[0])
-    (left, _), (bottom, top) = axes.get_xlim(), axes.get_ylim()
+    (left, _) = axes.get_xlim()
+    (bottom, top) = axes.get_ylim()
     at_m = bottom + 0.05 * (top - bottom)
     axes.plot([left, left + length_m], [at_m, at_m], color=INK, linewidth=2)
     axes.annotate(

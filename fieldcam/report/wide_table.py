@@ -79,7 +79,8 @@ def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
 
 def _needs_states(record: BlockRecord) -> bool:
     """Return whether a cluster has no fruitlets, or a size is missing before a fruitlet fell."""
-    visits, tags = group_visits(record), {each.tag_id for each in record.fruitlets}
+    visits = group_visits(record)
+    tags = {each.tag_id for each in record.fruitlets}
     for each in record.fruitlets:
         states = [seen and seen[1].presence for seen in (v.sighting(each) for v in visits)]
         if (

@@ -45,7 +45,9 @@ def task_map(forecast: Forecast, trees: Iterable[TreeForecast], simulated: bool)
 
 def tree_properties(tree: TreeForecast) -> Json:
     """Return a tree's properties as plain values, with None for unknown ones."""
-    sizes, crop, location = tree.sizes_mm, tree.crop, tree.location
+    sizes = tree.sizes_mm
+    crop = tree.crop
+    location = tree.location
     low, high = (None, None) if crop is None else crop.interval90_fruit or (None, None)
     return {
         "tree": tree.label,
