@@ -130,7 +130,8 @@ class SizeResult:
         return draw_overlay(self.image, self.analysis, self.disclaimer)
 
     def __repr__(self) -> str:
-        tag, target = self.analysis.tag, self.analysis.target
+        tag = self.analysis.tag
+        target = self.analysis.target
         sized = sum(each.diameter_mm is not None for each in target)
         where = "no tag" if tag is None else f"tag {tag.id}"
         return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
@@ -260,11 +261,9 @@ def size(
 
 def _compare_count(analysis: AnalysisResult) -> AnalysisResult:
     """Add a reason to the verdict if the photo does not show the expected number of fruitlets."""
-    found, expected, verdict = (
-        len(analysis.target),
-        analysis.expectation.fruitlets,
-        analysis.verdict,
-    )
+    found = len(analysis.target)
+    expected = analysis.expectation.fruitlets
+    verdict = analysis.verdict
     if not found or expected in (None, found):
         return analysis
     counts = f"Found {format_count(found, 'fruitlet')} instead of {expected}."
@@ -497,7 +496,8 @@ class Scan:
         return list_fruitlets(track_fruitlets(self.visits), self.day)
 
     def __repr__(self) -> str:
-        listed, views = self._listed, format_count(len(self._views), "view")
+        listed = self._listed
+        views = format_count(len(self._views), "view")
         sized = f"{listed.count(Presence.SIZED)} of {listed.on_tree} sized"
         return f"<Scan {self.day}, {views}, {sized}, next step {self.next_step}>"
 
@@ -728,7 +728,8 @@ class Calipers:
         from fieldcam.types.trunks import check_load
 
         bloom = _check_optional("bloom_clusters", bloom_clusters)
-        fruit, density = _check_optional("target", target), _check_optional("per_cm2", per_cm2)
+        fruit = _check_optional("target", target)
+        density = _check_optional("per_cm2", per_cm2)
         girth_mm = _check_optional("trunk_girth_mm", trunk_girth_mm)
         area_cm2 = None if girth_mm is None else trunk_cm2(girth_mm)
         if density is not None:

@@ -17,7 +17,8 @@ class ExitCode(IntEnum):
     def __new__(cls, status: int, meaning: str) -> Self:
         """Create a member that is an int, as `sys.exit` requires."""
         code = int.__new__(cls, status)
-        code._value_, code.meaning = status, meaning
+        code._value_ = status
+        code.meaning = meaning
         return code
 
     OK = 0, "The command succeeded, regardless of the verdict."

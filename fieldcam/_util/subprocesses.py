@@ -188,7 +188,8 @@ class Subprocess:
         """
         with self._wakeup.changed:
             self._wakeup.changed.wait_for(lambda: self._output or self._wakeup.is_set, timeout_s)
-            was_woken, self._wakeup.is_set = self._wakeup.is_set, False
+            was_woken = self._wakeup.is_set
+            self._wakeup.is_set = False
         if self._take_reply() is not None:
             raise ProtocolError("The process sent a reply without a request.")
         if self.status is not None:  # The reader may not have noticed yet.
@@ -344,7 +345,8 @@ def serve(answer: Callable[[Any], bytes]) -> None:
 
     The pipes are moved off stdin and stdout, so that what a library prints goes to the log.
     """
-    requests, replies = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    requests = os.fdopen(os.dup(0), "rb")
+    replies = os.fdopen(os.dup(1), "wb")
     with Path(os.devnull).open("rb") as empty:
         os.dup2(empty.fileno(), 0)
     os.dup2(2, 1)

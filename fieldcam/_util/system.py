@@ -135,7 +135,8 @@ def lock_file(descriptor: int, exclusive: bool) -> bool:
     """
     if sys.platform == "win32":
         handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
-        from_start, exclusive_at_once = ctypes.create_string_buffer(32), 3
+        from_start = ctypes.create_string_buffer(32)
+        exclusive_at_once = 3
         # The byte is beyond the end of the empty file, so the lock blocks no reader.
         ctypes.windll.kernel32.UnlockFileEx(handle, 0, 1, 0, from_start)
         flags = exclusive_at_once if exclusive else 0
@@ -200,7 +201,8 @@ def identify_disk(folder: Path) -> str:
     if sys.platform != "linux":
         return f"volume {number}"
     lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
-    mounted, top = {line[1]: (Path(line[0]), line[2]) for line in lines}, folder.resolve()
+    mounted = {line[1]: (Path(line[0]), line[2]) for line in lines}
+    top = folder.resolve()
     candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
     source, kind = next((mounted[each] for each in candidates if each in mounted), (Path(), ""))
     if _VIEW_OR_MEMORY.fullmatch(kind):
@@ -226,7 +228,8 @@ def read_machine_id() -> str:
         with suppress(OSError), winreg.OpenKey(winreg.HKEY_LOCAL_MACHINE, path) as key:
             return str(winreg.QueryValueEx(key, "MachineGuid")[0])
     if sys.platform == "darwin":
-        uuid, timeout = ctypes.create_string_buffer(16), (ctypes.c_long * 2)(5, 0)
+        uuid = ctypes.create_string_buffer(16)
+        timeout = (ctypes.c_long * 2)(5, 0)
         if ctypes.CDLL(None).gethostuuid(uuid, timeout) == 0:
             return uuid.raw.hex()
     for name in ("/etc/machine-id", "/var/lib/dbus/machine-id"):
@@ -274,7 +277,9 @@ def open_in_browser(path: Path) -> None:
 def can_draw_app() -> bool:
     """Return whether the terminal understands escape sequences, enabling them on Windows."""
     if sys.platform == "win32":
-        kernel, mode, escape_sequences = ctypes.windll.kernel32, ctypes.c_ulong(), 4
+        kernel = ctypes.windll.kernel32
+        mode = ctypes.c_ulong()
+        escape_sequences = 4
         console = ctypes.c_void_p(msvcrt.get_osfhandle(1))
         is_console = kernel.GetConsoleMode(console, ctypes.byref(mode))
         return bool(is_console and kernel.SetConsoleMode(console, mode.value | escape_sequences))

@@ -245,7 +245,8 @@ def save_unit_message(unit: str, message: str) -> None:
 
 def pop_unit_messages() -> tuple[str, ...]:
     """Return and delete all saved messages, oldest first."""
-    folder, messages = _get_message_folder(), []
+    folder = _get_message_folder()
+    messages = []
     with suppress(OSError):
         for path in sorted(folder.glob("*.txt") if folder else (), key=lambda p: p.stat().st_mtime):
             messages.append(path.read_text(encoding="utf-8", errors="replace").strip())

@@ -271,7 +271,8 @@ class Guide:
 
     def __init__(self, size_px: tuple[int, int], enough: int = ENOUGH_VIEWS) -> None:
         """Require at least `enough` views, even if fewer give full coverage."""
-        self._size_px, self._enough = size_px, enough
+        self._size_px = size_px
+        self._enough = enough
         self._seen: list[PosedView] = []
 
     @property

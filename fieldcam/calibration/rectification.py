@@ -87,7 +87,8 @@ class Rectifier:
             for points, lens in ((left_px, self.rig.left), (right_px, self.rig.right))
         )
         before, after = np.abs([(left_px - right_px)[:, 1], (left - right)[:, 0, 1]]) / SAME_ROW_PX
-        harmed, helped = np.sum((before < 1) & (after > 2)), np.sum((after < 1) & (before > 2))
+        harmed = np.sum((before < 1) & (after > 2))
+        helped = np.sum((after < 1) & (before > 2))
         return bool(harmed >= max(MIN_VOTES, 4 * helped))
 
 
@@ -211,7 +212,8 @@ def load_calibrated_camera(
     if isinstance(source, Calibration):
         return CalibratedCamera(source)
     load = load_camera if is_raw is None else load_stereo_rig if is_raw else load_rectified
-    found, serials = load(source, size_px), read_serials(source)
+    found = load(source, size_px)
+    serials = read_serials(source)
     if isinstance(found, Calibration):
         return CalibratedCamera(found, serials=serials)
     return CalibratedCamera(found.rectified, Rectifier(found), serials)

@@ -67,7 +67,8 @@ def make_camera_matrix(focal_px: float, cx_px: float, cy_px: float) -> Array:
 
 def projection_focal_px(document: CalibrationDocument, projection: Array, name: str) -> float:
     """Return the focal length of a rectified (3, 4) projection matrix."""
-    focal, focal_y = float(projection[0, 0]), float(projection[1, 1])
+    focal = float(projection[0, 0])
+    focal_y = float(projection[1, 1])
     if focal <= 0 or focal_y <= 0:
         raise document.make_error(f"has a focal length of {min(focal, focal_y):g} px in {name}.")
     if abs(focal - focal_y) > FOCAL_TOLERANCE * focal:
@@ -114,7 +115,8 @@ def check_baseline(
             f"puts the right camera {-baseline_mm:g} mm to the left of the left camera.",
             "Are the two cameras swapped?",
         )
-    shortest, longest = BASELINE_RANGE_MM[0], longest_mm or BASELINE_RANGE_MM[1]
+    shortest = BASELINE_RANGE_MM[0]
+    longest = longest_mm or BASELINE_RANGE_MM[1]
     if shortest <= baseline_mm <= longest:
         return baseline_mm
     raise document.make_error(

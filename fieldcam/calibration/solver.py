@@ -181,7 +181,8 @@ def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
 
 def _is_fisheye(views: Sequence[BoardView], size_px: tuple[int, int]) -> bool:
     """Return whether the left lens fits a fisheye model but not the standard model."""
-    boards, left = [view.board_mm for view in views], [view.left_px for view in views]
+    boards = [view.board_mm for view in views]
+    left = [view.left_px for view in views]
     try:
         rms_px, *_ = cv2.calibrateCamera(
             boards,

@@ -73,13 +73,15 @@ class DemoRun:
     def begin(self, visit_index: int) -> None:
         """Prepare a visit. The first starts a new block."""
         block = (self.setup.block if visit_index else None) or create_block(self.store)
-        self.visit_index, self.setup.block = visit_index, block
+        self.visit_index = visit_index
+        self.setup.block = block
         self.setup.visit = open_visit(self.store, block, self.today)
 
     def resume_season(self) -> None:
         """Go to the last visit of the newest block that was walked twice."""
         block = self.store.choose_season(None, len(VISITS)).block.id
-        self.visit_index, self.setup.block = len(VISITS) - 1, block
+        self.visit_index = len(VISITS) - 1
+        self.setup.block = block
         self.setup.visit = self.store.ensure_visit(block, self.today)
 
     def start_walk(self, listener: Listener) -> LiveWalk:
@@ -101,7 +103,9 @@ class DemoApp(FieldcamApp):
     def __init__(self, run: DemoRun, is_over: bool, *arguments: Any, **options: Any) -> None:  # noqa: ANN401
         """Create the app. If the demo `is_over`, it opens on the recommendation."""
         super().__init__(*arguments, **options)
-        self._run, self._is_over, self._is_changing = run, is_over, False
+        self._run = run
+        self._is_over = is_over
+        self._is_changing = False
         self._captioned: FullScreen | None = None
         self.switches -= {Switch.MANUAL_SHUTTER}  # Nobody is there to press the shutter.
         run.playback.on_end = partial(self.call_later, self._go_on)
@@ -150,7 +154,8 @@ class DemoApp(FieldcamApp):
 
     def _caption(self) -> None:
         """Say on the current screen what is recorded, and what is only a sample."""
-        screen, count = self.screen, count_sample_clusters()
+        screen = self.screen
+        count = count_sample_clusters()
         if screen not in self.mounted_screens or not isinstance(screen, FullScreen):
             return
         text = BASIS.format(count=count)

@@ -100,7 +100,9 @@ def count_sample_clusters() -> int:
 def _iter_sample_events(visit: EntryId, day: date) -> Iterator[events.Event]:
     samples = _read_samples()
     for row in samples:
-        tag_id, number, cell = int(row["tag"]), int(row["fruit"]), row[str(day)]
+        tag_id = int(row["tag"])
+        number = int(row["fruit"])
+        cell = row[str(day)]
         if cell == Answer.FALLEN:
             yield events.Missing(visit, tag_id, number=number, answer=Answer.FALLEN)
         else:

@@ -118,7 +118,8 @@ def _compare_scan(now: Standpoint, recorded: RecordedVisit, tag_id: int) -> Comp
     listed = now.load_list(tag_id)
     at = identify_detections(now, recorded.video, recorded.started_at, tag_id)
     first = next(each for each in load_truth(VISITS[0].video).passes if each.tag_id == tag_id)
-    first_mm, days = {e.id: e.diameter_mm for e in first.fruitlets}, (recorded.day - DAYS[0]).days
+    first_mm = {e.id: e.diameter_mm for e in first.fruitlets}
+    days = (recorded.day - DAYS[0]).days
     rows = []
     for row in listed.fruitlets:
         votes = Counter(at[ref] for ref in row.refs)
@@ -142,7 +143,8 @@ def identify_detections(
     now: Standpoint, video: Path, started_at: datetime, tag_id: int
 ) -> dict[DetectionRef, TrueFruitlet | None]:
     """Return the true fruitlet at the position of each detection of a rendered scan."""
-    truth, found = load_truth(video), {}
+    truth = load_truth(video)
+    found = {}
     for capture in now.season.get_scan(tag_id, now.day).captures:
         time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
         for each in now.season.load_view(capture).fruitlets if capture.result else ():

@@ -195,5 +195,6 @@ def _find_outliers(sizes_mm: Mapping[Key, float]) -> frozenset[Key]:
     if not sizes_mm:
         return frozenset()
     values = np.array(list(sizes_mm.values()))
-    mean, limit = values.mean(), OUTLIER_Z * values.std()
+    mean = values.mean()
+    limit = OUTLIER_Z * values.std()
     return frozenset(key for key, mm in sizes_mm.items() if limit > 0.0 and abs(mm - mean) >= limit)

@@ -140,7 +140,8 @@ def _number_named_fruitlets(calipers: BlockRecord) -> BlockRecord:
     named = {
         each.tag_id for each in calipers.fruitlets if parse_fruit_number(each.fruitlet) is None
     }
-    counts, fruitlets = Counter[int](), []
+    counts = Counter[int]()
+    fruitlets = []
     for each in calipers.fruitlets:
         counts[each.tag_id] += 1
         number = str(counts[each.tag_id]) if each.tag_id in named else each.fruitlet

@@ -52,7 +52,8 @@ def plot_bland_altman(pairs: Sequence[SizePair]) -> Html:
             title += f", 95% limits {format_signed(low)} to {format_signed(high)} mm"
             for at in found.limits_mm:
                 axes.axhline(at, color=QUIET, linestyle="--", linewidth=1.2)
-        center, reach = np.mean(axes.get_ylim()), np.ptp(axes.get_ylim()) / 2
+        center = np.mean(axes.get_ylim())
+        reach = np.ptp(axes.get_ylim()) / 2
         axes.set_ylim(*(center + max(float(reach), MIN_REACH_MM) * np.array([-1, 1])))
         axes.set_title(title, loc="right")
         axes.set_xlabel("mean of camera and calipers (mm)")

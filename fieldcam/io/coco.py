@@ -54,7 +54,8 @@ def coco_files(captures: Iterable[tuple[ReviewedCapture, ImageU8]]) -> Iterator[
 
 def _image_entry(capture: ReviewedCapture) -> Json:
     """Return the COCO image fields for a capture: size, date and identifying attributes."""
-    record, region = capture.capture, capture.region
+    record = capture.capture
+    region = capture.region
     attributes = {
         "cluster": record.tag_id,
         "date": str(record.day),

@@ -287,7 +287,8 @@ def _has_repeats(rows: Values, apart: int) -> bool:
     changed = rows[apart:] != rows[:-apart]
     # Clipped black and white values repeat despite noise.
     informative = (rows > 0) & (rows < 255)
-    varying, counts = (rows[:, 1:] != rows[:, :-1]).sum(axis=1), informative.sum(axis=1)
+    varying = (rows[:, 1:] != rows[:, :-1]).sum(axis=1)
+    counts = informative.sum(axis=1)
     noisy = np.where(counts >= MIN_INFORMATIVE, varying / np.maximum(counts, 1), 0.0)
     again = ~changed.any(axis=1) & (noisy[apart:] >= MIN_NOISY_FRACTION)
     return (

@@ -106,12 +106,14 @@ def _parse_jpeg_header(data: bytes) -> ImageHeader:
     Searching only for the end marker could find that of an embedded thumbnail.
     """
     header = None
-    position, scans = 2, 0
+    position = 2
+    scans = 0
     for _ in range(MAX_IMAGE_PARTS):
         found = JPEG_MARKER.search(data, position)  # Skips compressed data.
         if found is None:
             raise MalformedImageError(TRUNCATED)
-        position, marker = found.end(), found[0][-1]
+        position = found.end()
+        marker = found[0][-1]
         if marker == END_OF_IMAGE:
             if header is None:
                 raise MalformedImageError(CORRUPTED)
@@ -135,7 +137,8 @@ def _parse_tiff_header(data: bytes) -> ImageHeader:
     """Read the first image's tags with Pillow, and verify that all its strips or tiles exist."""
     from PIL import TiffImagePlugin as Tiff
 
-    tags, stream = Tiff.ImageFileDirectory_v2(data[:8].ljust(8, b"\0")), BytesIO(data)
+    tags = Tiff.ImageFileDirectory_v2(data[:8].ljust(8, b"\0"))
+    stream = BytesIO(data)
     try:
         with warnings.catch_warnings(action="error"):  # Pillow only warns about a cut-off file.
             stream.seek(tags.next)

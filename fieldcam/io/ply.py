@@ -38,7 +38,9 @@ def encode_capture_ply(capture: ReviewedCapture, window: DisparityWindow, left: 
 
     Points are in the camera frame, in mm.
     """
-    result, region, disparity_px = capture.result, window.region, window.disparity_px.copy()
+    result = capture.result
+    region = window.region
+    disparity_px = window.disparity_px.copy()
     disparity_px[find_depth_edges(disparity_px, CloudParameters().jump_ratio)] = np.nan
     points_mm, pixels = back_project(disparity_px, region, result.calibration)
     vertices = np.zeros(len(points_mm), VERTEX)

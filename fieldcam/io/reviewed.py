@@ -28,5 +28,6 @@ class ReviewedCapture:
     @property
     def region(self) -> Region:
         """The part of the left image that was searched for fruitlets."""
-        window, camera = self.result.window, self.result.calibration
+        window = self.result.window
+        camera = self.result.calibration
         return Region.whole(*camera.size_px) if window is None else window.region

@@ -233,7 +233,8 @@ class _Problem:
 
         A residual depends on only one view and one fruit, so all of them are varied at once.
         """
-        views, fruit = self.view_count, self.fruit_of[-1] + 1
+        views = self.view_count
+        fruit = self.fruit_of[-1] + 1
         groups = np.r_[
             0:4,
             np.tile(np.r_[4:10], views),

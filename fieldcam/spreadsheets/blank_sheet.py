@@ -23,9 +23,12 @@ def build_blank_workbook(clusters: Iterable[tuple[str, int]]) -> bytes:
     from openpyxl.worksheet.pagebreak import Break
     from openpyxl.worksheet.properties import PageSetupProperties
 
-    book, file = Workbook(), BytesIO()
+    book = Workbook()
+    file = BytesIO()
     sheet = book.worksheets[0]
-    sheet.title, sheet.freeze_panes, sheet.print_title_rows = "Sizes", "D4", "1:3"
+    sheet.title = "Sizes"
+    sheet.freeze_panes = "D4"
+    sheet.print_title_rows = "1:3"
     visits = (f"visit {n + 1}" for n in range(VISITS))
     sheet.append([f"Title {NOT_READ}"])
     sheet.append([LEGEND])
@@ -34,12 +37,14 @@ def build_blank_workbook(clusters: Iterable[tuple[str, int]]) -> bytes:
     for number, row in enumerate(rows, start=HEADER_ROW + 1):
         sheet.append(row)
         sheet.cell(number, 1).data_type = "s"  # A label that starts with "=" is not a formula.
-    thin, centered = Side("thin"), Alignment(horizontal="center", vertical="center")
+    thin = Side("thin")
+    centered = Alignment(horizontal="center", vertical="center")
     for index, cells in enumerate(sheet.iter_rows(HEADER_ROW)):
         sheet.row_dimensions[index + HEADER_ROW].height = ROW_HEIGHT_PT
         border = Border(thin, thin, bottom=thin if index % FRUITLETS else Side("medium"))
         for cell in cells:
-            cell.border, cell.alignment = border, centered
+            cell.border = border
+            cell.alignment = centered
         if index and not index % (FRUITLETS * CLUSTERS_PER_PAGE):
             sheet.row_breaks.append(Break(index + HEADER_ROW))
     for index, heading in enumerate(sheet[HEADER_ROW]):
@@ -51,6 +56,7 @@ def build_blank_workbook(clusters: Iterable[tuple[str, int]]) -> bytes:
     if sheet.oddFooter is not None:
         sheet.oddFooter.center.text = "Page &P of &N"
     sheet.sheet_properties.pageSetUpPr = PageSetupProperties(fitToPage=True)
-    sheet.page_setup.fitToHeight, sheet.print_options.gridLines = 0, True
+    sheet.page_setup.fitToHeight = 0
+    sheet.print_options.gridLines = True
     book.save(file)
     return file.getvalue()

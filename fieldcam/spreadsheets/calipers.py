@@ -242,7 +242,8 @@ def _select_tables(
 
 def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
     """Leave out what the user wants ignored, and drop the rows that are about something else."""
-    sheet, body = table.sheet, {row.number for row in table.rows}
+    sheet = table.sheet
+    body = {row.number for row in table.rows}
     # The rows that the table lacks are titles of trees and dates, and repetitions of the header.
     ledger.claim(
         ledger.find(k.number for k in sheet.rows[table.header.stop :] if k.number not in body)
@@ -283,7 +284,8 @@ def _account_for(
         texts = ((cell, ledger.get_text(cell)) for cell in ledger.find(rows, index))
         ledger.claim(cell for cell, text in texts if not (is_free and _has_remark(text, ledger)))
     for cell in ledger.find(header):
-        text, name = ledger.get_text(cell), "".join(table.names[cell[1] : cell[1] + 1])
+        text = ledger.get_text(cell)
+        name = "".join(table.names[cell[1] : cell[1] + 1])
         is_used = len(header) == 1 or is_date_like(text) or column_names([text])[0] in name
         ledger.claim(
             [cell] if cell[1] in sized | unused | labeled and (is_used or is_unit(text)) else []

@@ -45,7 +45,8 @@ def _name_color(kind: str, code: str | None) -> set[str]:
 def _name_xlsx_color(kind: str, color: Any) -> set[str]:
     if color is None or color.type == "auto":
         return set()
-    is_rgb, prefix = color.type == "rgb", color.type.removesuffix("ed")
+    is_rgb = color.type == "rgb"
+    prefix = color.type.removesuffix("ed")
     code = str(color.value)[-6:].upper() if is_rgb else f"{prefix} {color.value}"
     return _name_color(kind, f"{code} tint {color.tint:.2f}" if color.tint else code)
 

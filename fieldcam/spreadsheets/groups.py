@@ -109,7 +109,8 @@ def _with_section_column(table: Table, wanted: str | None) -> Table:
         is_name = any(map(str.isalpha, first)) and not is_date_like(first)
         return first if is_name and not any(others) and not _PART_OF_BLOCK.fullmatch(first) else ""
 
-    names, section = list(map(title, table.rows)), table.titles[-1] if table.titles else ""
+    names = list(map(title, table.rows))
+    section = table.titles[-1] if table.titles else ""
     is_wanted = _fold(wanted or "") in {_fold(name) for name in (section, *names) if name}
     is_divided = any(names[:1]) and any(a and not b for a, b in pairwise(names[1:]))
     if "block" in table.columns or not (is_divided or (is_wanted and any(names))):

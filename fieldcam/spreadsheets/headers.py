@@ -211,7 +211,8 @@ def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> 
     """Build the table whose header has `length` rows starting at index `start`."""
     columns = {name: names.index(name) for name in names if name}
     duplicates = frozenset(name for name in columns if names.count(name) > 1)
-    width, end = len(names), start + length
+    width = len(names)
+    end = start + length
     # Skip headers that are repeated on each printed page.
     header = [column_names(row.cells) for row in sheet.rows[start:end]]
     below = [row for row in sheet.rows[end:] if column_names(row.cells) not in header]

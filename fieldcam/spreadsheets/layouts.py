@@ -218,7 +218,8 @@ def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
 def _hide_side_table(names: Sequence[str]) -> Sequence[str]:
     """Blank the headings of a list of trees beside the table, which leaves it to the ledger."""
     for gap in (index for index, name in enumerate(names) if not name):
-        own, beside = names[:gap], names[gap:]
+        own = names[:gap]
+        beside = names[gap:]
         if set(TREE).intersection(own, beside) and not any(map(_is_size_column, beside)):
             return [*own, *[""] * len(beside)]
     return names
@@ -265,7 +266,9 @@ def _add_title_column(
     if not any(titles):
         return table
     above = (parse(text[:MAX_HEADING_CHARS]) for text in reversed(table.titles))
-    columns, rows, value = table.columns | {names[0]: 0}, [], next(filter(None, above), "")
+    columns = table.columns | {names[0]: 0}
+    rows = []
+    value = next(filter(None, above), "")
     for row, title in zip(table.rows, titles, strict=True):
         if title:
             value = title
@@ -285,7 +288,8 @@ def _split_cluster_labels(table: Table) -> Table:
     labels = [_TREE_AND_CLUSTER.fullmatch(row.cells[cluster]) for row in table.rows]
     if not any(labels):
         return table
-    columns, rows = table.columns | {TREE[0]: table.columns[cluster]}, []
+    columns = table.columns | {TREE[0]: table.columns[cluster]}
+    rows = []
     for row, label in zip(table.rows, labels, strict=True):
         parts = {TREE[0]: label[1], cluster: label[2]} if label else {TREE[0]: ""}
         rows.append(replace(row, columns=columns, cells=row.cells | parts))
@@ -489,7 +493,8 @@ def parse_cells(
                 with problems.collect():
                     sizes.append((column, *_parse_size(table, row, column, roles)))
         with problems.collect():
-            tree, tag = parse_tree(table, row), _parse_cluster(row.cells[cluster])
+            tree = parse_tree(table, row)
+            tag = _parse_cluster(row.cells[cluster])
             if tag is None and not any(text for _, text, _, _ in sizes):
                 continue  # The row only names the tree or the date of those below.
             tag = row.integer(cluster, "cluster") if tag is None else tag
@@ -557,7 +562,8 @@ def _wide_layout(
     table: Table, fruit: str, days: Mapping[str, DateCell], row: TableRow
 ) -> Iterator[_SizeColumn]:
     """Yield the size columns of the layout with a row for each fruitlet."""
-    states, certainties = _columns_with_prefix(table, STATE), _columns_with_prefix(table, CERTAINTY)
+    states = _columns_with_prefix(table, STATE)
+    certainties = _columns_with_prefix(table, CERTAINTY)
     name = normalize_fruit_name(row.name(fruit))
     if not name and any(row.cells[column] for column in days):
         raise InputError(f"{row.location}: the fruit has no name.")
@@ -576,7 +582,8 @@ def _parse_size(
     table: Table, row: TableRow, column: _SizeColumn, roles: Roles
 ) -> tuple[str, SizeCell, float]:
     """Return a size cell's text, its content, and the certainty of its match from 0 to 1."""
-    text, location = row.cells[column.name], row.cell_location(column.name)
+    text = row.cells[column.name]
+    location = row.cell_location(column.name)
     meaning = roles.get(f"text {text[:MAX_QUOTED_CHARS]}") or text
     if note := _FOOTNOTE.fullmatch(meaning):
         role = roles.get(f"remark {note[2][:MAX_QUOTED_CHARS]}") or meaning
@@ -584,7 +591,8 @@ def _parse_size(
     formats = table.sheet.formats.get((row.number, row.columns[column.name]), ())
     for name in sorted(formats):
         if (role := roles.get(name) or IGNORE) != IGNORE:
-            text, meaning = f"({name})", role
+            text = f"({name})"
+            meaning = role
     size = parse_size_cell(meaning, location)
     if size.diameter_mm is not None and (unit := _OTHER_UNIT.search(column.name)):
         size = replace(size, diameter_mm=round(size.diameter_mm * UNITS[unit[1]], 3))
@@ -606,7 +614,8 @@ def _make_cell(
     certainty: float,
 ) -> CaliperCell:
     """Combine a parsed size with its location, fruitlet, date and measuring instrument."""
-    location, address = row.cell_location(column.name), (row.number, row.columns[column.name])
+    location = row.cell_location(column.name)
+    address = (row.number, row.columns[column.name])
     stated = row.cells.get(MEASURED_BY, "")
     source = next((each for each in SizeSource if each == stated), SizeSource.CALIPERS)
     return CaliperCell(

@@ -104,7 +104,8 @@ def read_csv_sheet(name: str, data: bytes) -> Sheet:
         raise make_table_size_error(name, f"more than {MAX_TEXT_BYTES >> 20} MB of text")
     lines = _decode_text(name, data).splitlines()
     if lines and (declared := _SEPARATOR_LINE.fullmatch(lines[0].strip())):
-        separator, lines[0] = declared[1], ""
+        separator = declared[1]
+        lines[0] = ""
     else:
         separator = _detect_separator(lines)
     return Sheet(
@@ -118,7 +119,8 @@ def _csv_rows(name: str, lines: Sequence[str], separator: str) -> Iterator[tuple
     Apostrophes that escape formulas are removed. `name` is the file name for errors.
     """
     hint = 'Remove the stray quotation mark (").'
-    reader, first = csv.reader(lines, delimiter=separator, strict=True), 1
+    reader = csv.reader(lines, delimiter=separator, strict=True)
+    first = 1
     try:
         for row in reader:
             # Between two stray quotation marks, whole rows become one cell.
@@ -450,7 +452,8 @@ def read_sheets(path: Path) -> list[Sheet]:
     Raises:
         InputError: If the file is unreadable, too large or in another format.
     """
-    data, name = read_untrusted(path, TABLE), escape_surrogates(path.name)
+    data = read_untrusted(path, TABLE)
+    name = escape_surrogates(path.name)
     if data.startswith(_ZIP):
         return _read_zipped(name, data)
     if data.startswith(_OLD_OFFICE):

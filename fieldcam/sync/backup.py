@@ -76,7 +76,8 @@ def verify_backup(target: Path, progress: ProgressWrapper = iter) -> VerifyRepor
     """
     transport = FolderTransport(target)
     check_remote_format(transport, str(target))
-    found, listed = _read_logs(transport), transport.list(OBJECT_FOLDER)
+    found = _read_logs(transport)
+    listed = transport.list(OBJECT_FOLDER)
     problems = [
         FileProblem(
             path.name,
@@ -93,7 +94,8 @@ def verify_backup(target: Path, progress: ProgressWrapper = iter) -> VerifyRepor
 
 def _read_logs(transport: FolderTransport) -> _LogContents:
     """Read all logs with the parser and the checks that a pull uses, trusting every signer."""
-    found, replaced = _LogContents(), set[str | None]()
+    found = _LogContents()
+    replaced = set[str | None]()
     names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
     kind = detect_data_kind(transport) or DataKind.FIELD
     for name in names:

@@ -121,7 +121,8 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
         raise InvalidLogError(
             f"it contains {header.data} photos, which cannot be mixed with {data} ones"
         )
-    parsed, time_limit = ParsedLog([], Counter()), max(MIN_TIME_LIMIT, time_ns() // 1000)
+    parsed = ParsedLog([], Counter())
+    time_limit = max(MIN_TIME_LIMIT, time_ns() // 1000)
     for line in content.splitlines()[1:]:
         try:
             entry = (signed := SignedEntry.parse(line)).verify()

@@ -113,7 +113,8 @@ def open_office(database: Path, inbox: Inbox) -> Iterator[Store]:
 
 def get_admitted_devices(store: StoreReader) -> frozenset[EntryId]:
     """Return a folder's own devices and those that it has named. Others' names do not count."""
-    namings, own = store.load_catalog().facts.select(events.DeviceNamed), store.own_devices
+    namings = store.load_catalog().facts.select(events.DeviceNamed)
+    own = store.own_devices
     return frozenset(own).union(each.event.device for each in namings if each.entry.device in own)
 
 
@@ -130,7 +131,8 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     # A laptop that is also the office admits itself.
     admitted = get_admitted_devices(store)
     result = pull_remote(store, inbox, admitted.__contains__)
-    data, key = store.folder.path, store.identity.key
+    data = store.folder.path
+    key = store.identity.key
     earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
     header = Receipt(
         office=gethostname(),
@@ -182,7 +184,8 @@ def is_other_office(store: Store, inbox: Inbox) -> bool:
 
 def name_device(store: Store, typed: str, name: str) -> EntryId:
     """Name and admit the device with this fingerprint, among those seen in an inbox."""
-    fingerprint, seen = parse_fingerprint(typed), read_office_receipts(store.folder.path)
+    fingerprint = parse_fingerprint(typed)
+    seen = read_office_receipts(store.folder.path)
     known = *seen, *store.journal.list_devices().keys() - set(store.own_devices)
     device = next((each for each in known if format_fingerprint(each) == fingerprint), None)
     if device is None:
@@ -206,7 +209,8 @@ def retire_device(store: Store, typed: str) -> list[str]:
     Raises:
         InputError: If the fingerprint is invalid, unknown or this folder's own.
     """
-    data, fingerprint = store.folder.path, parse_fingerprint(typed)
+    data = store.folder.path
+    fingerprint = parse_fingerprint(typed)
     if fingerprint == format_fingerprint(store.identity.device):
         raise InputError(f"{fingerprint} is this machine.", "Retire it on another one.")
     namings = store.load_catalog().facts.select(events.DeviceNamed)
@@ -242,10 +246,13 @@ def retire_device(store: Store, typed: str) -> list[str]:
 
 def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
     """Return the status of every device that has pushed something or was named."""
-    data, journal = store.folder.path, store.journal
-    receipts, known = read_office_receipts(data), journal.list_devices()
+    data = store.folder.path
+    journal = store.journal
+    receipts = read_office_receipts(data)
+    known = journal.list_devices()
     names = dict.fromkeys(receipts.keys() & set(store.own_devices), "this machine")
-    admitted, given = get_admitted_devices(store), get_device_names(store)
+    admitted = get_admitted_devices(store)
+    given = get_device_names(store)
     names |= {key: name for key, name in given.items() if key in admitted}
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)

@@ -138,7 +138,8 @@ def detect_data_kind(transport: Transport) -> DataKind | None:
 
 def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
     """Return the referenced files that are missing or known to be corrupted, once per entry."""
-    objects, suspect_names = store.objects, read_suspects(store.folder.path)
+    objects = store.objects
+    suspect_names = read_suspects(store.folder.path)
 
     @cache
     def is_present(name: str, size: int) -> bool:
@@ -154,7 +155,8 @@ def _list_new_logs(
     store: Store, transport: Transport, result: PullResult, admits: Admits
 ) -> list[LogName]:
     """Return the remote's logs to ingest, noting the refused ones in `result`."""
-    sizes, retired = transport.list(LOG_FOLDER), read_retired(store.folder.path)
+    sizes = transport.list(LOG_FOLDER)
+    retired = read_retired(store.folder.path)
     ingested = set(map(LogName.parse, store.journal.list_ingested_logs()))
     names = sorted(filter(None, map(LogName.parse, sizes)))
     result.devices = frozenset(name.device for name in names)
@@ -204,7 +206,8 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
 
     Each is verified first because the office's receipts confirm whatever is stored.
     """
-    staged, data = Objects(folder), store.folder.path
+    staged = Objects(folder)
+    data = store.folder.path
     wanted = _select_by_size(store, transport, result)
     folders = {(data / path).parent for path in wanted}
     try:

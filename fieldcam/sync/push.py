@@ -70,7 +70,9 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     Raises:
         RemoteUnreachableError: If it is not the folder that was synced to before.
     """
-    data, own, devices = store.folder.path, store.own_devices, store.journal.list_devices()
+    data = store.folder.path
+    own = store.own_devices
+    devices = store.journal.list_devices()
     state = load_remote_state(data, target, transport)
     listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
     if not any(path.startswith(LOG_FOLDER) for path in listing):
@@ -161,12 +163,16 @@ def push_folder(store: StoreReader, transport: Transport, target: str) -> Iterat
     An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
     and pushed again if they are missing or differ.
     """
-    data, journal = store.folder.path, store.journal
+    data = store.folder.path
+    journal = store.journal
     with TemporaryDirectory() as name:
         state = refresh_remote_state(store, transport, target)
         captures = list_stored_captures(journal)
-        before, done, uploaded = _count_complete(captures, state), 0, set[str]()
-        total, has_logs = len(captures) - before, False
+        before = _count_complete(captures, state)
+        done = 0
+        uploaded = set[str]()
+        total = len(captures) - before
+        has_logs = False
         try:
             remote_id = ensure_remote_id(transport)
             state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))

@@ -195,7 +195,8 @@ def identify_office_disk(target: str, receipt: Receipt) -> str | None:
     Returns the office's ID if it is on another machine, and None if it is on an unknown disk of
     this one.
     """
-    office, folder = receipt.place, (Path(target).resolve() / receipt.folder).resolve()
+    office = receipt.place
+    folder = (Path(target).resolve() / receipt.folder).resolve()
     if office and read_remote_id(FolderTransport(folder)) == office:
         return identify_disk(folder)
     return None if receipt.office == gethostname() else office

@@ -124,7 +124,8 @@ def retire(data: Path, fingerprints: Set[str]) -> None:
 
 def read_kept_logs(data: Path) -> frozenset[str]:
     """Return the paths of the retired devices' logs for which an office vouches."""
-    trusted, receipts = read_trusted_offices(data), load_newest_receipts(data).items()
+    trusted = read_trusted_offices(data)
+    receipts = load_newest_receipts(data).items()
     vouched = (r.kept for path, r in receipts if format_fingerprint(path.split("/")[1]) in trusted)
     return frozenset().union(*vouched)
 

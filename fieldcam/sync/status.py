@@ -86,15 +86,19 @@ class ConfirmingOffice(NamedTuple):
 
 def compute_sync_status(store: StoreReader) -> SyncStatus:
     """Compute the sync status from the saved states, without contacting any remote."""
-    data, captures = store.folder.path, list_stored_captures(store.journal)
+    data = store.folder.path
+    captures = list_stored_captures(store.journal)
     *earlier, own = store.own_devices or ("",)
-    files, disk = {path.name for path in store.objects.iter_paths()}, identify_disk(data)
+    files = {path.name for path in store.objects.iter_paths()}
+    disk = identify_disk(data)
     local = {each.id for each in captures if files.issuperset(each.files)}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
-    targets, trusted = [], read_trusted_offices(data)
-    newest, retired = load_newest_receipts(data), read_retired(data)
+    targets = []
+    trusted = read_trusted_offices(data)
+    newest = load_newest_receipts(data)
+    retired = read_retired(data)
     records = store.journal.list_records()
     confirmed_logs: set[str] = set()
     safe_logs: set[str] = set()
@@ -156,7 +160,8 @@ def _limit_receipts(
     for path, receipt in receipts.items():
         if format_fingerprint(path.split("/")[1]) not in retired:
             last = newest.get(path, receipt)
-            taken, missing = receipt.taken & last.taken, receipt.missing | last.missing
+            taken = receipt.taken & last.taken
+            missing = receipt.missing | last.missing
             yield path, replace(receipt, taken=taken, missing=missing)
 
 

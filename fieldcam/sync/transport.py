@@ -91,7 +91,8 @@ class Prefetcher(Iterator[Item], Generic[Item]):
     """An iterator whose items can be computed in advance during idle time."""
 
     def __init__(self, items: Iterator[Item], capacity: int) -> None:
-        self._items, self._capacity = items, capacity
+        self._items = items
+        self._capacity = capacity
         self._buffer: deque[Item] = deque()
 
     def __next__(self) -> Item:

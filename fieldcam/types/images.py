@@ -123,7 +123,8 @@ class SideBySideFrame:
     def to_pair(self, image: ImageU8) -> RawPair:
         """Return the two halves of `image`, the decoded `content`, with the frame's metadata."""
         left, right = split_frame(image, self.pixel_format)
-        stamps, serials = (self.timestamp_ns,) * 2, (self.serial,) * 2
+        stamps = (self.timestamp_ns,) * 2
+        serials = (self.serial,) * 2
         rest = self.trigger_ordinal, self.simulated
         return RawPair(left, right, self.pixel_format, self.taken_at, *stamps, *serials, *rest)
 
@@ -429,7 +430,10 @@ class Mask:
         columns = np.flatnonzero(self.window.any(axis=0))
         if rows.size == 0:
             return self
-        y0, y1, x0, x1 = int(rows[0]), int(rows[-1]) + 1, int(columns[0]), int(columns[-1]) + 1
+        y0 = int(rows[0])
+        y1 = int(rows[-1]) + 1
+        x0 = int(columns[0])
+        x1 = int(columns[-1]) + 1
         return Mask(self.x0 + x0, self.y0 + y0, self.window[y0:y1, x0:x1])
 
     def crop_to(self, region: Region) -> BoolMask:
@@ -477,8 +481,10 @@ class Ellipse:
     def points_px(self, count: int) -> Floats:
         """Return (count, 2) x, y points around the ellipse, starting on the major axis."""
         angle = np.linspace(0, 2 * math.pi, count, endpoint=False)
-        along, across = self.major_px / 2 * np.cos(angle), self.minor_px / 2 * np.sin(angle)
-        cosine, sine = math.cos(self.angle_rad), math.sin(self.angle_rad)
+        along = self.major_px / 2 * np.cos(angle)
+        across = self.minor_px / 2 * np.sin(angle)
+        cosine = math.cos(self.angle_rad)
+        sine = math.sin(self.angle_rad)
         x = self.center_px[0] + along * cosine - across * sine
         y = self.center_px[1] + along * sine + across * cosine
         return np.stack([x, y], axis=1)

@@ -81,7 +81,8 @@ class Gate:
     """Authentication by one-time codes that each admit one browser. `show` displays each code."""
 
     def __init__(self, show: Callable[[str], None], lockout_s: float = LOCKOUT_S) -> None:
-        self._show, self._lockout_s = show, lockout_s
+        self._show = show
+        self._lockout_s = lockout_s
         self._waiting: set[str] = set()
         """The addresses that are locked out after a wrong code."""
         self._tokens: list[str] = []
@@ -114,7 +115,8 @@ class Gate:
         return any([_equals_securely(token, given) for given in self._tokens])
 
     def _renew(self) -> None:
-        self._code, self._tries = f"{secrets.randbelow(10**DIGITS):0{DIGITS}}", 0
+        self._code = f"{secrets.randbelow(10**DIGITS):0{DIGITS}}"
+        self._tries = 0
         self._show(self._code)
 
 

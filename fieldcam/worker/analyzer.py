@@ -118,7 +118,8 @@ class CaptureAnalyzer:
                 self._analyze_pass(content, saved.phone_pass)[index], expectation=expectation
             )
         raw = content.decode_pair(decode_stored)
-        pair, is_yuyv = demosaic_pair(raw), raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
+        pair = demosaic_pair(raw)
+        is_yuyv = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
             "left": (Path(saved.left.name), pair.left if is_yuyv else raw.left),
             "right": (Path(saved.right.name), pair.right if is_yuyv else raw.right),

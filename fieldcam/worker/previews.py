@@ -49,7 +49,8 @@ class PreviewProcess:
         before = self._before
         if self._finds_motion:
             self._before = gray
-        camera, tag_size_mm = calibration or self._config.camera, self._config.settings.tag_size_mm
+        camera = calibration or self._config.camera
+        tag_size_mm = self._config.settings.tag_size_mm
         arguments = before, gray, preview.downsample, preview.full_px, camera, tag_size_mm
         try:
             self._process = self._process or FunctionProcess()
@@ -62,7 +63,8 @@ class PreviewProcess:
 
     def close(self) -> None:
         """End the subprocess."""
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None:
             process.close()
 

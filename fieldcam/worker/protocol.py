@@ -172,7 +172,8 @@ class Service:
         """
         match request:
             case WarmUp(setup):
-                self._setup, self._backend = setup, None
+                self._setup = setup
+                self._backend = None
                 self._get_backend().warm_up()
             case Analyze(saved, expectation):
                 return self._get_backend().analyze(saved, expectation)

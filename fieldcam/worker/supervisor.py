@@ -81,7 +81,9 @@ class WorkQueue:
     """
 
     def __init__(self, wakeup: Wakeup, listener: Listener, tries: int) -> None:
-        self._wakeup, self._listener, self._tries = wakeup, listener, tries
+        self._wakeup = wakeup
+        self._listener = listener
+        self._tries = tries
         self._lock = threading.Lock()
         self._waiting: deque[Job] = deque()
         self._current: Job | None = None
@@ -125,7 +127,8 @@ class WorkQueue:
     def complete(self, outcome: EncodedResult | FieldcamError) -> None:
         """Resolve the current pair's future with a result or an error, if there is a pair."""
         with self._lock:
-            pair, self._current = self._current, None
+            pair = self._current
+            self._current = None
             self._update_pending()
         if pair is not None:
             pair.settle(outcome)
@@ -287,7 +290,10 @@ class Supervisor:
         `listener` is called on that thread when the status changes, and must not block. `log`
         receives the process's output.
         """
-        self._setup, self._log, self._limits, self._command = setup, log, limits, command
+        self._setup = setup
+        self._log = log
+        self._limits = limits
+        self._command = command
         self._wakeup = Wakeup()
         self._queue = WorkQueue(self._wakeup, listener, limits.tries)
         self._lifecycle = threading.Lock()

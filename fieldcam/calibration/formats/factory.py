@@ -104,13 +104,15 @@ def _read_zed_lens(document: CalibrationDocument, side: str, name: str) -> tuple
 
 def _to_rotation_matrix(vector_rad: Array) -> Array:
     """Apply Rodrigues' formula, because the UI process may load neither OpenCV nor SciPy."""
-    angle, cross = float(np.linalg.norm(vector_rad)), np.cross(np.eye(3), vector_rad)
+    angle = float(np.linalg.norm(vector_rad))
+    cross = np.cross(np.eye(3), vector_rad)
     second_order = np.sinc(angle / 2 / np.pi) ** 2 / 2 * cross @ cross
     return np.asarray(np.eye(3) + np.sinc(angle / np.pi) * cross + second_order, np.float64)
 
 
 def _convert_depthai(document: CalibrationDocument, size_px: Size | None) -> CalibrationDocument:
-    cameras, stereo = _read_sockets(document), document.section("stereoRectificationData")
+    cameras = _read_sockets(document)
+    stereo = document.section("stereoRectificationData")
     sockets = [stereo.text(f"{side}CameraSocket") for side in ("left", "right")]
     if not set(sockets) <= cameras.keys():
         raise document.make_error("has no calibrated stereo pair.", CALIBRATE_HINT)
@@ -125,7 +127,8 @@ def _convert_depthai(document: CalibrationDocument, size_px: Size | None) -> Cal
 
 def _read_sockets(document: CalibrationDocument) -> dict[str, CalibrationDocument]:
     """Return the entries of each sensor, by the number of its socket."""
-    entries, cameras = document.entry("cameraData"), {}
+    entries = document.entry("cameraData")
+    cameras = {}
     for entry in entries if isinstance(entries, list) else [entries]:
         match entry:
             case [str(socket), dict(camera)]:
@@ -146,7 +149,8 @@ def _chain_poses(cameras: Mapping[str, CalibrationDocument], socket: str) -> tup
         step[:3, :3] = link.rotation("rotationMatrix")
         # `specTranslation` is the design value, which can be 2% off.
         step[:3, 3] = [_read_number(link.section("translation"), axis) for axis in "xyz"]
-        socket, pose = link.text("toCameraSocket"), step @ pose
+        socket = link.text("toCameraSocket")
+        pose = step @ pose
     raise cameras[socket].make_error("links its cameras in a circle.", CALIBRATE_HINT)
 
 

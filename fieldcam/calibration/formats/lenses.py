@@ -57,7 +57,8 @@ def read_lens(
     """
     distortion = document.numbers(*coefficients)
     check_lens(document, distortion)
-    matrix, name = document.matrix((3, 3), *matrices), matrices[0]
+    matrix = document.matrix((3, 3), *matrices)
+    name = matrices[0]
     if matrix[0, 0] <= 0 or matrix[1, 1] <= 0:
         raise document.make_error(f"has a focal length that is not positive in {name}.")
     if not np.allclose(matrix[2], (0.0, 0.0, 1.0)):

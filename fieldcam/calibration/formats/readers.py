@@ -79,7 +79,8 @@ class SensorWindow:
 
     def apply(self, matrix: Array) -> Array:
         """Adjust a full-sensor (3, 3) camera or (3, 4) projection matrix to this window."""
-        moved, finer = np.eye(3), (0.5 * (1 / np.array([self.binning_x, self.binning_y]) - 1))
+        moved = np.eye(3)
+        finer = 0.5 * (1 / np.array([self.binning_x, self.binning_y]) - 1)
         moved[0] = 1 / self.binning_x, 0, finer[0] - self.x_px / self.binning_x
         moved[1] = 0, 1 / self.binning_y, finer[1] - self.y_px / self.binning_y
         return moved @ matrix
@@ -117,7 +118,8 @@ def check_image_size(
     """
     if size_px is None or size_px == window.size_px or size_px != document.size_px():
         return
-    (width, height), (window_width, window_height) = size_px, window.size_px
+    (width, height) = size_px
+    (window_width, window_height) = window.size_px
     raise document.make_error(
         f"specifies {window.binning_x} x {window.binning_y} binning or a roi that gives"
         f" images of {window_width} x {window_height}, but this image is the full {width} x"
@@ -192,7 +194,8 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
     """
     documents = open_documents(path, size_px)
     if INTRINSICS in documents and EXTRINSICS in documents:
-        lenses, pose = documents[INTRINSICS], documents[EXTRINSICS]
+        lenses = documents[INTRINSICS]
+        pose = documents[EXTRINSICS]
         return _opencv_rig(
             CalibrationDocument(pose.path, {**lenses.entries, **pose.entries}), size_px
         )
@@ -413,7 +416,8 @@ def _compute_rectification(
     """
     import cv2  # Imported lazily so that the UI process does not load OpenCV.
 
-    rotation, shift = document.rotation("R"), translation.reshape(3, 1)
+    rotation = document.rotation("R")
+    shift = translation.reshape(3, 1)
     try:
         found = cv2.stereoRectify(*left, *right, size_px, rotation, shift, alpha=0)
     except cv2.error as error:

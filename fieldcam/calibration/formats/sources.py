@@ -186,7 +186,8 @@ def parse_ost(text: str) -> dict[str, dict[str, Entry]]:
     """Parse `ost.txt` into CameraInfo entries by section, such as `narrow_stereo/right`."""
     image: dict[str, Entry] = {}
     cameras: dict[str, dict[str, Entry]] = {}
-    section, name = image, ""
+    section = image
+    name = ""
     for line in text.splitlines():
         stripped = line.strip()
         if match := OST_SECTION.fullmatch(stripped):
