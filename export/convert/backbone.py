@@ -42,13 +42,15 @@ class BackboneGraph(nn.Module):
         """Return the (C, H / 14, W / 14) normalized features of a (3, H, W) RGB 0..255 image."""
         mean, sd = (torch.tensor(each)[:, None, None] for each in (IMAGENET_MEAN, IMAGENET_SD))
         patches = self.embeddings.patch_embeddings.projection(((image - mean) / sd)[None])
-        learned, width = self.embeddings.position_embeddings, self.embeddings.config.hidden_size
+        learned = self.embeddings.position_embeddings
+        width = self.embeddings.config.hidden_size
         side = math.isqrt(int(learned.shape[1]) - 1)
         # DINOv2 resizes its positions bicubically, which takes onnxruntime a fifth of the time.
         positions = learned[0, 1:].T.reshape(1, width, side, side)
         patches = patches + F.interpolate(positions, patches.shape[2:], mode="bilinear")
         first = self.embeddings.cls_token + learned[:, :1]
-        tokens, outputs = torch.cat([first, patches.flatten(2).transpose(1, 2)], dim=1), []
+        tokens = torch.cat([first, patches.flatten(2).transpose(1, 2)], dim=1)
+        outputs = []
         for number, block in enumerate(self.blocks, 1):
             tokens = block(tokens)
             if number in OUTPUT_BLOCKS:
@@ -83,7 +85,8 @@ def convert_backbone(name: str, path: Path) -> None:
     graph = BackboneGraph(load_pretrained("Dinov2Model", name, "--model")).eval()
     register_custom_op_symbolic("aten::scaled_dot_product_attention", _export_attention, OPSET)
     with TemporaryDirectory() as folder:
-        exact, quantized = Path(folder) / "exact.onnx", Path(folder) / "quantized.onnx"
+        exact = Path(folder) / "exact.onnx"
+        quantized = Path(folder) / "quantized.onnx"
         torch.onnx.export(
             graph,
             (torch.zeros(3, 8 * PATCH_PX, 10 * PATCH_PX),),

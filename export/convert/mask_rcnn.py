@@ -119,7 +119,8 @@ def _compare_without_threshold(
 ) -> Agreement:
     """Measure agreement with no score threshold, for networks that miss synthetic fruit."""
     heads = graph.model.roi_heads
-    usual, heads.score_thresh = heads.score_thresh, 0.0
+    usual = heads.score_thresh
+    heads.score_thresh = 0.0
     write_onnx(graph, path)
     comparison = measure_agreement(graph, path, images)
     heads.score_thresh = usual

@@ -131,7 +131,8 @@ def compare_outputs(source: Sequence[np.ndarray], actual: Sequence[np.ndarray]) 
         return Agreement(len(boxes), np.inf, 1.0, 0.0)
     apart = np.abs(boxes[:, None] - actual[0][None]).max(axis=2)
     nearest = apart.argmin(axis=1)
-    expected_masks, actual_masks = masks > 0, actual[3][nearest] > 0
+    expected_masks = masks > 0
+    actual_masks = actual[3][nearest] > 0
     both, either = (
         (operation(expected_masks, actual_masks)).sum(axis=(1, 2, 3))
         for operation in (np.logical_and, np.logical_or)

@@ -86,7 +86,8 @@ class InputReader(CalibrationDataReader):  # type: ignore[misc]
 def quantize(source: Path, inputs: Sequence[Arrays], path: Path) -> None:
     """Quantize `source` to int8, calibrating ranges and rounding on `inputs`."""
     with TemporaryDirectory() as folder:
-        prepared, nearest = Path(folder) / "prepared.onnx", Path(folder) / "nearest.onnx"
+        prepared = Path(folder) / "prepared.onnx"
+        nearest = Path(folder) / "nearest.onnx"
         quant_pre_process(str(source), str(prepared), skip_symbolic_shape=True)
         exact = onnx.load(prepared)
         quantize_static(
@@ -125,7 +126,8 @@ def _apply_gptq(
             more = compute_second_moments(activations[input_name], weights[name].shape[2:])
             moments[name] = moments.get(name, 0) + more
     for name, of_inputs in moments.items():
-        tensor, step = stored[f"{name}_quantized"], to_array(stored[f"{name}_scale"])
+        tensor = stored[f"{name}_quantized"]
+        step = to_array(stored[f"{name}_scale"])
         integers = round_gptq(weights[name].reshape(len(step), -1) / step[:, None], of_inputs)
         tensor.CopyFrom(from_array(integers.reshape(tensor.dims), tensor.name))
 

@@ -37,7 +37,8 @@ class Recorder:
 
 def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, list[Arrays]]:
     """Size the rendered pairs and return the inputs that each network received."""
-    masks, stereo = models.segmentation, models.stereo
+    masks = models.segmentation
+    stereo = models.stereo
     segmenter = segmentation.Segmenter.from_model(masks)
     segmenter.network = mask_recorder = Recorder(segmenter.network)
     stereo_recorder = Recorder(OnnxModel(stereo.path, raft.SIGNATURE))

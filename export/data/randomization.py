@@ -150,7 +150,8 @@ def _build_round_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
         green = jitter_color(rng, style.leaf * np.float32(rng.uniform(1, 3)), 0.3)
         skin = green if rng.random() < 0.75 else rng.uniform(0.03, 0.8, 3).astype(np.float32)
         sepal = jitter_color(rng, style.leaf, 0.4)
-        gloss, redness = rng.uniform(0, 1.2), style.redness * (rng.random() < 0.3)
+        gloss = rng.uniform(0, 1.2)
+        redness = style.redness * (rng.random() < 0.3)
         return replace(style, skin=skin, sepal=sepal, skin_gloss=gloss, redness=redness, wool=0.0)
 
     return build_scene(plan, 0.0, restyle, draw)
@@ -158,7 +159,8 @@ def _build_round_scene(plan: ClusterPlan, rng: np.random.Generator) -> Scene:
 
 def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:
     """Make a pointed bud, or a crumpled petal, near the cluster."""
-    style, at_mm = scene.style, rng.normal([0, -10, 15], [30, 30, 12]).astype(np.float32)
+    style = scene.style
+    at_mm = rng.normal([0, -10, 15], [30, 30, 12]).astype(np.float32)
     if rng.random() < 0.5:
         color = jitter_color(rng, rng.choice([style.anther, style.sepal, style.leaf]), 0.3)
         length_mm = rng.uniform(5, 16)
@@ -173,7 +175,8 @@ def _make_debris(scene: Scene, rng: np.random.Generator) -> Mesh:
 
 def _add_stains(mesh: Mesh, rng: np.random.Generator) -> Mesh:
     """Add a few red to brown patches: blush and russet on fruit, or mud on a card."""
-    albedo, size_mm = mesh.albedo, float(np.ptp(mesh.local, axis=0).max())
+    albedo = mesh.albedo
+    size_mm = float(np.ptp(mesh.local, axis=0).max())
     for center in rng.choice(mesh.local, int(rng.integers(1, 5))):
         away = np.linalg.norm(mesh.local - center, axis=1) / (size_mm * rng.uniform(0.08, 0.6))
         fraction = rng.uniform(0.4, 0.9) * np.exp(-(away**4))[:, None]

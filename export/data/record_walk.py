@@ -66,7 +66,8 @@ def describe_pass(filmed: SimulatedPass, first_frame: int) -> TruePass:
 
 def encode_video(frames: Sequence[Path], video: Path, day: int, crf: int) -> None:
     """Encode PNG frames as H.264, dated as a camera app would date its video."""
-    filmed_at, part = FIRST_DAY + timedelta(days=day, hours=3), make_temp_path(video)
+    filmed_at = FIRST_DAY + timedelta(days=day, hours=3)
+    part = make_temp_path(video)
     # Tuning for PSNR spends the bits on the fruit, and not on the noise in the dark background.
     command = (
         f"ffmpeg -loglevel error -y -f image2pipe -framerate {FRAMES_PER_S} -i - -c:v libx264"
@@ -146,7 +147,8 @@ def record_walk(
     write_durably(folder / "camera.yml", format_rectified_calibration(get_calibration(block)))
     write_durably(folder / "samples.csv", format_samples(block, count, days).encode())
     for day in days:
-        frames, passes = list[Path](), list[TruePass]()
+        frames = list[Path]()
+        passes = list[TruePass]()
         for index, cluster in enumerate(block.clusters[:count]):
             filmed = SimulatedPass.plan(block, index, day)
             name = f"{block.camera}-{exposure_ms}ms-{cluster.seed}-tag{cluster.tag_id}-day{day}"

@@ -57,7 +57,8 @@ def render_scene_windows(
     for pose_index in range(POSES_PER_SCENE):
         shot = draw_shot(plan, scene, 0, pose_index, calibration, Faults())
         if untidy:
-            stance, yaw_deg = Stance.draw(block, 0, pose_index), float(rng.choice(PASS_YAWS_DEG))
+            stance = Stance.draw(block, 0, pose_index)
+            yaw_deg = float(rng.choice(PASS_YAWS_DEG))
             if rng.random() < PORTRAIT_FRACTION:
                 stance = replace(stance, roll_deg=stance.roll_deg + float(rng.choice([-90, 90])))
             shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg, stance))
@@ -137,7 +138,8 @@ def _choose_focus(rng: np.random.Generator, renderer: Renderer) -> tuple[F32, fl
 
 def _is_visible(fruitlet: SceneFruitlet, renderer: Renderer) -> bool:
     """Return whether the fruitlet's center is in the left image with no distant occluder."""
-    center_mm, camera = renderer.pose.apply(fruitlet.center_mm), renderer.calibration
+    center_mm = renderer.pose.apply(fruitlet.center_mm)
+    camera = renderer.calibration
     position_px = camera.project(center_mm)
     before_mm = center_mm * (1 - fruitlet.diameter_mm / center_mm[2])
     inside = np.all((position_px > 0) & (position_px < camera.size_px))

@@ -107,7 +107,8 @@ def measure(folders: Sequence[Path], settings: Mapping[str, Settings]) -> Rows:
 
 def analyze_pair(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
     """Run the pipeline on the rendered pair in `folder`."""
-    pair, expectation = RenderedPair.load(folder), Expectation(read_truth(folder)["tag"])
+    pair = RenderedPair.load(folder)
+    expectation = Expectation(read_truth(folder)["tag"])
     result = pipeline.analyze(pair.images, pair.calibration, expectation, settings)
     return Outcome.from_report(folder, result_document(result))
 

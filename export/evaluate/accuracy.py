@@ -135,9 +135,11 @@ def evaluate_widths(pipeline: Pipeline, folder: Path, with_clicks: bool) -> str:
 
 def evaluate_boxes(models: Models, folder: Path) -> str:
     """Return the precision and recall table for a folder of photos with YOLO boxes."""
-    segmenter, scores = Segmenter.from_model(models.segmentation), []
+    segmenter = Segmenter.from_model(models.segmentation)
+    scores = []
     for path in sorted(folder.glob("images/*.jpg")):
-        image, labels = read_image(path), (folder / "labels" / path.name).with_suffix(".txt")
+        image = read_image(path)
+        labels = (folder / "labels" / path.name).with_suffix(".txt")
         true = boxes.yolo_boxes(labels.read_text(), (image.shape[1], image.shape[0]))
         found = [instance.box_px for instance in segmenter.segment(image).instances]
         scores.append(boxes.score_boxes(found, true))
@@ -178,13 +180,15 @@ def format_errors(errors_mm: Sequence[float], measured: Sequence[bool]) -> str:
     """Format how many clearly visible fruitlets were measured, the MAE and the bias."""
     if not errors_mm:
         return f"0 of {len(measured)}"
-    mae_mm, bias_mm = np.abs(errors_mm).mean(), np.mean(errors_mm)
+    mae_mm = np.abs(errors_mm).mean()
+    bias_mm = np.mean(errors_mm)
     return f"{sum(measured)} of {len(measured)}, {mae_mm:.2f}, {bias_mm:+.2f} mm"
 
 
 def format_size_class(outcomes: Sequence[sizes.Outcome], low_mm: float, high_mm: float) -> str:
     """Format the errors of the fruitlets whose true diameter is in a range."""
-    errors_mm, measured = [], []
+    errors_mm = []
+    measured = []
     for outcome in outcomes:
         for index, true in enumerate(outcome.truth["fruitlets"]):
             if true["in_target"] and low_mm <= true["diameter_mm"] < high_mm:
@@ -198,7 +202,8 @@ def format_size_class(outcomes: Sequence[sizes.Outcome], low_mm: float, high_mm:
 
 def evaluate_spans(pipeline: Pipeline, folders: Sequence[Path]) -> str:
     """Format the errors of the clearly visible fruitlets when their exact edges are marked."""
-    errors_mm, measured = [], []
+    errors_mm = []
+    measured = []
     for folder in folders:
         pair = RenderedPair.load(folder)
         result = pipeline.analyze(pair.images, pair.calibration)

@@ -28,7 +28,8 @@ def render_cluster(number: int) -> ClusterPhoto | None:
     """Render a cluster and label its clearly visible fruitlets, or return None if it has none."""
     job = VariantJob(SEED + number, 1, 0, 2.0 * (number % 3), look=LOOKS[number % len(LOOKS)])
     write_capture(job, CACHE / job.name)
-    pair, truth = RenderedPair.load(CACHE / job.name), read_truth(CACHE / job.name)
+    pair = RenderedPair.load(CACHE / job.name)
+    truth = read_truth(CACHE / job.name)
     fruitlets = truth["fruitlets"]
     clear = [f for f in fruitlets if f["in_target"] and f["visible_fraction"] >= WELL_VISIBLE]
     if not clear:
@@ -43,7 +44,8 @@ def compare_detectors(clusters: int, steps: int, threads: int) -> None:
     """Print the counts of the bundled detector, and of one that is adapted to `clusters`."""
     torch.set_num_threads(threads)
     photos = list(filter(None, map(render_cluster, range(2 * clusters))))
-    train, test = photos[:clusters], photos[clusters:]
+    train = photos[:clusters]
+    test = photos[clusters:]
     backbone = Backbone.from_file(BACKBONE_PATH, threads)
     work = Path("export/.cache/adapt") / f"{clusters}-{steps}"
     schedule = Schedule(steps, RATE)

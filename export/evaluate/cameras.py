@@ -19,12 +19,14 @@ HEADER = ("camera", "range", "sizes", "measured", "MAE", "bias", "RETAKE", "for 
 
 def evaluate_camera(pipeline: Pipeline, preset: CameraPreset, clusters: int) -> list[object]:
     """Render and analyze one photo of each cluster, and return the camera's table row."""
-    block, scored = replace(BlockPlan.plan(SEED, clusters), camera=preset), []
+    block = replace(BlockPlan.plan(SEED, clusters), camera=preset)
+    scored = []
     for index, cluster in enumerate(block.clusters):
         capture = render_capture(block, index, DAY)
         result = pipeline.analyze(capture.pair, capture.calibration, Expectation(cluster.tag_id))
         scored.append(score_capture(result, capture.truth))
-    figures, verdicts = summarize_scores(scored), [each.result.verdict for each in scored]
+    figures = summarize_scores(scored)
+    verdicts = [each.result.verdict for each in scored]
     codes = [reason.code for verdict in verdicts for reason in verdict.reasons]
     return [
         f"`{preset}`",

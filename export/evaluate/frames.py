@@ -44,7 +44,8 @@ class FrameOutcome:
 
     def match(self, result: AnalysisResult) -> list[tuple[FrameFruitlet, Detection]]:
         """Pair labels and detections one to one by the distance between their centers."""
-        labels, found = self.frame.fruitlets, result.fruitlets
+        labels = self.frame.fruitlets
+        found = result.fruitlets
         costs = np.ones((len(labels), len(found)))
         for i, j in np.ndindex(*costs.shape):
             reach_px = max(MATCH_WIDTHS * labels[i].width_px, MIN_MATCH_PX)
@@ -63,7 +64,8 @@ class FrameOutcome:
 
     def count(self) -> dict[str, int]:
         """Return the counts that the table of figures sums over the frames."""
-        frame, pairs = self.frame, self.match(self.result)
+        frame = self.frame
+        pairs = self.match(self.result)
         clear = sum(each.clear for each in frame.fruitlets)
         found = [each for label, each in pairs if label.clear]
         members = [each for each in found if each.in_target]
@@ -96,7 +98,8 @@ def lay_on_plane(left: ImageU8, frame: Frame) -> StereoPair:
     warped = cv2.warpPerspective(
         left, cv2.getPerspectiveTransform(in_left, in_right), FRAME_CAMERA.size_px
     )
-    center, card = in_right.mean(axis=0), np.zeros(left.shape[:2], np.uint8)
+    center = in_right.mean(axis=0)
+    card = np.zeros(left.shape[:2], np.uint8)
     cv2.fillConvexPoly(card, (center + CARD_SCALE * (in_right - center)).astype(np.int32), 1)
     return add_noise(left, np.where(card[..., None], warped, right).astype(np.uint8))
 
@@ -115,7 +118,8 @@ def rank_detections(
 
     Detections of unclear fruitlets are neither right nor wrong, and are left out.
     """
-    px_per_mm, free = FRAME_CAMERA.px_per_mm(frame.tag_range_mm), list(frame.fruitlets)
+    px_per_mm = FRAME_CAMERA.px_per_mm(frame.tag_range_mm)
+    free = list(frame.fruitlets)
     found = segmenter.segment(image, None, px_per_mm).instances
     for each in sorted(found, key=lambda each: -each.score):
         x, y = np.reshape(each.box_px, (2, 2)).mean(axis=0).tolist()

@@ -40,7 +40,8 @@ def format_list_errors(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     events["strays", False] = events["fruitlets", True] - events["strays", True]
     yield "| error of the lists | rate | count | of |\n| --- | ---: | ---: | --- |"
     for name, whole in RATES.items():
-        errors, trials = events[name, True], events[name, True] + events[name, False]
+        errors = events[name, True]
+        trials = events[name, True] + events[name, False]
         rate = f"{errors / trials:.3f}" if trials else "unknown"
         yield f"| {name} | {rate} | {errors} | {trials} {whole} |"
     yield "\n| prior | median | ratio |\n| --- | ---: | ---: |"
@@ -51,7 +52,8 @@ def format_list_errors(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 
 def _count_priors(events: Counter[Event]) -> dict[str, tuple[float, int]]:
     """Return the numerator and the denominator of the median of each of the forecast's priors."""
-    matched, missed_before = events["renumbered", False], events["missed_before", True]
+    matched = events["renumbered", False]
+    missed_before = events["missed_before", True]
     falls = events["fall_called_not_seen", True] + events["fall_called_not_seen", False]
     strays_once = events["strays", True] / len(DAYS) - events["stray_again", True]
     ratios = {
@@ -102,7 +104,8 @@ def list_events(cluster: PassedCluster) -> Iterator[Event]:
 def _list_scan_events(
     cluster: PassedCluster, day: int, rows: Mapping[int, ListedFruitlet]
 ) -> Iterator[Event]:
-    sizes_mm, strays = cluster.get_sizes_mm(day), _find_strays(cluster, day, rows)
+    sizes_mm = cluster.get_sizes_mm(day)
+    strays = _find_strays(cluster, day, rows)
     for fruitlet, size_mm in sizes_mm.items():
         size = SIZE_CLASSES[bisect_right(SIZE_LIMITS_MM, size_mm)]
         yield f"unlisted, {size}", fruitlet not in rows

@@ -59,7 +59,8 @@ def _add_kaolin(scene: Scene, rng: np.random.Generator) -> Scene:
 
 def _add_net(scene: Scene, rng: np.random.Generator) -> Scene:
     """Put a hail net between the camera and the tree."""
-    step, z = rng.uniform(6, 9), -75.0
+    step = rng.uniform(6, 9)
+    z = -75.0
     color = (0.7, 0.7, 0.7) if rng.random() < 0.5 else (0.03, 0.03, 0.03)
     threads = []
     for at in np.arange(-110, 110, step):
@@ -98,7 +99,8 @@ def _tint_light(light: SceneLight, rng: np.random.Generator) -> SceneLight:
 
 def _simulate_infrared(scene: Scene, rng: np.random.Generator) -> Scene:
     """Make the leaves pale and the fruit dark, as in a near-infrared image."""
-    leaf, fruit = rng.uniform(0.6, 0.8), rng.uniform(0.1, 0.2)
+    leaf = rng.uniform(0.6, 0.8)
+    fruit = rng.uniform(0.1, 0.2)
     scene = _repaint(scene, lambda m: np.full_like(m.albedo, leaf), MeshPart.LEAF)
     return _repaint(scene, lambda m: np.full_like(m.albedo, fruit), MeshPart.FRUIT)
 
@@ -130,8 +132,10 @@ class VariantJob(RenderJob):
     def render(self) -> SimulatedCapture:
         """Render the capture with the variant applied."""
         aimed = frame_cluster(BlockPlan.plan(self.seed, 1), 0, self.day, 0, Faults())
-        scene, light = aimed.renderer.scene, aimed.shot.light
-        rng, change = np.random.default_rng([self.seed, 91]), VARIANTS[self.look]
+        scene = aimed.renderer.scene
+        light = aimed.shot.light
+        rng = np.random.default_rng([self.seed, 91])
+        change = VARIANTS[self.look]
         if change is None:
             light = _tint_light(light, rng)
         else:

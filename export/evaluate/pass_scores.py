@@ -105,7 +105,9 @@ def _score_views(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 
 def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
     for day in DAYS:
-        listed, true_mm, sized = cluster.lists[to_study_date(day)], cluster.get_sizes_mm(day), set()
+        listed = cluster.lists[to_study_date(day)]
+        true_mm = cluster.get_sizes_mm(day)
+        sized = set()
         for row in listed.fruitlets:
             if row.diameter_mm and (owner := cluster.find_owner(row)) is not None:
                 error_mm = abs(row.diameter_mm - true_mm[owner])
@@ -120,7 +122,8 @@ def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
     first, last = (cluster.lists[to_study_date(day)] for day in DAYS)
     before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
-    owners, right = {row.number: cluster.find_owner(row) for row in first.fruitlets}, set()
+    owners = {row.number: cluster.find_owner(row) for row in first.fruitlets}
+    right = set()
     for row in last.fruitlets:
         before, after = owners.get(row.number), cluster.find_owner(row)
         yield "wrongly_fallen", row.presence is Presence.FALLEN and before in after_mm

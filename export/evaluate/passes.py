@@ -72,7 +72,8 @@ def analyze_cluster(
         return path
     render_cluster(folder, block, shape, index)
     scans: list[ScanInput] = []
-    cached, tag_id = [], block.clusters[index].tag_id
+    cached = []
+    tag_id = block.clusters[index].tag_id
     for day in DAYS:
         scans.append(ScanInput(to_study_date(day), ()))
         for view in shape.order_views(index, day):
@@ -116,7 +117,9 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
 
     The interval resamples the clusters' predicted fruit, and so holds the reference rate fixed.
     """
-    days, lists, exact = (to_study_date(DAYS[0]), to_study_date(DAYS[1])), {}, []
+    days = (to_study_date(DAYS[0]), to_study_date(DAYS[1]))
+    lists = {}
+    exact = []
     for tag_id, cluster in enumerate(clusters):
         lists[tag_id] = list_visits(
             track_fruitlets([replace(e, is_finished=True) for e in cluster.scans if e.views])

@@ -117,7 +117,8 @@ def iter_planar_scenes(references: Iterable[Reference], root: Path) -> Iterator[
     """Yield one scene per photo, cropped to its reference fruit. Paths are relative to `root`."""
     ordered = sorted(references, key=lambda each: each.image)
     for name, group in groupby(ordered, key=lambda each: each.image):
-        fruit, photo = list(group), read_image(root / name)
+        fruit = list(group)
+        photo = read_image(root / name)
         corners = np.array([each.box for each in fruit]).reshape(-1, 2).astype(int)
         around = Region(*corners.min(axis=0).tolist(), *corners.max(axis=0).tolist())
         crop = around.expand(MARGIN_PX).intersect(Region.whole(photo.shape[1], photo.shape[0]))

@@ -39,7 +39,8 @@ def evaluate_speed(*, repeats: PositiveCount = 7) -> None:
         repeats: The number of runs, of which the median counts.
     """
     pair = RenderedPair.load(next(iter(iter_pair_folders(VALIDATION))))
-    pipeline, images = Pipeline.from_models(find_models()), pair.images
+    pipeline = Pipeline.from_models(find_models())
+    images = pair.images
     own_s = measure_median_s(lambda: pipeline.analyze(images, pair.calibration), repeats)
     cv2.setNumThreads(THREADS)
     matcher = cv2.StereoSGBM.create(0, DISPARITIES, 5, mode=cv2.STEREO_SGBM_MODE_SGBM_3WAY)

@@ -55,10 +55,8 @@ def predict_set_pct(block: BlockRecord) -> float | None:
 def evaluate(study_set: StudySet, clusters: int) -> SetResult:
     """Evaluate the scanned clusters of one study set with both stereo matchers."""
     jobs = [job for k in range(clusters) if (job := Job(study_set, k)).path.exists()]
-    found, sgbm = (
-        list(load_study_clusters(jobs, Matcher.RAFT)),
-        load_study_clusters(jobs, Matcher.SGBM),
-    )
+    found = list(load_study_clusters(jobs, Matcher.RAFT))
+    sgbm = load_study_clusters(jobs, Matcher.SGBM)
     plans = [study_set.plan_block().clusters[job.cluster] for job in jobs]
     truth = build_study_truth(study_set, plans)
     scores = (
@@ -84,7 +82,8 @@ def evaluate(study_set: StudySet, clusters: int) -> SetResult:
 
 def count_own_rates(cluster: NamedCluster, tracks: Iterable[Track], forecast: Forecast) -> int:
     """Count a cluster's true fruitlets whose rate in a forecast comes from their own two sizes."""
-    by_number, own = {str(track.number): track for track in tracks}, set()
+    by_number = {str(track.number): track for track in tracks}
+    own = set()
     for each in forecast.by_tag[cluster.tag_id]:
         visits = by_number[each.fruitlet.fruitlet].visits.values()
         sized = [visit.refs for visit in visits if visit.sighting.diameter_mm]

@@ -76,7 +76,8 @@ def scan_cluster(block: BlockPlan, index: int, days: Sequence[int]) -> Iterator[
     scans: list[ScanInput] = []
     for day in days:
         scans.append(ScanInput(to_study_date(day), ()))
-        stance, direction = Stance.draw(block, index, day), (-1) ** (index + len(scans))
+        stance = Stance.draw(block, index, day)
+        direction = (-1) ** (index + len(scans))
         for number, yaw_deg in enumerate(PASS_YAWS_DEG[::direction]):
             shot = render_capture(
                 block, index, day, number, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
@@ -113,7 +114,8 @@ def run_job(job: Job) -> None:
     """Scan a cluster, analyze its views with both matchers, and save the results and true IDs."""
     views = []
     for each in scan_cluster(job.study_set.plan_block(), job.cluster, DAYS):
-        shot, sgbm = each.shot, Settings(stereo=Matcher.SGBM)
+        shot = each.shot
+        sgbm = Settings(stereo=Matcher.SGBM)
         other = load_pipeline().analyze(shot.pair, shot.calibration, each.expectation, sgbm)
         results = {
             str(matcher): {

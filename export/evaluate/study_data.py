@@ -34,10 +34,8 @@ def load_study_clusters(jobs: Sequence[Job], matcher: Matcher) -> Iterator[Named
         views: dict[int, list[View]] = {day: [] for day in DAYS}
         names: dict[DetectionRef, str] = {}
         for each in saved:
-            view, ids = (
-                View(each["id"], load_result(each[matcher]["result"].encode())),
-                each[matcher]["ids"],
-            )
+            view = View(each["id"], load_result(each[matcher]["result"].encode()))
+            ids = each[matcher]["ids"]
             views[each["day"]].append(view)
             names |= {DetectionRef(view.id, int(own)): str(true) for own, true in ids.items()}
         visits = tuple(ScanInput(to_study_date(day), tuple(own)) for day, own in views.items())

@@ -71,7 +71,8 @@ def _measure_pair(
     outcome = analyze_pair(pipeline, folder, Settings())
     sizes = [size_fruitlet(each, parameters) for each in observed]
     for detection, match in zip(outcome.target, outcome.matches, strict=True):
-        size, instance = sizes[detection["id"]], observed[detection["id"]].instance
+        size = sizes[detection["id"]]
+        instance = observed[detection["id"]].instance
         if match is None or size.diameter_mm is None or size.sd_mm is None:
             continue
         truth = outcome.truth["fruitlets"][match]
@@ -99,7 +100,8 @@ def fit_uncertainty(sources: Sequence[Errors]) -> Uncertainty:
 
 def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
     """Yield the lines of the report on how well the fit describes the errors of one source."""
-    sds, abs_error = errors.predict_sds(fit), np.abs(errors.error_mm)
+    sds = errors.predict_sds(fit)
+    abs_error = np.abs(errors.error_mm)
     yield (
         f"{len(abs_error)} sizes, median |error| / sd {np.median(abs_error / sds):.2f}"
         " (expected 0.67)"
@@ -117,7 +119,8 @@ def format_report(errors: Errors, fit: Uncertainty) -> Iterator[str]:
     for limit in LIMITS_MM:
         kept = sds <= limit
         if kept.any():
-            mm, sd = abs_error[kept], sds[kept]
+            mm = abs_error[kept]
+            sd = sds[kept]
             yield (
                 f"| {limit} | {kept.sum()} | {mm.mean():.3f} | {errors.error_mm[kept].mean():+.3f} "
                 f"| {np.quantile(mm, 0.95):.2f} | {np.mean(mm > 1):.1%} "

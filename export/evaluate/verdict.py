@@ -116,7 +116,8 @@ def evaluate_job(order: RenderJob) -> Outcome:
         write_capture(order, folder)
         (folder / TAG_IN_VIEW_FILE).write_text(json.dumps(is_tag_in_view(order)))
     framed = json.loads((folder / TAG_IN_VIEW_FILE).read_text())
-    truth, pair = read_truth(folder), RenderedPair.load(folder)
+    truth = read_truth(folder)
+    pair = RenderedPair.load(folder)
     result = _load_pipeline().analyze(pair.images, pair.calibration, Expectation(truth["tag"]))
     return Outcome(
         order.name,
@@ -140,7 +141,8 @@ def get_expected_reasons(fault: FaultKind, framed: bool) -> set[ReasonCode]:
 def is_tag_in_view(order: RenderJob) -> bool:
     """Return whether the whole tag card is visible in both images."""
     block = BlockPlan.plan(order.seed, order.clusters)
-    plan, calibration = block.clusters[order.index], get_calibration(block)
+    plan = block.clusters[order.index]
+    calibration = get_calibration(block)
     scene = build_scene(plan, order.day)
     shot = draw_shot(plan, scene, order.day, 0, calibration, order.faults)
     tag_mm = shot.pose.apply(scene.tag_center_mm)

@@ -43,12 +43,15 @@ def compute_minor_axes(masks: Tensor) -> Tensor:
     cells = masks.shape[-1]
     at = torch.arange(cells, device=masks.device, dtype=masks.dtype)
     total = masks.sum(dim=(1, 2)).clamp(min=1e-6)
-    across, down = masks.sum(dim=1), masks.sum(dim=2)
+    across = masks.sum(dim=1)
+    down = masks.sum(dim=2)
     x, y = (across * at).sum(dim=1) / total, (down * at).sum(dim=1) / total
     dx, dy = at - x[:, None], at - y[:, None]
-    xx, yy = (across * dx**2).sum(dim=1) / total, (down * dy**2).sum(dim=1) / total
+    xx = (across * dx**2).sum(dim=1) / total
+    yy = (down * dy**2).sum(dim=1) / total
     xy = (masks * dy[:, :, None] * dx[:, None, :]).sum(dim=(1, 2)) / total
-    mean, half = (xx + yy) / 2, torch.sqrt(((xx - yy) / 2) ** 2 + xy**2 + MIN_AXIS_CELLS2**2)
+    mean = (xx + yy) / 2
+    half = torch.sqrt(((xx - yy) / 2) ** 2 + xy**2 + MIN_AXIS_CELLS2**2)
     return 4 * torch.sqrt((mean - half).clamp(min=MIN_AXIS_CELLS2))
 
 
@@ -71,7 +74,8 @@ def compute_certainty_loss(
     """
     if not len(certainty):
         return certainty.sum() * 0.0
-    visible, whole = targets[:, 0], targets[:, 1]
+    visible = targets[:, 0]
+    whole = targets[:, 1]
     fraction = visible.sum(dim=(1, 2)) / whole.sum(dim=(1, 2)).clamp(min=1e-6)
     uncut = (inside.amin(dim=(1, 2, 3)) > 0).float()
     visibility_loss = F.binary_cross_entropy_with_logits(

@@ -80,7 +80,8 @@ class FruitletMaskRCNN(nn.Module):
         Each target also has (K, 3, H, W) `masks` from 0 to 1 for its first K boxes, with the
         channels of `Sample.masks`.
         """
-        size, cells = (images.shape[-2], images.shape[-1]), self.shape.mask.cells
+        size = (images.shape[-2], images.shape[-1])
+        cells = self.shape.mask.cells
         growth = self.shape.mask.growth
         chosen = [torch.randperm(len(t["masks"]))[:MASKS_PER_IMAGE] for t in targets]
         boxes = (t["boxes"][i] for t, i in zip(targets, chosen, strict=True))

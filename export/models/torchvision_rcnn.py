@@ -61,7 +61,8 @@ def build_torchvision(
         RuntimeError: If the weights do not fit the network.
     """
     kwargs = msgspec.structs.asdict(arguments)
-    sizes, ratios = kwargs.pop("anchor_sizes"), kwargs.pop("aspect_ratios")
+    sizes = kwargs.pop("anchor_sizes")
+    ratios = kwargs.pop("aspect_ratios")
     kwargs["num_classes"] = len(weights["roi_heads.box_predictor.cls_score.bias"])
     if "rpn.head.conv.1.0.weight" in weights:
         model = maskrcnn_resnet50_fpn_v2(weights=None, weights_backbone=None, **kwargs)

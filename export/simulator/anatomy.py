@@ -101,7 +101,8 @@ class Anatomy:
 
     def compute_radii_mm(self, z_mm: Floats) -> Floats:
         """Return the body's radius at each of (N,) positions along the axis."""
-        radius, half = self.diameter_mm / 2, self.length_mm / 2
+        radius = self.diameter_mm / 2
+        half = self.length_mm / 2
         radii = radius * np.sqrt(np.clip(1 - (z_mm / half) ** 2, 0, 1))
         shoulder = min(self.neck_radius_mm / radius + 0.17, 0.95)
         ends = (-1, self.taper, self.stalk_radius_mm), (1, shoulder, self.neck_radius_mm)
@@ -119,7 +120,8 @@ class Anatomy:
     def sample_core_mm(self) -> F32:
         """Return (N, 3) points on the core, whose convex hull gives its silhouette."""
         polar = np.linspace(0, np.pi, 33)
-        radii_mm, z_mm = self.diameter_mm / 2 * np.sin(polar), -self.length_mm / 2 * np.cos(polar)
+        radii_mm = self.diameter_mm / 2 * np.sin(polar)
+        z_mm = -self.length_mm / 2 * np.cos(polar)
         return make_solid_of_revolution(z_mm, radii_mm, (0, 0, 0), MeshPart.FRUIT, 64).vertices_mm
 
 
@@ -144,7 +146,8 @@ def make_fruitlet(
     z_mm = np.linspace(half, anatomy.top_mm, 5)
     radii_mm = anatomy.compute_radii_mm(z_mm)
     # The last ring closes the cup, whose floor shows from above.
-    z_mm, radii_mm = np.append(z_mm, z_mm[-1] - 0.5), np.append(radii_mm, 0.0)
+    z_mm = np.append(z_mm, z_mm[-1] - 0.5)
+    radii_mm = np.append(radii_mm, 0.0)
     neck = make_solid_of_revolution(z_mm, radii_mm, pale, MeshPart.SEPAL, segments // 2)
     floor = np.hypot(*neck.local[:, :2].T) < 0.01
     neck.albedo[floor] = jitter_color(rng, style.blush, 0.3)
@@ -190,7 +193,8 @@ def _make_sepals(
 ) -> list[Mesh]:
     """Build five pointed, keeled sepals with withered tips around the top of the neck."""
     rim_mm = anatomy.neck_radius_mm * anatomy.flare
-    along, side = np.linspace(0, 1, 8), np.array([-1.0, 0.0, 1.0])
+    along = np.linspace(0, 1, 8)
+    side = np.array([-1.0, 0.0, 1.0])
     tip = mix_colors(style.blush, style.anther, rng.uniform(0, 0.6))
     withered = np.repeat(np.clip((along - rng.uniform(0.2, 0.8)) * 2, 0, 0.85), len(side))
     sepals = []

@@ -212,7 +212,8 @@ def frame_cluster(
 
 def develop_capture(views: StereoViews, faults: Faults) -> SimulatedCapture:
     """Turn rendered views into images, applying exposure, lens and stereo faults."""
-    framed, calibration = views.framed, views.framed.renderer.calibration
+    framed = views.framed
+    calibration = views.framed.renderer.calibration
     images = expose(
         _apply_fault(framed.shot, faults), views.left, _get_right_view(views, faults), calibration
     )
@@ -251,7 +252,8 @@ def sample_daylight(light: SceneLight, rng: np.random.Generator) -> SceneLight:
     day = float(rng.uniform(0.15, 0.8))
     sun = None
     if rng.random() < 0.6:
-        aside, ahead = rng.uniform(-3500, 3500), rng.uniform(-2500, 1500)
+        aside = rng.uniform(-3500, 3500)
+        ahead = rng.uniform(-2500, 1500)
         position = np.array([aside, -rng.uniform(1500, 4500), ahead], np.float32)
         sun = Sun(position, float(rng.uniform(0.3, 1.3)))
     tint = np.exp(rng.normal(0, 0.1, 3)).astype(np.float32)
@@ -320,7 +322,8 @@ def expose(
             calibration.width_px / 2 - view.region.x0,
             calibration.height_px / 2 - view.region.y0,
         )
-        radiance, depth = view.radiance, view.depth_mm
+        radiance = view.radiance
+        depth = view.depth_mm
         if abs(shift) > 0.02:
             radiance = _shifted_rows(radiance, shift)
         images.append(sensor.expose(radiance, depth, center))
@@ -384,7 +387,8 @@ def _adapt_range_mm(range_mm: float, calibration: Calibration) -> float:
 
 def _apply_fault(shot: RandomExposure, faults: Faults) -> RandomExposure:
     """Apply a lighting, lens or rectification fault to an exposure."""
-    sensor, severity = shot.sensor, faults.severity
+    sensor = shot.sensor
+    severity = faults.severity
     match faults.kind:
         case FaultKind.DARK:
             return replace(
@@ -406,7 +410,8 @@ def _get_right_view(views: StereoViews, faults: Faults) -> CameraView:
     """Return the right view, taken from a shifted pose if the pair is out of sync."""
     if faults.kind is not FaultKind.MISPAIRED:
         return views.right
-    framed, before = views.framed, views.framed.renderer
+    framed = views.framed
+    before = views.framed.renderer
     rng = np.random.default_rng([framed.plan.seed, 5, framed.view])
     slip = rng.normal(0, 1, 3) * np.array([4.0, 4.0, 3.0]) * faults.severity
     moved = replace(

@@ -135,7 +135,8 @@ def tag_image(tag_id: int) -> F32:
 
 def paint_card(tag_id: int) -> F32:
     """Return a card's (H, W, 3) ink from 0 to 1: its tag, number, handwriting and stickers."""
-    rng, tag = np.random.default_rng([tag_id, 12]), tag_image(tag_id)
+    rng = np.random.default_rng([tag_id, 12])
+    tag = tag_image(tag_id)
     width, height = (round(side * _CARD_PX_PER_MM) for side in (CARD_MM, CARD_LENGTH_MM))
     card = np.full((height, width, 3), 255, np.uint8)
     font = cv2.FontFace("sans")
@@ -145,7 +146,8 @@ def paint_card(tag_id: int) -> F32:
     cv2.polylines(card, [strokes.astype(np.int32)], False, (190, 30, 60), 3, cv2.LINE_AA)
     for _ in range(int(rng.integers(0, 3))):
         center = (rng.uniform((0.12, 1.1), (0.88, 1.8)) * width).astype(int).tolist()
-        radius, color = round(rng.uniform(2.5, 4.5) * _CARD_PX_PER_MM), rng.choice(_STICKERS)
+        radius = round(rng.uniform(2.5, 4.5) * _CARD_PX_PER_MM)
+        color = rng.choice(_STICKERS)
         cv2.circle(card, center, radius, (255 * color).tolist(), -1, cv2.LINE_AA)
     ink = np.asarray(card / 255, np.float32)
     on_card = slice((width - len(tag)) // 2, (width + len(tag)) // 2)

@@ -108,7 +108,10 @@ def normalize(vectors: F32) -> F32:
 def grid_triangles(rows: int, columns: int) -> I32:
     """Return two triangles for each cell of a (rows, columns) vertex grid."""
     index = np.arange(rows * columns, dtype=np.int32).reshape(rows, columns)
-    a, b, c, d = index[:-1, :-1], index[:-1, 1:], index[1:, :-1], index[1:, 1:]
+    a = index[:-1, :-1]
+    b = index[:-1, 1:]
+    c = index[1:, :-1]
+    d = index[1:, 1:]
     return np.concatenate(
         [np.stack([a, b, c], -1).reshape(-1, 3), np.stack([b, d, c], -1).reshape(-1, 3)]
     ).astype(np.int32)

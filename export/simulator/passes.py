@@ -88,7 +88,8 @@ class SimulatedPass:
     ) -> SimulatedPass:
         """Set up a cluster's pass. The default path is the full oval, the same way on every day."""
         framed = frame_cluster(block, cluster_index, day, 0, Faults())
-        scene, calibration = framed.renderer.scene, framed.renderer.calibration
+        scene = framed.renderer.scene
+        calibration = framed.renderer.calibration
         if path_deg is None:
             path_deg = draw_oval_deg() * (1 if framed.plan.seed % 2 else -1, 1)
         # The operator holds the leaves aside to read the tag, and keeps holding them.
@@ -136,7 +137,8 @@ class SimulatedPass:
 
         It is coarse except around the tag, which is enough to follow the camera.
         """
-        pose, camera = self.compute_pose(time_s), self.calibration
+        pose = self.compute_pose(time_s)
+        camera = self.calibration
         renderer = Renderer(self.scene, pose, camera, self._move_light(pose))
         view = renderer.view_coarsely(0.0)
         if not is_panning(time_s):
@@ -144,9 +146,11 @@ class SimulatedPass:
             x, y = camera.project(tag_mm)
             region = Region.around([(x, y)], TAG_SHARP_MM * camera.px_per_mm(float(tag_mm[2])))
             view = view.overlay(renderer.view(0.0, region.intersect(view.region)))
-        blur_px, seed = self.shot.sensor.lens_blur_px / 2, round(8 * time_s) + 1
+        blur_px = self.shot.sensor.lens_blur_px / 2
+        seed = round(8 * time_s) + 1
         sensor = replace(self.shot.sensor, seed=seed, dirt=0.0, bayer=False, lens_blur_px=blur_px)
-        radiance, depth_mm = view.radiance[::2, ::2].copy(), view.depth_mm[::2, ::2].copy()
+        radiance = view.radiance[::2, ::2].copy()
+        depth_mm = view.depth_mm[::2, ::2].copy()
         image = sensor.expose(radiance, depth_mm, (camera.width_px / 4, camera.height_px / 4))
         return np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY), np.uint8)
 
@@ -193,7 +197,8 @@ def is_panning(time_s: float) -> bool:
 
 
 def _compute_pan_deg(time_s: float) -> float:
-    arriving, leaving = max(PAN_S - time_s, 0.0), max(time_s - PASS_S + PAN_S, 0.0)
+    arriving = max(PAN_S - time_s, 0.0)
+    leaving = max(time_s - PASS_S + PAN_S, 0.0)
     return math.copysign(PAN_DEG * (max(arriving, leaving) / PAN_S) ** 2, arriving - leaving)
 
 
@@ -204,7 +209,8 @@ def _render_side(renderer: Renderer, camera_x_mm: float) -> CameraView:
     x, y = camera.project(center_mm - (camera_x_mm, 0, 0))
     region = Region.around([(x, y)], SHARP_MM * camera.px_per_mm(float(center_mm[2])))
     region = region.intersect(Region.whole(*camera.size_px))
-    coarse, sharp = renderer.view_coarsely(camera_x_mm), renderer.view(camera_x_mm, region)
+    coarse = renderer.view_coarsely(camera_x_mm)
+    sharp = renderer.view(camera_x_mm, region)
     rows, columns = (np.arange(n, dtype=np.float32) for n in (region.height, region.width))
     inside_px = np.minimum.outer(np.minimum(rows, rows[::-1]), np.minimum(columns, columns[::-1]))
     weight = np.minimum(inside_px / FEATHER_PX, 1)[..., None]

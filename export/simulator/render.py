@@ -137,7 +137,8 @@ class SceneLight:
         spread = rng.uniform(35, 110)
         height = rng.normal(0, 25)
         soft = rng.uniform(4, 14)
-        left, right = -spread, baseline_mm + spread
+        left = -spread
+        right = baseline_mm + spread
         lamps = np.array(
             [
                 [x + s * soft, height + s * soft, rng.uniform(-25, 5)]
@@ -298,7 +299,10 @@ class Renderer:
     def __init__(
         self, scene: Scene, pose: CameraPose, calibration: Calibration, light: SceneLight
     ) -> None:
-        self.scene, self.pose, self.calibration, self.light = scene, pose, calibration, light
+        self.scene = scene
+        self.pose = pose
+        self.calibration = calibration
+        self.light = light
         moved = [m.transform(pose.rotation, pose.translation_mm) for m in scene.meshes]
         self.soup: TriangleSoup = join_meshes(moved)
         self.caster = RayCaster(self.soup)
@@ -393,7 +397,8 @@ class Renderer:
     def _color(self, camera_x_mm: float, rays: F32, hits: Hits) -> F32:
         """Return the (N, 3) colors of rays from a camera."""
         origin = np.array([camera_x_mm, 0, 0], np.float32)
-        found, missed = np.flatnonzero(hits.found), np.flatnonzero(~hits.found)
+        found = np.flatnonzero(hits.found)
+        missed = np.flatnonzero(~hits.found)
         color = np.empty((len(rays), 3), np.float32)
         color[missed] = self.light.sample_backdrop(rays[missed, :2])
         for start in range(0, len(found), _CHUNK):
@@ -421,7 +426,9 @@ class Renderer:
 
     def _shade(self, origin: F32, rays: F32, hits: Hits) -> F32:
         """Return the (N, 3) lit, textured colors of the surfaces that the rays hit."""
-        soup, triangle, weights = self.soup, hits.triangle, hits.weights
+        soup = self.soup
+        triangle = hits.triangle
+        weights = hits.weights
         corners = soup.triangles[triangle]
 
         def at(values: F32) -> F32:
@@ -432,7 +439,8 @@ class Renderer:
             )
 
         normals = normalize(at(soup.normals))
-        part, object_id = soup.part[triangle], soup.object_id[triangle]
+        part = soup.part[triangle]
+        object_id = soup.object_id[triangle]
         albedo = compute_reflectance(
             at(soup.albedo), at(soup.local), part, object_id, self.scene.style, self._card
         )
@@ -495,6 +503,7 @@ def _may_occlude(mesh: Mesh, origin: F32, tag_mm: F32) -> bool:
     """Return whether a mesh's bounding sphere is near the line from a camera to the tag."""
     center = (mesh.vertices_mm.min(axis=0) + mesh.vertices_mm.max(axis=0)) / 2
     reach_mm = float(np.linalg.norm(mesh.vertices_mm - center, axis=1).max())
-    line, offset = tag_mm - origin, center - origin
+    line = tag_mm - origin
+    offset = center - origin
     along = float(np.clip(offset @ line / (line @ line), 0, 1))
     return float(np.linalg.norm(offset - along * line)) < reach_mm + CARD_MM

@@ -52,7 +52,8 @@ class PlacedFruitlet:
 
     def to_truth(self, fruitlet_id: int, rotation: F32, shift_mm: F32) -> SceneFruitlet:
         """Return the ground truth after the spur is turned by (3, 3) and shifted by (3,)."""
-        center_mm, axis = rotation @ self.center_mm + shift_mm, rotation @ self.axis
+        center_mm = rotation @ self.center_mm + shift_mm
+        axis = rotation @ self.axis
         return SceneFruitlet(fruitlet_id, self.anatomy, center_mm, axis)
 
 
@@ -127,7 +128,8 @@ def leaf_meshes(rng: np.random.Generator, style: Style, along: F32, count: int) 
     color = mix_colors(style.stem, style.blush, rng.uniform(0, 0.6))
     meshes = [shapes.make_tube(path, radii_mm * rng.lognormal(0, 0.1, 8), color, MeshPart.STEM)]
     for _ in range(count):
-        angle, lean = rng.uniform(0, 2 * np.pi), rng.uniform(1.0, 2.2)
+        angle = rng.uniform(0, 2 * np.pi)
+        lean = rng.uniform(1.0, 2.2)
         ring = first * np.cos(angle) + second * np.sin(angle)
         direction = _unit(along * np.cos(lean) + ring * np.sin(lean))
         # The operator looks past the leaves, or holds them aside.
@@ -240,7 +242,8 @@ def lay_out_cluster(plan: ClusterPlan, day: float, view: int = 0) -> ClusterLayo
     fixed, moving = _make_rngs(plan, day)
     style = Style.draw(fixed)
     target = _place_target(fixed, moving, plan, day, style, Anatomy.draw)
-    rest, wind = _tag_rest_position(plan), _make_wind(plan, day, view)
+    rest = _tag_rest_position(plan)
+    wind = _make_wind(plan, day, view)
     _, center, rotation = _make_tag(rest, fixed, moving, style, target.fruitlets, wind)
     return ClusterLayout(tuple(_sway(target, wind).fruitlets), center, rotation)
 
@@ -259,10 +262,12 @@ def build_scene(
     fixed, moving = _make_rngs(plan, day)
     style = restyle(Style.draw(fixed))
     target = _place_target(fixed, moving, plan, day, style, draw_anatomy)
-    rest, wind = _tag_rest_position(plan), _make_wind(plan, day, view)
+    rest = _tag_rest_position(plan)
+    wind = _make_wind(plan, day, view)
     tag_meshes, center, rotation = _make_tag(rest, fixed, moving, style, target.fruitlets, wind)
     target = _sway(target, wind)
-    meshes, fruitlets = _target_meshes(target, style), list(target.fruitlets)
+    meshes = _target_meshes(target, style)
+    fruitlets = list(target.fruitlets)
     on_spur = len(meshes)
     neighbors = int(fixed.choice([0, 1, 2, 3, 4], p=[0.1, 0.25, 0.3, 0.2, 0.15]))
     draw_offset = _draw_crowded_offset if plan.is_crowded else _draw_neighbor_offset
@@ -279,7 +284,8 @@ def build_scene(
 
 def occlude_tag(scene: Scene, fraction: float) -> Scene:
     """Add a leaf that occludes the upper `fraction` of the tag."""
-    length_mm, width_mm = 3.0 * TAG_SIZE_MM, 1.5 * TAG_SIZE_MM
+    length_mm = 3.0 * TAG_SIZE_MM
+    width_mm = 1.5 * TAG_SIZE_MM
     leaf = shapes.make_leaf(length_mm, width_mm, 0.15, 0.1, 0.0, scene.style.leaf)
     lower_edge_mm = (fraction - 0.5) * TAG_SIZE_MM
     foot_mm = np.array([-length_mm / 2, lower_edge_mm - 0.45 * width_mm, -6.0], np.float32)
@@ -333,7 +339,8 @@ def _flutter(mesh: Mesh, wind: np.random.Generator | None) -> Mesh:
     """Turn a leaf about its foot. Other meshes are returned unchanged."""
     if wind is None or mesh.part is not MeshPart.LEAF:
         return mesh
-    turn, foot_mm = _small_rotation(wind, LEAF_SWAY_RAD), mesh.vertices_mm[0]
+    turn = _small_rotation(wind, LEAF_SWAY_RAD)
+    foot_mm = mesh.vertices_mm[0]
     return mesh.transform(turn, foot_mm - turn @ foot_mm)
 
 
@@ -408,7 +415,8 @@ def _make_neighbor(
 def _draw_neighbor_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
     """Draw a neighboring spur's position, keeping it clearly farther from the tag."""
     for _ in range(30):
-        angle, away = rng.uniform(0, 2 * np.pi), rng.uniform(75, 230)
+        angle = rng.uniform(0, 2 * np.pi)
+        away = rng.uniform(75, 230)
         depth = float(np.clip(rng.normal(25, 50), -70, 160))
         offset = np.array([away * np.cos(angle), away * np.sin(angle) * 0.8, depth], np.float32)
         if np.linalg.norm(offset - tag_mm) > np.linalg.norm(tag_mm) + 70:
@@ -427,8 +435,10 @@ def _draw_crowded_offset(rng: np.random.Generator, tag_mm: F32) -> F32:
 def _tag_rest_position(plan: ClusterPlan) -> F32:
     """Return the tag's rest position, before wind and before it is moved clear of fruitlets."""
     rng = np.random.default_rng([plan.seed, 6])
-    below, beside = rng.normal(np.pi / 2, 0.4), rng.uniform(-0.6, np.pi + 0.6)
-    angle, away = below if rng.random() < 0.8 else beside, rng.uniform(26, 52)
+    below = rng.normal(np.pi / 2, 0.4)
+    beside = rng.uniform(-0.6, np.pi + 0.6)
+    angle = below if rng.random() < 0.8 else beside
+    away = rng.uniform(26, 52)
     depth = rng.uniform(-28, 6)
     if plan.is_crowded:
         angle = rng.uniform(0, 2 * np.pi)
@@ -498,7 +508,8 @@ def _make_tag(
     top = center + rotation @ np.array([0, -CARD_MM / 2 + 1, 1.5], np.float32)
     if wind is not None:
         turn = _small_rotation(wind, CARD_SWAY_RAD)
-        center, rotation = top + turn @ (center - top), turn @ rotation
+        center = top + turn @ (center - top)
+        rotation = turn @ rotation
     card = shapes.make_tag_card(style.paper).transform(rotation, center)
     # A shiny wire tie leads from the card to the twig behind the spur, and winds around it.
     knot = fixed.normal([0, 4, 22], [16, 8, 5]).astype(np.float32)

@@ -142,13 +142,15 @@ def _paint_ball(
 ) -> None:
     """Paint a fruitlet as a sphere, updating the color, depth and index maps in place."""
     x, y = camera.project(ball.center_mm)
-    range_mm, radius_mm = float(ball.center_mm[2]), ball.diameter_mm / 2
+    range_mm = float(ball.center_mm[2])
+    radius_mm = ball.diameter_mm / 2
     radius = radius_mm * camera.px_per_mm(range_mm)
     rows = slice(max(0, int(y - radius)), max(0, int(y + radius) + 2))
     columns = slice(max(0, int(x - radius)), max(0, int(x + radius) + 2))
     part = depth[rows, columns]
     v, u = np.mgrid[rows, columns][:, : part.shape[0], : part.shape[1]]
-    across, down = (u - x) / radius, (v - y) / radius
+    across = (u - x) / radius
+    down = (v - y) / radius
     facing = np.sqrt(np.clip(1 - across**2 - down**2, 0, None)).astype(np.float32)
     front = range_mm - radius_mm * facing
     nearer = (facing > 0) & (front < part)
@@ -207,14 +209,17 @@ def downsample_calibration(camera: Calibration) -> Calibration:
 
 
 def _sketch_visit(block: BlockPlan, cluster_index: int, visit: SketchedVisit) -> ClusterSketch:
-    plan, camera = block.clusters[cluster_index], get_calibration(block)
+    plan = block.clusters[cluster_index]
+    camera = get_calibration(block)
     hung = lay_out_cluster(plan, visit.day)
-    small, views = downsample_calibration(camera), []
+    small = downsample_calibration(camera)
+    views = []
     # Like an operator, look from another side if a fruitlet is hidden.
     for view in range(MAX_VIEWS):
         pose = compute_camera_pose(plan, hung.tag_center_mm, visit.day, view, camera)
         balls = [_make_ball(each, pose) for each in hung.fruitlets]
-        tag_mm, tag_rotation = pose.apply(hung.tag_center_mm), pose.rotation @ hung.tag_rotation
+        tag_mm = pose.apply(hung.tag_center_mm)
+        tag_rotation = pose.rotation @ hung.tag_rotation
         corners = card_corners_mm(tag_mm, tag_rotation)
         left = paint(balls, corners, visit.tag_id, small, plan.seed)
         fractions = (
@@ -249,8 +254,10 @@ def _sketch_visit(block: BlockPlan, cluster_index: int, visit: SketchedVisit) ->
 
 def _make_ball(fruitlet: SceneFruitlet, pose: CameraPose) -> Ball:
     """Reduce a fruitlet to a sphere, with strokes for its stalk, neck, sepals and stamens."""
-    anatomy, axis = fruitlet.anatomy, pose.rotation @ fruitlet.axis
-    top, across = axis * anatomy.top_mm, np.cross(axis, (0, 0, 1))
+    anatomy = fruitlet.anatomy
+    axis = pose.rotation @ fruitlet.axis
+    top = axis * anatomy.top_mm
+    across = np.cross(axis, (0, 0, 1))
     lean = anatomy.sepal_lean_rad + anatomy.sepal_curl_rad / 2
     tips = (
         top + anatomy.sepal_mm * (axis * np.cos(lean) + side * across * np.sin(lean))
@@ -334,7 +341,8 @@ def _sample_surface(center_mm: F32, radius_mm: float) -> Points:
     """Return evenly spread points on the hemisphere that faces the camera."""
     step = np.arange(_CLOUD_POINTS)
     z = -(step + 0.5) / _CLOUD_POINTS
-    around, level = step * np.pi * (3 - np.sqrt(5)), np.sqrt(1 - z**2)
+    around = step * np.pi * (3 - np.sqrt(5))
+    level = np.sqrt(1 - z**2)
     unit = np.stack([level * np.cos(around), level * np.sin(around), z], axis=1)
     return (center_mm + radius_mm * unit).astype(np.float32)
 

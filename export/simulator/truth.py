@@ -95,7 +95,8 @@ def compute_covisibility(renderer: Renderer, left: CameraView, right: CameraView
 
     The right view's depth decides most pixels. Rays are cast only at its edges.
     """
-    c, points = renderer.calibration, renderer.points_mm(left)
+    c = renderer.calibration
+    points = renderer.points_mm(left)
     with np.errstate(invalid="ignore"):
         column = (points[..., 0] - c.baseline_mm) / points[..., 2] * c.focal_px + c.cx_px
         inside = (column >= 0) & (column <= c.width_px - 1)

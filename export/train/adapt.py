@@ -78,7 +78,8 @@ def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
 
 def _load_photo(season: StoredSeason, capture: Capture) -> ClusterPhoto | None:
     """Return a capture's cluster as the operator left it, or None if its labels are incomplete."""
-    reviewed, view = load_reviewed_capture(season, capture), season.load_view(capture)
+    reviewed = load_reviewed_capture(season, capture)
+    view = season.load_view(capture)
     result = reviewed.result
     ranges_mm = [each.range_mm for each in result.target if each.range_mm is not None]
     # A fruitlet that this view missed has no box, and would be learned as background.
@@ -141,7 +142,8 @@ def adapt(data: Path, start: Path | None, schedule: Schedule, threads: int) -> N
         f"Training on {format_count(len(train), 'photo')}, with {len(held_out)} held out.\n"
     )
     torch.set_num_threads(threads)
-    start, backbone = start or BUNDLED_WEIGHTS, Backbone.from_file(BACKBONE_PATH, threads)
+    start = start or BUNDLED_WEIGHTS
+    backbone = Backbone.from_file(BACKBONE_PATH, threads)
     run = compute_fingerprint([make_cluster_source(train).fingerprint, start, schedule])
     work = user_cache_path("fieldcam") / "adapt" / run
     model, metadata = fit_detector(start, train, schedule, backbone, work)

@@ -147,7 +147,8 @@ def _find_sources(
     if data.rendered:
         shards = find_shards(data.rendered)
         rendered = [make_rendered_source(shards), *(make_pasted_source(shards, s) for s in boxes)]
-        boxes, masks = boxes + rendered, masks + rendered
+        boxes = boxes + rendered
+        masks = masks + rendered
     if data.frames:
         frames = {k: f for k, f in read_frames().items() if f.tag != data.skip_tag}
         cut = [load_frame(data.frames, *each) for each in frames.items()]

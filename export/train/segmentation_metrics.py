@@ -74,7 +74,8 @@ def score_windows(
 
 def score_segmenter(segmenter: Segmenter, windows: Iterable[Window | None]) -> Scores:
     """Score any network on windows, disregarding detections in their ignore regions."""
-    scores, mask_ious = [], []
+    scores = []
+    mask_ious = []
     for window in filter(None, windows):
         found = segmenter.segment(window.image).instances
         boxes = torch.tensor([each.box_px for each in found]).reshape(-1, 4)

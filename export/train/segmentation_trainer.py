@@ -69,7 +69,8 @@ def cache_crops(source: Source, count: int, backbone: Backbone, folder: Path) ->
         except WeightsError:  # not computed yet, or damaged
             rng = np.random.default_rng([int(source.fingerprint, 16), first])
             samples = (source.draw_crop(DETECTOR_CROPS, rng) for _ in range(CHUNK_CROPS))
-            chunk, packed = [_encode_crop(each, backbone) for each in samples], BytesIO()
+            chunk = [_encode_crop(each, backbone) for each in samples]
+            packed = BytesIO()
             torch.save({"crops": chunk}, packed)
             write_durably(path, packed.getvalue())
             sys.stderr.write(f"Features of {source.name} crops: {first + CHUNK_CROPS} of {count}\n")
@@ -166,7 +167,8 @@ def _fit(
     start = [each.detach().numpy().tobytes() for each in part.parameters()]
     part.to(schedule.device).to(memory_format=torch.channels_last).train()
     optimizer = Muon(part.parameters(), lr=schedule.rate, weight_decay=WEIGHT_DECAY)
-    run, first = compute_fingerprint([*contents, replace(schedule, device=""), start]), 0
+    run = compute_fingerprint([*contents, replace(schedule, device=""), start])
+    first = 0
     if checkpoint.exists():
         with open_checkpoint(checkpoint) as saved:
             first = saved[run]  # Another run's checkpoint lacks this key, and is rejected.
@@ -174,8 +176,10 @@ def _fit(
             optimizer.load_state_dict(saved["optimizer"])
     # Without hardware support, bfloat16 is much slower than float32.
     is_fast = schedule.device == "cpu" and torch.cpu.get_capabilities().get("avx512_bf16", False)
-    stop, started_s = Event(), time.monotonic()
-    saved_s, recent = started_s, []
+    stop = Event()
+    started_s = time.monotonic()
+    saved_s = started_s
+    recent = []
     with handle_stop_signals(stop.set):
         for step in range(first, schedule.steps):
             rng = np.random.default_rng([schedule.seed, step])
@@ -187,7 +191,8 @@ def _fit(
                 losses = compute_losses(rng)
             if losses:
                 recent.append(_update(optimizer, losses, schedule.compute_rate(step)))
-            done, now_s = step + 1, time.monotonic()
+            done = step + 1
+            now_s = time.monotonic()
             if done * VALIDATIONS % schedule.steps < VALIDATIONS:
                 line = {"step": done, "loss": recent[-1] if recent else None, **validate()}
                 append_line(checkpoint.with_suffix(".jsonl"), line)
@@ -201,7 +206,8 @@ def _fit(
                 sys.stderr.write(
                     f"Training {checkpoint.stem}: step {done} of {schedule.steps}{loss}{left}\n"
                 )
-                saved_s, recent = now_s, []
+                saved_s = now_s
+                recent = []
             if stop.is_set():
                 raise KeyboardInterrupt
     part.cpu().eval()

@@ -88,7 +88,8 @@ class StereoTrainer:
     """A stereo training run that can be stopped at any time and resumed."""
 
     def __init__(self, config: StereoConfig, pairs: PairSource, network: RaftStereo) -> None:
-        self.config, self._pairs = config, pairs
+        self.config = config
+        self._pairs = pairs
         config.out.mkdir(parents=True, exist_ok=True)
         self.state = TrainingState(
             network.to(config.device).to(memory_format=torch.channels_last),
@@ -142,7 +143,8 @@ class StereoTrainer:
 
     def _step(self, batch: StereoBatch) -> None:
         """Perform one update, with the learning rate set by the elapsed time."""
-        progress, config = self.state.progress, self.config
+        progress = self.state.progress
+        config = self.config
         fraction = progress.seconds / (60 * config.minutes)
         rate = self.state.set_rate(fraction)
         # Fewer iterations are enough while the features are still being learned.
@@ -265,14 +267,18 @@ def measure_errors(
 ) -> dict[str, float]:
     """Return end-point errors of matched pixels (input px) and the confidence accuracy."""
     model.eval()
-    errors, hits, signed = [], [], []
+    errors = []
+    hits = []
+    signed = []
     for batch in (_move(each, model) for each in batches):
         found, logit = model.predict(batch.left.float(), batch.right.float(), iterations)
         used = batch.decided & (batch.matched > 0)
         errors.append((found - batch.disparity).abs()[used])
         signed.append((found - batch.disparity)[used & batch.fruit])
         hits.append(((logit > 0) == (batch.matched > 0))[batch.decided].float())
-    error, hit, on_fruit = torch.cat(errors), torch.cat(hits), torch.cat(signed)
+    error = torch.cat(errors)
+    hit = torch.cat(hits)
+    on_fruit = torch.cat(signed)
     fruit = (
         {
             "fruit_median_px": float(on_fruit.abs().median()),

@@ -64,7 +64,8 @@ def cut_cluster(
     region = labeled.expand(round(CONTEXT_MM * px_per_mm)).intersect(
         Region.whole(*image.shape[1::-1])
     )
-    zoom, origin = USUAL_PX_PER_MM / px_per_mm, np.array([region.x0, region.y0] * 2)
+    zoom = USUAL_PX_PER_MM / px_per_mm
+    origin = np.array([region.x0, region.y0] * 2)
     width, height = round(region.width * zoom), round(region.height * zoom)
 
     def cut(array: ImageU8) -> ImageU8:

@@ -88,7 +88,8 @@ class CocoSample:
         labels = np.zeros(image.shape[:2], np.uint8)
         for number, packed in enumerate(self.masks, 1):
             labels[coco_mask.decode(packed) > 0] = number
-        boxes, unknown = to_box_array(self.boxes), to_box_array(self.unknown)
+        boxes = to_box_array(self.boxes)
+        unknown = to_box_array(self.unknown)
         return make_photo_window(image, labels, boxes, unknown, len(self.masks))
 
 
@@ -220,10 +221,8 @@ def _score_match(file: Path, name: Path, labels: Path) -> tuple[int, int, bool]:
     The criteria are, in order: the common path suffix, proximity to the COCO file, and a matching
     subset, as with `train/` and `instances_train.json`.
     """
-    ending, near = (
-        _common_prefix_length(file.parts[::-1], name.parts[::-1]),
-        _common_prefix_length(file.parts, labels.parts),
-    )
+    ending = _common_prefix_length(file.parts[::-1], name.parts[::-1])
+    near = _common_prefix_length(file.parts, labels.parts)
     return ending, near, labels.stem.removeprefix("instances_") in file.parts[near:]
 
 

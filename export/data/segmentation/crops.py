@@ -91,7 +91,8 @@ class CropSettings:
 def read_window(path: Path) -> Window:
     """Read a rendered shard, loading only the arrays that are needed."""
     with np.load(path) as shard:
-        image, labels = shard["left"], shard["labels"]
+        image = shard["left"]
+        labels = shard["labels"]
         whole, is_calyx = (
             np.unpackbits(shard[name], axis=-1, count=labels.shape[1]).astype(bool)
             for name in ("whole", "is_calyx")

@@ -30,11 +30,13 @@ def load_labeled_images(data: Path, fruit: Sequence[str] = ()) -> tuple[LabeledI
     """
     if not data.exists():
         raise InputError(f"{data} does not exist.", FORMATS_HINT)
-    folder, files = data.parent, [data]
+    folder = data.parent
+    files = [data]
     if folder.name == "annotations":  # the images are in a sibling folder
         folder = folder.parent
     if data.is_dir():
-        folder, files = data, [path for path in sorted(data.rglob("*.json")) if is_coco(path)]
+        folder = data
+        files = [path for path in sorted(data.rglob("*.json")) if is_coco(path)]
     reader = CocoReader(folder, fruit)
     found: list[LabeledImage] = [image for path in files for image in reader.read(path)]
     for (noun, reason), count in reader.skipped.items():

@@ -160,7 +160,8 @@ def segment_sheet(prompts: Sequence[Prompt], predict: Predict) -> dict[str, Mask
         InputError: If an image can no longer be read.
     """
     sheet = np.zeros((GRID * CELL_PX, GRID * CELL_PX, 3), np.uint8)
-    boxes, shapes = [], []
+    boxes = []
+    shapes = []
     for index, prompt in enumerate(prompts):
         if (image := try_read_image(prompt.path)) is None:
             raise InputError(f"{prompt.path} can no longer be read.", "Restore or remove it.")
@@ -225,7 +226,8 @@ def build_coco(
     photos: Sequence[Photo], records: Mapping[str, MaskRecord], out: Path, teacher: str
 ) -> dict[str, Any]:
     """Build a COCO document with the kept masks, and all other labels unchanged."""
-    images, annotations = [], []
+    images = []
+    annotations = []
     for number, photo in enumerate(photos, 1):
         size = [photo.height, photo.width]
         name = os.path.relpath(photo.source.path.resolve(), out.resolve())
@@ -267,7 +269,9 @@ def write_masks(
     progress = out / "progress" / Path(teacher).name
     records = load_records(progress)
     pending = [prompt for prompt in prompts if prompt.key not in records]
-    get_teacher, stop, started_s = cache(load_teacher), [], time.monotonic()
+    get_teacher = cache(load_teacher)
+    stop = []
+    started_s = time.monotonic()
     with handle_stop_signals(lambda: stop.append(True)):
         for done in range(0, len(pending), GRID**2):
             if stop:

@@ -172,7 +172,8 @@ def _shift_down(image: ImageU8, rows: float) -> ImageU8:
 def _soften(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tuple[ImageU8, ImageU8]:
     if rng.random() > 0.4:
         return left, right
-    both, extra = rng.uniform(0.1, 1.2), rng.uniform(0, 0.5)
+    both = rng.uniform(0.1, 1.2)
+    extra = rng.uniform(0, 0.5)
     return _blur(left, both), _blur(right, both + extra)
 
 
@@ -192,7 +193,8 @@ def _add_noise(left: ImageU8, right: ImageU8, rng: np.random.Generator) -> tuple
 def _erase_patches(sample: StereoSample, rng: np.random.Generator) -> StereoSample:
     """Fill patches of the right image with one color and mark their matches as occluded."""
     height, width = sample.disparity.shape
-    right, erased = sample.right.copy(), np.zeros((height, width), bool)
+    right = sample.right.copy()
+    erased = np.zeros((height, width), bool)
     for _ in range(int(rng.integers(1, 3))):
         tall, wide = (int(n) for n in rng.integers(10, max(11, width // 4), 2))
         y, x = int(rng.integers(0, height - tall)), int(rng.integers(0, width - wide))

@@ -155,7 +155,10 @@ def _render(
         )
         y0, y1 = (int(np.clip(layer.center[1] + side * reach, 0, size)) for side in (-1, 1))
         if layer.squareness == 0:
-            x0, y0, x1, y1 = 0, 0, size, size
+            x0 = 0
+            y0 = 0
+            x1 = size
+            y1 = size
         if x1 - x0 < 1 or y1 - y0 < 1:
             continue
         window = (slice(y0, y1), slice(x0, x1))

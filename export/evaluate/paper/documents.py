@@ -48,7 +48,8 @@ def _csv_rows(document: Json) -> Iterator[CsvRow]:
         yield from flatten_sizes(each)
         yield from flatten_measures(each["name"], "", "known", each["known_association"])
         for run in each["end_to_end"]:
-            method, figures = run["method"], {k: v for k, v in run.items() if k != "method"}
+            method = run["method"]
+            figures = {k: v for k, v in run.items() if k != "method"}
             yield from flatten_measures(each["name"], "", method, figures)
     for what, seconds in document["seconds_per_cluster"].items():
         yield from flatten_measures(what, "", "", seconds)
@@ -84,7 +85,8 @@ def _tracking(run: TrackingScore, truth_pct: float | None) -> Json:
 
     `truth_pct` is the fruit set predicted from the caliper sizes.
     """
-    matches, fates = run.association, run.fates
+    matches = run.association
+    fates = run.fates
     rates = {
         "precision_pct": round_optional(matches.precision_pct, 2),
         "recall_pct": round_optional(matches.recall_pct, 2),

@@ -126,7 +126,8 @@ def _score_days(
     """Count the correct, made and possible fruitlet matches between two visit days."""
     possible = _sized_names(cluster, one) & _sized_names(cluster, other)
     named = {ref.view for ref in cluster.names}
-    right, made = set(), 0
+    right = set()
+    made = 0
     for track in tracks:
         ends = [track.visits.get(day) for day in (one, other)]
         refs = [v.refs for v in ends if v and v.sighting.presence is Presence.SIZED]
@@ -152,7 +153,8 @@ def _score_fate(
 
     `skipped` holds the (fruit name, day) pairs that are not scored.
     """
-    score, fruit = NO_FATES, None
+    score = NO_FATES
+    fruit = None
     for day, visit in sorted(track.visits.items(), key=lambda entry: entry[0]):
         if visit.refs:
             here = _lookup_names(visit.refs, names)
@@ -303,7 +305,8 @@ class _Run:
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
         tracking = track_fruitlets(cluster.visits, self.method)
-        tracks, self.clusters[cluster.tag_id] = tracking.tracks, list_visits(tracking)
+        tracks = tracking.tracks
+        self.clusters[cluster.tag_id] = list_visits(tracking)
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
 

@@ -60,7 +60,8 @@ def _format_size_row(visit: str, score: SizeErrors) -> tuple[str, ...]:
 
 def _format_forecasts(found: Evaluation, results: ResultSetScore) -> list[str]:
     """Format a table comparing the caliper forecast with each camera tracking method's."""
-    truth_pct, known_pct = found.persist_pct, results.known_persist_pct
+    truth_pct = found.persist_pct
+    known_pct = results.known_persist_pct
     rows = [
         ("matched by", "persist %", "abscise %", "AAPD", "precision %", "recall %"),
         ("calipers", *_format_percentages(found.persist_pct), "", "", ""),

@@ -108,7 +108,8 @@ def read_config(path: Path) -> Detectron2Config:
 
 
 def _parse_config(settings: Mapping[str, Any]) -> Detectron2Config:
-    roi, rpn = "MODEL.ROI_HEADS.", "MODEL.RPN."
+    roi = "MODEL.ROI_HEADS."
+    rpn = "MODEL.RPN."
     return Detectron2Config(
         bgr=("RGB", "BGR").index(settings["INPUT.FORMAT"]) == 1,
         pixel_mean=_to_floats(settings["MODEL.PIXEL_MEAN"]),

@@ -59,14 +59,16 @@ class LayerFactory:
 
     def build_conv(self, name: str, stride: int = 1, inputs: int | None = None) -> nn.Conv2d:
         """Build a convolution with its frozen norm folded in; `inputs` determines the groups."""
-        weight, bias = self.take(f"{name}.weight"), None
+        weight = self.take(f"{name}.weight")
+        bias = None
         if self.has(f"{name}.norm"):
             scale, bias, mean, variance = (
                 self.take(f"{name}.norm.{part}")
                 for part in ("weight", "bias", "running_mean", "running_var")
             )
             scale = scale / torch.sqrt(variance + NORM_EPSILON)
-            weight, bias = weight * scale[:, None, None, None], bias - mean * scale
+            weight = weight * scale[:, None, None, None]
+            bias = bias - mean * scale
         else:
             bias = self.take(f"{name}.bias")
         outputs, of_group, side, _ = weight.shape
@@ -207,10 +209,12 @@ class AlignedPooler(nn.Module):
         sides = (every[:, 2:] - every[:, :2]).prod(dim=1).sqrt()
         usual = CANONICAL_LEVEL + torch.log2(sides / CANONICAL_SIDE_PX + 1e-8)
         chosen = usual.floor().clamp(0, 3)
-        pooled, indices = [], []
+        pooled = []
+        indices = []
         for number, (level, stride) in enumerate(zip(LEVELS[:4], STRIDES[:4], strict=True)):
             at = torch.where(chosen == number)[0]
-            cells, samples = self.pooling.cells, self.pooling.samples
+            cells = self.pooling.cells
+            samples = self.pooling.samples
             found = roi_align(levels[level], [every[at]], cells, 1 / stride, samples, aligned=True)
             pooled.append(found)
             indices.append(at)
@@ -227,7 +231,8 @@ class BoxPredictor(nn.Module):
 
     def forward(self, x: Tensor) -> tuple[Tensor, Tensor]:
         """Map (N, F) features to (N, K + 1) logits and (N, 4 (K + 1)) deltas."""
-        logits, deltas = self.cls_score(x), self.bbox_pred(x)
+        logits = self.cls_score(x)
+        deltas = self.bbox_pred(x)
         class_count = logits.shape[1]
         if deltas.shape[1] == 4:  # class-agnostic regression
             deltas = deltas.repeat(1, class_count - 1)
@@ -284,7 +289,8 @@ def _build_transform(config: Detectron2Config) -> GeneralizedRCNNTransform:
 
 
 def _build_rpn(layers: LayerFactory, config: Detectron2Config) -> RegionProposalNetwork:
-    anchors, head = PlainAnchors(config), ProposalHead(layers)
+    anchors = PlainAnchors(config)
+    head = ProposalHead(layers)
     if head.objectness.out_channels != len(anchors.cell_anchors[0]):
         raise UnsupportedNetworkError(f"{head.objectness.out_channels} anchors in the weights")
     proposals = RegionProposalNetwork(

@@ -132,7 +132,8 @@ class ContextEncoder(Trunk):
     """The encoder for each GRU's initial hidden state and context, from the left image."""
 
     def __init__(self, config: RaftConfig) -> None:
-        norm, wide = config.context_norm, config.encoder_widths[2]
+        norm = config.context_norm
+        wide = config.encoder_widths[2]
         super().__init__(config, norm)
         self.layer4 = _build_stage(wide, wide, norm, 2)
         self.layer5 = _build_stage(wide, wide, norm, 2)
@@ -188,7 +189,8 @@ class ConvGru(nn.Module):
         features = nnf.conv2d(torch.cat(inputs, dim=1), weight, bias, padding=1) + context
         recurrent = torch.cat([gate.weight[:, :n] for gate in gates[:2]])
         zr = torch.sigmoid(nnf.conv2d(state, recurrent, padding=1) + features[:, : 2 * n])
-        update, reset = zr[:, :n], zr[:, n:]
+        update = zr[:, :n]
+        reset = zr[:, n:]
         recalled = nnf.conv2d(reset * state, self.convq.weight[:, :n], padding=1)
         proposal = torch.tanh(recalled + features[:, 2 * n :])
         return (1 - update) * state + update * proposal
@@ -260,7 +262,8 @@ class UpdateBlock(nn.Module):
         self, states: Sequence[Tensor], context: Sequence[Tensor], flow: Tensor, samples: Tensor
     ) -> tuple[list[Tensor], Tensor]:
         """Return the new hidden states, finest first, and the (B, 2, H, W) flow update."""
-        states, levels = list(states), self.config.n_gru_layers
+        states = list(states)
+        levels = self.config.n_gru_layers
         if self.config.slow_fast_gru and levels == 3:
             self._update_coarsest(states, context)
         if self.config.slow_fast_gru and levels >= 2:

@@ -55,7 +55,8 @@ class RaftStereo(nn.Module):
     def __init__(self, config: RaftConfig) -> None:
         super().__init__()
         self.config = config
-        wide, dims = config.encoder_widths[2], config.hidden_dims[::-1]
+        wide = config.encoder_widths[2]
+        dims = config.hidden_dims[::-1]
         self.cnet = ContextEncoder(config)
         self.update_block = UpdateBlock(config)
         self.context_zqr_convs = nn.ModuleList(
