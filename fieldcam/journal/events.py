@@ -795,10 +795,14 @@ class Numbered(DetectionEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        return f"the fruitlet at pixel {self.at_px[0]}, {self.at_px[1]}" * self.is_confirmed
+        if not self.is_confirmed:
+            return ""
+        return f"the fruitlet at pixel {self.at_px[0]}, {self.at_px[1]}"
 
     def describe(self) -> str:
-        return f"fruitlet {self.number} identified by hand" * self.is_confirmed
+        if not self.is_confirmed:
+            return ""
+        return f"fruitlet {self.number} identified by hand"
 
 
 def check_year(day: date) -> None:

@@ -342,8 +342,9 @@ def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
     chosen: list[Entry] = []
     for entry in dict.fromkeys(each.entry for each in stored):  # These are in date order.
         is_used = any(other is entry or other.knew(entry) for other in relied_on)
-        if is_used or not any(map(entry.is_concurrent, relied_on)):
-            chosen += [] if any(map(entry.is_concurrent, chosen)) else [entry]
+        gives_way = not is_used and any(map(entry.is_concurrent, relied_on))
+        if not gives_way and not any(map(entry.is_concurrent, chosen)):
+            chosen.append(entry)
     counting = (each for each in stored if each.entry in chosen or each.event.is_confirmed)
     numbered = sorted(counting, key=_by_order)
     scans = tuple(map(_drop_retracted, _separate_added(scans, numbered)))
@@ -566,4 +567,7 @@ def _label_block(block: Block, blocks: Sequence[Block]) -> str:
     namesakes = [other.details for other in blocks if other.name == block.name]
     columns = zip(block.details, zip(*namesakes, strict=True), strict=True)
     distinct = [detail for detail, values in columns if len(set(values)) > 1]
-    return ", ".join([block.name, *distinct, *[block.id] * (namesakes.count(block.details) > 1)])
+    parts = [block.name, *distinct]
+    if namesakes.count(block.details) > 1:
+        parts.append(block.id)
+    return ", ".join(parts)

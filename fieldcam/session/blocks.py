@@ -154,16 +154,17 @@ def check_season(
 ) -> None:
     """Raise InputError if a day is outside the season of a block's visits, without `ignored`."""
     known = get_visit_days(store, name).difference(ignored)
-    for day in sorted(days) if known else ():
-        if min(abs(day - walked) for walked in known) > MAX_SEASON:
-            last = max(known)
-            raise InputError(
-                f"{day} is outside the season of block {name}, which was last walked on"
-                f" {last}. A block covers one season.",
-                f'Use a separate name for the other season, such as --block "{name}'
-                f' {day.year + (day.year == last.year)}". If {last} is wrong, correct that'
-                " visit's date in Setup, or import its video again with --replace and --date.",
-            )
+    if known:
+        for day in sorted(days):
+            if min(abs(day - walked) for walked in known) > MAX_SEASON:
+                last = max(known)
+                raise InputError(
+                    f"{day} is outside the season of block {name}, which was last walked on"
+                    f" {last}. A block covers one season.",
+                    f'Use a separate name for the other season, such as --block "{name}'
+                    f' {day.year + (day.year == last.year)}". If {last} is wrong, correct that'
+                    " visit's date in Setup, or import its video again with --replace and --date.",
+                )
 
 
 def find_tag_size_mm(store: StoreReader, name: str) -> float:

@@ -151,7 +151,7 @@ class VisitReader:
         now = self.now
         season = now.season
         route = now.route
-        (tag_id, tree) = now.location
+        tag_id, tree = now.location
         capture = now.last_capture
         shown = None if capture is None else DisplayedCapture.load(season, capture)
         has_ended = bool(route.stops) and (route.is_complete or (tag_id is None and shown is None))

@@ -123,7 +123,7 @@ class ListedFruitlet:
     @property
     def is_listed(self) -> bool:
         """Whether it had not already fallen by the previous visit."""
-        return not (self.presence is self.before is Presence.FALLEN)
+        return self.presence is not Presence.FALLEN or self.before is not Presence.FALLEN
 
     @property
     def is_settled(self) -> bool:

@@ -75,7 +75,8 @@ def enter_caliper(
         where = visit.id, sheet.tag_id
         stated.append(events.Calipered(*where, number=number, diameter_mm=value, overrides=True))
         message = f"Fruitlet {number}: {value:.2f} mm."
-        message += " The calipers are set to inches." if is_from_inches else ""
+        if is_from_inches:
+            message += " The calipers are set to inches."
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     stated += store_numbers(now.season, sheet.tag_id, now.day)
     stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)

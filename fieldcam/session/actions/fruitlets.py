@@ -131,7 +131,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
     """
     season = visit.now.season
-    (tag_id, day) = (pick.tag_id, pick.day)
+    tag_id, day = (pick.tag_id, pick.day)
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
     if any(each.number == pick.number for each in scan.facts.all(events.Added)):
@@ -156,7 +156,7 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     """Say that a fruitlet is the one with a number. Its own confirms the match, and 0 undoes it."""
     season = visit.now.season
     row = find_row(visit, pick)
-    (tag_id, day) = (pick.tag_id, pick.day)
+    tag_id, day = (pick.tag_id, pick.day)
     listed = season.load_list(tag_id, day)
     other = listed.find(number)
     if other is not None and other is not row and any(map(_is_only_by_hand, (row, other))):
@@ -223,7 +223,7 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     """
     season = visit.now.season
     row = find_row(visit, pick)
-    (tag_id, day) = (pick.tag_id, pick.day)
+    tag_id, day = (pick.tag_id, pick.day)
     if not row.refs and number != row.number:
         raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
     if not row.refs and diameter_mm is None:
