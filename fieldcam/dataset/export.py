@@ -52,7 +52,8 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
             numbered = season.load_list(tag_id, capture.day)
             rows: list[Row] = []
             with suppress(CorruptResultError):
-                rows += build_detection_rows(season, capture, numbered) if capture.result else ()
+                if capture.result:
+                    rows += build_detection_rows(season, capture, numbered)
             for row in rows:
                 own = {"fruitlet": row["number"], "in_target": row["number"] is not None}
                 source = {
@@ -60,8 +61,10 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
                     and ("phone" if capture.taken.is_phone else "camera")
                 }
                 yield cells | row | own | listed.get((row["date"], row["number"]), {}) | source
-            yield from [] if rows else [cells]
-        yield from _iter_rows_without_view(season, tag_id, scans) if tag_id is not None else ()
+            if not rows:
+                yield (cells)
+        if tag_id is not None:
+            yield from (_iter_rows_without_view(season, tag_id, scans))
 
 
 def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row]) -> Iterator[Row]:

@@ -91,9 +91,10 @@ def load_clusters(
     scans = (scan for visit in season.visits.values() for scan in visit.scans)
     tags = sorted({scan.tag_id for scan in scans if scan.state.is_finished})
     is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
+    counted = progress(tags, len(tags)) if progress and tags else tags
     return {
         tag: season.load_lists(tag) if is_default else season.track(tag, None, method, size_rule)
-        for tag in (progress(tags, len(tags)) if progress and tags else tags)
+        for tag in counted
     }
 
 
@@ -150,7 +151,8 @@ def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterato
     asking = []
     for tag_id, lists in clusters.items():
         earlier = [listed for day, listed in lists.by_day.items() if day <= end]
-        asking += [tag_id] if earlier and earlier[-1].has_question else []
+        if earlier and earlier[-1].has_question:
+            asking.append(tag_id)
     yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, asking)
 
 

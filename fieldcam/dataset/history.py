@@ -58,7 +58,8 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             questions=frozenset(tag_id for tag_id, listed in lists.items() if listed.has_question),
             tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
         )
-        found += [summary] if visit.captures or visit.calipered else []
+        if visit.captures or visit.calipered:
+            found.append(summary)
     return tuple(found)
 
 

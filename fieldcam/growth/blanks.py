@@ -117,7 +117,10 @@ def _fill(
             on_trees |= _find_skipped_trees(losses, vanished, block.tree_of)
             others = {tag: each for tag, each in losses.items() if tag not in on_trees}
             excess, statistic = _find_skipped_clusters(others, vanished - on_trees)
-            scattered |= vanished if answer is Assumption.SKIPPED_ALL else excess
+            if answer is Assumption.SKIPPED_ALL:
+                scattered |= vanished
+            else:
+                scattered |= excess
             chi2 = max(chi2, statistic)
         emptied = vanished | unused if answer is none else vanished - on_trees - scattered
         visited[visit.first] |= emptied - visit.clusters
@@ -146,7 +149,9 @@ def _choose_meaning(
         any(_is_blank(each, visit) and _was_hanging(each, visit) for visit in visits)
         for each in block.fruitlets
     )
-    meanings = [Assumption.BLANK_FALLEN, Assumption.BLANK_UNMEASURED][: 2 if marked else 1]
+    meanings = [Assumption.BLANK_FALLEN]
+    if marked:
+        meanings.append(Assumption.BLANK_UNMEASURED)
     return assumptions.choose(meanings if blank > marked else meanings[::-1], blank)
 
 
@@ -207,7 +212,7 @@ def _find_skipped_clusters(hanging: Hanging, vanished: Set[int]) -> tuple[set[in
     skipped = 0.5 * is_vanished
     for _ in range(EM_STEPS):
         fraction = skipped.mean()
-        (chances, patterns) = drops.fit(1 - skipped)
+        chances, patterns = drops.fit(1 - skipped)
         likelihoods = (1 - fraction) * patterns + fraction * is_vanished
         skipped = fraction * is_vanished / likelihoods
     chi2 = round(2 * float(np.log(likelihoods / drops.fit(np.ones(len(hanging)))[1]).sum()), 6)

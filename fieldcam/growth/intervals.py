@@ -66,7 +66,8 @@ def summarize_interval(
         flags = []
         if growth is not None and first is not None:
             since = (seen[1] for seen in sightings if seen and seen[0] > first[0])
-            flags += [GrowthFlag.MATCH] if any(map(is_uncertain_match, since)) else []
+            if any(map(is_uncertain_match, since)):
+                flags.append(GrowthFlag.MATCH)
             flags += filter(None, [flag_growth(growth, NOISE[block.source])])
         scans = [
             None if seen is None else seen[1]

@@ -64,8 +64,8 @@ def compute_growth(before: Measured | None, after: Measured | None) -> Growth | 
     """Return the growth between two sightings, or None if either has no size."""
     if before is None or after is None:
         return None
-    (start, one) = before
-    (end, other) = after
+    start, one = before
+    end, other = after
     if one.diameter_mm is None or other.diameter_mm is None or end <= start:
         return None
     sd_mm = sd_of_difference(one.sd_mm, other.sd_mm)

@@ -125,7 +125,9 @@ def summarize_history(
     listings = 0
     for each, by_hand in zip(sightings, is_by_hand, strict=True):
         if each.is_present:
-            listings += 2 if by_hand or each.is_confirmed else 1
+            listings += 1
+            if by_hand or each.is_confirmed:
+                listings += 1
     if len(sightings) < 2 or is_by_hand[-1]:
         return History(Recapture.NO_EVIDENCE, listings)
     before, after = sightings[-2:]

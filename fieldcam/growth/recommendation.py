@@ -188,7 +188,7 @@ def decide(evidence: CropEvidence) -> Recommendation:
         return Recommendation(RecommendationCode.NONE, evidence, obstacle)
     crop = evidence.crop
     assert crop and crop.interval90_fruit and crop.plan.target_fruit  # Otherwise, see above.
-    (low, high) = crop.interval90_fruit
+    low, high = crop.interval90_fruit
     target = crop.plan.target_fruit
     if low > target and evidence.can_spray_in(0):
         return Recommendation(RecommendationCode.THIN_AGAIN, evidence)
@@ -225,7 +225,7 @@ def check_spray(evidence: CropEvidence) -> Iterator[ForecastWarning]:
     """Yield an obstacle if the last spray had not acted by the later visit, or is misdated."""
     if not evidence.sprays:
         return
-    (start, end) = evidence.visits
+    start, end = evidence.visits
     sprayed_on = max(each.sprayed_on for each in evidence.sprays)
     if abs(end - sprayed_on) > MAX_SEASON:
         yield ForecastWarning(WarningCode.SPRAY_IN_OTHER_SEASON, (sprayed_on, end))

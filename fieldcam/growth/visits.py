@@ -109,10 +109,11 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
 def _list_rounds(block: BlockRecord) -> dict[int, Schedule]:
     """Return each cluster's days, joining those on which calipers sized its other fruit."""
     sized: dict[tuple[int, date], set[str]] = {}
-    for each in block.fruitlets if block.source is SizeSource.CALIPERS else ():
-        for day, seen in each.sightings.items():
-            if seen.diameter_mm is not None:
-                sized.setdefault((each.tag_id, day), set()).add(each.fruitlet)
+    if block.source is SizeSource.CALIPERS:
+        for each in block.fruitlets:
+            for day, seen in each.sightings.items():
+                if seen.diameter_mm is not None:
+                    sized.setdefault((each.tag_id, day), set()).add(each.fruitlet)
     rounds: dict[int, Schedule] = {}
     for day in block.visits:
         for tag in block.visited.get(day, ()):

@@ -248,15 +248,17 @@ def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
     ledger.claim(
         ledger.find(k.number for k in sheet.rows[table.header.stop :] if k.number not in body)
     )
-    for index in sorted({index for _, index in ledger.find()}) if roles else ():
-        if roles.get(*(names := name_column(table, index))) == IGNORE:
-            rows = (row.number for row in sheet.rows[table.header.start :])
-            ledger.leave_out(ledger.find(rows, index), names[0], Omission.USER)
+    if roles:
+        for index in sorted({index for _, index in ledger.find()}):
+            if roles.get(*(names := name_column(table, index))) == IGNORE:
+                rows = (row.number for row in sheet.rows[table.header.start :])
+                ledger.leave_out(ledger.find(rows, index), names[0], Omission.USER)
     ignored = set()
-    for row in sheet.rows if roles else ():
-        if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
-            ledger.leave_out(ledger.find([row.number]), names[0], Omission.USER)
-            ignored.add(row.number)
+    if roles:
+        for row in sheet.rows:
+            if roles.get(*(names := name_position(sheet, f"row {row.number}"))) == IGNORE:
+                ledger.leave_out(ledger.find([row.number]), names[0], Omission.USER)
+                ignored.add(row.number)
     return _drop_rows(
         table, lambda k: k.number in ignored or is_summary_row(k) or get_other_trait(k)
     )

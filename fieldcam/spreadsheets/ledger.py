@@ -223,15 +223,17 @@ class Ledger:
         """Claim the codes that the user has explained, and return their meaning by row number."""
         meanings: dict[int, str] = {}
         rows = [row.number for row in table.rows]
-        for index in range(len(table.names)) if roles else ():
-            part = name_column(table, index)[0]
-            for cell in (cells := self.find(rows, index)):
-                text = self.get_text(cell)
-                if role := roles.get(_name_code(text, part), f"code {text}"):
-                    self.claim([cell])
-                    meanings |= {} if role == IGNORE else {cell[0]: role}
-            if cells and not self.find(rows, index):
-                self.claim(self.find((self.sheet.rows[k].number for k in table.header), index))
+        if roles:
+            for index in range(len(table.names)):
+                part = name_column(table, index)[0]
+                for cell in (cells := self.find(rows, index)):
+                    text = self.get_text(cell)
+                    if role := roles.get(_name_code(text, part), f"code {text}"):
+                        self.claim([cell])
+                        if role != IGNORE:
+                            meanings[cell[0]] = role
+                if cells and not self.find(rows, index):
+                    self.claim(self.find((self.sheet.rows[k].number for k in table.header), index))
         return meanings
 
     def close_formats(

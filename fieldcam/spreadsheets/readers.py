@@ -144,7 +144,9 @@ def _detect_separator(lines: Sequence[str]) -> str:
 def _decode_text(name: str, data: bytes) -> str:
     """Decode UTF-8, UTF-16 with a byte order mark, or Excel's Windows-1252; or raise InputError."""
     encodings = ["UTF-16"] if data.startswith(_UTF_16) else ["UTF-8"]
-    for encoding in encodings if b"\0" in data else [*encodings, "cp1252"]:
+    if b"\0" not in data:
+        encodings.append("cp1252")
+    for encoding in encodings:
         with suppress(UnicodeDecodeError):
             return data.decode(encoding).removeprefix("\ufeff")
     raise InputError(f"{name} is not {encodings[0]} text.", "Save it as CSV (UTF-8).")

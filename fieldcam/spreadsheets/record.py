@@ -92,9 +92,10 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
             if first < days[0] <= last and found.keys().isdisjoint(days):
                 found[days[-1]] = Sighting(Presence.NOT_SEEN)
         # A row without any size says something only about a cluster that never had fruit.
-        for cell in endings[fruit] if found or fruit[0] not in bearing else ():
-            if presence := cell.presence or meanings.get(cell.placeholder):
-                found[cell.day] = Sighting(presence)
+        if found or fruit[0] not in bearing:
+            for cell in endings[fruit]:
+                if presence := cell.presence or meanings.get(cell.placeholder):
+                    found[cell.day] = Sighting(presence)
     return sightings
 
 

@@ -164,7 +164,8 @@ class Journal:
             for row in self.query(f"{sql} ORDER BY rowid", block, cache.last_row):
                 entry = _decode_row(row)
                 cache.last_row = row["rowid"]
-                cache.entries += [] if entry is None else [entry]
+                if entry is not None:
+                    cache.entries.append(entry)
                 cache.corrupt += entry is None
             self._blocks = dict([*self._blocks.items(), (block, cache)][-CACHED_BLOCKS:])
             return list(cache.entries), cache.corrupt
@@ -294,8 +295,9 @@ def has_schema(database: Database) -> bool:
 
 def create_schema(database: Database) -> None:
     """Create the journal's tables, unless they exist. Call this within a write transaction."""
-    for statement in () if has_schema(database) else _SCHEMA:
-        database.execute(statement)
+    if not has_schema(database):
+        for statement in _SCHEMA:
+            database.execute(statement)
 
 
 def is_reconciled(database: Database, log: Path) -> bool:
@@ -333,8 +335,9 @@ def iter_intact_entries(database: Database) -> Iterator[VerifiedEntry]:
 
 def copy_entries(source: Database | None, target: Database) -> None:
     """Index the intact entries of one database, if there is one, in another."""
-    for verified in () if source is None else iter_intact_entries(source):
-        _insert(target, verified)
+    if source is not None:
+        for verified in iter_intact_entries(source):
+            _insert(target, verified)
 
 
 def store_entries(database: Database, log: Path, entries: Iterable[VerifiedEntry]) -> int:
@@ -429,7 +432,8 @@ def _append(database: Database, log: Path, entries: Sequence[SignedEntry]) -> No
         with log.open("a+b") as stream:
             stream.seek(max(stream.seek(0, os.SEEK_END) - 1, 0))
             is_cut = stream.read(1) not in (b"", b"\n")
-            stream.write(b"\n" * is_cut + b"".join(each.line for each in entries))
+            line_break = b"\n" if is_cut else b""
+            stream.write(line_break + b"".join(each.line for each in entries))
             stream.flush()
             system.flush_file(stream.fileno())
         if is_new:

@@ -138,8 +138,9 @@ def run_startup_check(store: Store, clock: Clock = now) -> list[str]:
     """
     messages = [*_format_reconciled(store.reconciled), *_format_unmerged(store)]
     with store.lock.try_exclusive() as is_alone, translate_disk_errors(store.folder.path):
-        for path in store.folder.path.glob(f"objects/*/{TEMP_FILE_GLOB}") if is_alone else ():
-            path.unlink(missing_ok=True)
+        if is_alone:
+            for path in store.folder.path.glob(f"objects/*/{TEMP_FILE_GLOB}"):
+                path.unlink(missing_ok=True)
     newest = store.journal.read_newest(events.Captured, NEWEST)
     files = {file.name: entry.id for entry in newest for file in entry.events[0].files}
     found = (check_file(store, name, entry) for name, entry in files.items())

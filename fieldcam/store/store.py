@@ -507,11 +507,12 @@ def open_read_only(path: Path) -> StoreReader:
                 if file.exists()
                 else None
             )
-        for wait_s in COMMIT_WAITS_S if database and journal.has_schema(database) else ():
-            if database and journal.is_reconciled(database, log):
-                opened.pop_all()
-                return StoreReader(folder, database, DiskSpace(path))
-            sleep(wait_s)
+        if database and journal.has_schema(database):
+            for wait_s in COMMIT_WAITS_S:
+                if database and journal.is_reconciled(database, log):
+                    opened.pop_all()
+                    return StoreReader(folder, database, DiskSpace(path))
+                sleep(wait_s)
         log_bytes = journal.get_log_bytes(log)
         with write_transaction(copy := connect_in_memory()):
             journal.create_schema(copy)

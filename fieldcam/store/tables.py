@@ -290,9 +290,8 @@ def _build_cluster_rows(
         rows["captures"].append(build_capture_row(season, capture))
         listed = (lists.by_day.get(capture.day) if lists else None) or FruitletList()
         try:
-            rows["detections"] += (
-                build_detection_rows(season, capture, listed) if capture.result else ()
-            )
+            if capture.result:
+                rows["detections"] += build_detection_rows(season, capture, listed)
         except CorruptResultError:
             is_readable = False
     if tag_id is not None and lists is not None:

@@ -108,7 +108,8 @@ def _read_logs(transport: FolderTransport) -> _LogContents:
         found.entries.update(each.entry.id for each in log.entries)
         found.objects.update(file.name for event in stated for file in event.files)
         replaced.update(event.replaces for event in stated if isinstance(event, Analyzed))
-        found.messages += [f"{name.path} has {log.skipped}."] if log.skipped else []
+        if log.skipped:
+            found.messages.append(f"{name.path} has {log.skipped}.")
     found.objects -= replaced
     numbers = SeqRanges.from_logs(name.path for name in names)
     for device in numbers.ranges:

@@ -156,10 +156,11 @@ def iter_unsent_logs(journal: Journal, data: DataKind, sent: frozenset[str]) -> 
             for run in _iter_runs(journal, device, first, last):
                 yield dump_log(data, run)
         # If two machines share a key, a number that was sent may have gained a second entry since.
-        for seq in journal.list_repeated_seqs(device) if summary.is_cloned else ():
-            log = dump_log(data, list(journal.read_range(device, seq, seq)))
-            if (device, seq) in ranges and log.name.path not in sent:
-                yield log
+        if summary.is_cloned:
+            for seq in journal.list_repeated_seqs(device):
+                log = dump_log(data, list(journal.read_range(device, seq, seq)))
+                if (device, seq) in ranges and log.name.path not in sent:
+                    yield log
 
 
 def _iter_runs(

@@ -346,7 +346,8 @@ def build_authorized_line(key: Path, inbox: Path) -> str:
         )
     options = list(_RRSYNC_OPTIONS)
     with suppress(OSError):
-        options += [NO_OVERWRITE] * (NO_OVERWRITE.encode() in Path(RRSYNC).read_bytes())
+        if NO_OVERWRITE.encode() in Path(RRSYNC).read_bytes():
+            options.append(NO_OVERWRITE)
     command = shlex.join([RRSYNC, *options, folder])
     comment = "".join(c for c in found["comment"] or "" if c.isprintable())
     return f'restrict,command="{command}" {found["kind"]} {found["key"]} {comment}'.rstrip()

@@ -188,7 +188,8 @@ def _pull_entries(
                 result.refused[name] = str(refused)
                 continue
             result.new += store.ingest(log.entries, "" if log.skipped else name.path)
-            result.partial |= {name: log.skipped} if log.skipped else {}
+            if log.skipped:
+                result.partial[name] = log.skipped
             (folder / name.path).unlink()
 
 

@@ -104,7 +104,8 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     safe_logs: set[str] = set()
     for saved in load_all_states(data):
         state = replace(saved, receipts=dict(_limit_receipts(saved.receipts, newest, retired)))
-        safe_logs |= frozenset() if state.shares_disk else state.sent
+        if not state.shares_disk:
+            safe_logs |= state.sent
         for receipt in state.receipts.values():
             confirmed_logs |= (taken := receipt.taken & state.sent)
             if identify_office_disk(state.target, receipt) not in (None, UNKNOWN_DISK, disk):
