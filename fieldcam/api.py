@@ -658,7 +658,9 @@ class Calipers:
     def unread(self) -> dict[str, tuple[str, ...]]:
         """The texts of each part of the file that was not understood, or the cells of a format."""
         summary = self._table.summary
-        return {each.part: each.texts for each in (summary.unread if summary else ())}
+        if summary is None:
+            return {}
+        return {each.part: each.texts for each in summary.unread}
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet and visit, for a data frame.

@@ -63,7 +63,8 @@ def quantize_folder(source: Path, out: Path) -> None:
     folders = list(iter_pair_folders(TUNING))
     inputs = record_inputs(models, folders[:: len(folders) // CALIBRATION_PAIRS])
     out.mkdir(parents=True, exist_ok=True)
-    for model in (models.stereo,) if models.segmentation.backbone_sha256 else models.files:
+    chosen = (models.stereo,) if models.segmentation.backbone_sha256 else models.files
+    for model in chosen:
         path = out / model.path.name
         quantize(model.path, inputs[model.role], path)
         metadata = {**model.metadata, "quantized_from": model.sha256, "precision": "int8"}

@@ -193,10 +193,10 @@ def format_size_class(outcomes: Sequence[sizes.Outcome], low_mm: float, high_mm:
         for index, true in enumerate(outcome.truth["fruitlets"]):
             if true["in_target"] and low_mm <= true["diameter_mm"] < high_mm:
                 error_mm = outcome.errors_mm.get(index)
-                errors_mm += [] if error_mm is None else [error_mm]
-                measured += (
-                    [error_mm is not None] if true["visible_fraction"] >= WELL_VISIBLE else []
-                )
+                if error_mm is not None:
+                    errors_mm.append(error_mm)
+                if true["visible_fraction"] >= WELL_VISIBLE:
+                    measured.append(error_mm is not None)
     return format_errors(errors_mm, measured)
 
 
@@ -213,7 +213,8 @@ def evaluate_spans(pipeline: Pipeline, folders: Sequence[Path]) -> str:
                 with suppress(InputError):
                     found = pipeline.measure_at(pair.images, result, tuple(true["edges_px"]))
                 measured.append(found is not None)
-                errors_mm += [found.diameter_mm - true["diameter_mm"]] if found else []
+                if found:
+                    errors_mm.append(found.diameter_mm - true["diameter_mm"])
     return format_errors(errors_mm, measured)
 
 

@@ -164,9 +164,8 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |\n"
     yield from (f"- {key}: {count:.0f}" for key, count in totals.items() if ": " in key)
     for index, each in enumerate(counts):
-        yield from (
-            [f"- cluster {index} has wrong rates: {each['wrong']:.0f}"] if each["wrong"] else []
-        )
+        if each["wrong"]:
+            yield (f"- cluster {index} has wrong rates: {each['wrong']:.0f}")
     yield ""
     yield from format_list_errors(clusters)
     yield f"\n{compare_forecasts(clusters)}"

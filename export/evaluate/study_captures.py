@@ -27,7 +27,8 @@ from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
 FOLDER = Path("export/.cache/study")
-FIRST_DAY, DAYS = date(2026, 5, 21), (0, 2, 4)
+FIRST_DAY = date(2026, 5, 21)
+DAYS = 0, 2, 4
 CLUSTERS = 70
 
 

@@ -88,5 +88,6 @@ def score_segmenter(segmenter: Segmenter, windows: Iterable[Window | None]) -> S
         for label in range(1, len(window.whole) + 1):
             true = window.labels == label
             best = max((np.sum(true & each) / np.sum(true | each) for each in masks), default=0.0)
-            mask_ious += [float(best)] if best >= MIN_IOU else []
+            if best >= MIN_IOU:
+                mask_ious.append(float(best))
     return Scores(total(scores), median(mask_ious) if mask_ious else None)

@@ -337,7 +337,7 @@ def _format_views(result: CalibrationResult) -> list[list[str]]:
 def _format_summary(result: CalibrationResult) -> Iterator[str]:
     """Yield summary lines with the pairs used, the errors, baseline and focal length."""
     camera = result.rig.rectified
-    (left, right) = (result.camera.left, result.camera.right)
+    left, right = (result.camera.left, result.camera.right)
     used = len(result.kept)
     taken = len(result.views) + len(result.unseen)
     yield (

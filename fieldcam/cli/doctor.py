@@ -273,7 +273,7 @@ def _check_uvc(device: UvcDevice, data: Path | None) -> Check:
         mode = choose_calibrated_mode(device, data)
     except FieldcamError as error:
         return Check("camera", Health.BAD, str(error))
-    busy = f"Another program is using {device.name}." * device.is_busy
+    busy = f"Another program is using {device.name}." if device.is_busy else ""
     if warning := device.format_warning(mode) or busy:
         return Check("camera", Health.WARNING, warning)
     return Check("camera", Health.GOOD, f"{device.name} {device.serial}: {mode.label}")

@@ -58,8 +58,9 @@ def _read_table(calipers: Path, block: str, blank: str | None, roles: Roles) -> 
     from fieldcam.report.growth_text import unread_lines
 
     table = read_caliper_table(calipers, block, dict(roles), blank)
-    for line in unread_lines(table.summary) if table.summary and table.summary.unread else ():
-        narrate(line)
+    if table.summary and table.summary.unread:
+        for line in unread_lines(table.summary):
+            narrate(line)
     return table
 
 

@@ -212,4 +212,7 @@ def _iter_captures(
 
 def _iter_seasons(block: str | None, data: Path | None) -> Iterator[StoredSeason]:
     with open_data(data) as store:
-        yield from store.iter_seasons() if block is None else [store.choose_season(block)]
+        if block is None:
+            yield from store.iter_seasons()
+        else:
+            yield store.choose_season(block)

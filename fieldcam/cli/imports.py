@@ -341,7 +341,8 @@ def _collect_problems(
     misfiled = (
         FolderProblem(each.file.left, f"{reason.text} The pair is not used.")
         for each in outcomes
-        for reason in (each.verdict.reasons if each.verdict else ())
+        if each.verdict is not None
+        for reason in each.verdict.reasons
         if reason.code is ReasonCode.WRONG_TAG
     )
     return tuple(sorted([*found, *of_pairs, *misfiled]))

@@ -81,7 +81,10 @@ def _format_verification(found: VerifyReport) -> Iterator[str]:
     checked = format_count(found.files, "file")
     if found.entries:
         checked += f" and {format_count(found.entries, 'record')}"
-    yield f"Checked {checked}." + " All are intact." * (found.is_ok and not found.notes)
+    if found.is_ok and not found.notes:
+        yield f"Checked {checked}. All are intact."
+    else:
+        yield f"Checked {checked}."
 
 
 def _verification_to_dict(found: VerifyReport) -> dict[str, object]:

@@ -215,8 +215,9 @@ def list_tags(
         [str(t.id), *(f"{v:.1f}" for v in t.center_px), format_optional(t.range_mm, ".1f")]
         for t in tags
     ]
-    for line in format_table(rows, ">>>>") if tags else ():
-        emit(line)
+    if tags:
+        for line in format_table(rows, ">>>>"):
+            emit(line)
 
 
 def segment(image: Path, /, *, as_json: Json = False, data: DataFolder = None) -> None:
@@ -239,8 +240,9 @@ def segment(image: Path, /, *, as_json: Json = False, data: DataFolder = None) -
         [f"{i.score:.2f}", str(i.visible.area_px), *(f"{v:.1f}" for v in i.box_px)]
         for i in instances
     ]
-    for line in format_table(rows, ">>>>>>") if instances else ():
-        emit(line)
+    if instances:
+        for line in format_table(rows, ">>>>>>"):
+            emit(line)
 
 
 def compute_disparity(

@@ -147,6 +147,9 @@ def identify_detections(
     found = {}
     for capture in now.season.get_scan(tag_id, now.day).captures:
         time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
-        for each in now.season.load_view(capture).fruitlets if capture.result else ():
-            found[DetectionRef(capture.id, each.id)] = truth.find_fruitlet(time_s, each.center_px)
+        if capture.result:
+            for each in now.season.load_view(capture).fruitlets:
+                found[DetectionRef(capture.id, each.id)] = truth.find_fruitlet(
+                    time_s, each.center_px
+                )
     return found

@@ -129,11 +129,10 @@ def _decode_pixels(file: ImageFile) -> ImageU8:
         return as_rgb(decode_raw(file.content, file.name)).copy()
     flags = cv2.IMREAD_IGNORE_ORIENTATION
     # OpenCV ignores a request for RGB order when it decodes a 16-bit TIFF.
-    flags |= (
-        cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
-        if file.header.bits == 16
-        else cv2.IMREAD_COLOR_RGB
-    )
+    if file.header.bits == 16:
+        flags |= cv2.IMREAD_ANYDEPTH | cv2.IMREAD_COLOR_BGR
+    else:
+        flags |= cv2.IMREAD_COLOR_RGB
     try:
         decoded = cv2.imdecode(np.frombuffer(file.content, np.uint8), flags)
     except cv2.error:

@@ -96,14 +96,24 @@ def _draw_trees(axes: Axes, spots: Sequence[_Spot]) -> None:
     # Gray levels also work on paper. A tree without a figure is a cross.
     for spot, value in zip(spots, values, strict=True):
         axes.plot(
-            spot.x_m, spot.y_m, "x" if value is None else "o", markersize=9, markeredgecolor=INK,
-            markerfacecolor=str(1 - 0.85 * (value or 0.0) / highest), zorder=2, clip_on=False,
-        )  # fmt: skip
-    for spot in spots if len(spots) <= MAX_NAMED else ():
-        axes.annotate(
-            _format_tree_label(spot.tree), (spot.x_m, spot.y_m), (0, 9), textcoords="offset points",
-            ha="center",
-        )  # fmt: skip
+            spot.x_m,
+            spot.y_m,
+            "x" if value is None else "o",
+            markersize=9,
+            markeredgecolor=INK,
+            markerfacecolor=str(1 - 0.85 * (value or 0.0) / highest),
+            zorder=2,
+            clip_on=False,
+        )
+    if len(spots) <= MAX_NAMED:
+        for spot in spots:
+            axes.annotate(
+                _format_tree_label(spot.tree),
+                (spot.x_m, spot.y_m),
+                (0, 9),
+                textcoords="offset points",
+                ha="center",
+            )
 
 
 def _format_tree_label(tree: TreeForecast) -> str:
@@ -117,8 +127,8 @@ def _format_tree_label(tree: TreeForecast) -> str:
 def _draw_scale(axes: Axes, extent_m: float) -> None:
     """Draw a scale bar of a round length, at most a third of the map's extent."""
     length_m = max((each for each in SCALES_M if each <= extent_m / 3), default=SCALES_M[0])
-    (left, _) = axes.get_xlim()
-    (bottom, top) = axes.get_ylim()
+    left, _ = axes.get_xlim()
+    bottom, top = axes.get_ylim()
     at_m = bottom + 0.05 * (top - bottom)
     axes.plot([left, left + length_m], [at_m, at_m], color=INK, linewidth=2)
     axes.annotate(
@@ -129,6 +139,11 @@ def _draw_scale(axes: Axes, extent_m: float) -> None:
 def _draw_north(axes: Axes, rotated: bool) -> None:
     tail, head = ((0.9, 0.03), (0.99, 0.03)) if rotated else ((0.97, 0.02), (0.97, 0.2))
     axes.annotate(
-        "N", head, tail, "axes fraction", ha="center", va="center",
+        "N",
+        head,
+        tail,
+        "axes fraction",
+        ha="center",
+        va="center",
         arrowprops={"arrowstyle": "->", "color": INK, "linewidth": 1.5},
-    )  # fmt: skip
+    )

@@ -41,7 +41,8 @@ class Burst:
         )
         is_over = is_late or (self.terminators and not is_terminator)
         burst = Burst() if is_over else self
-        burst.text += "" if is_terminator else character or ""
+        if not is_terminator:
+            burst.text += character or ""
         burst.terminators += is_terminator
         burst.last_s = time_s
         return burst

@@ -166,7 +166,7 @@ class Player:
             with self._changed:
                 while self._wanted is None:
                     self._changed.wait()
-                (tune, words) = self._wanted
+                tune, words = self._wanted
                 self._wanted = None
             speech = speak(self._voice, words) if self._voice and words else b""
             if not self._play(synthesize(tune) + speech):

@@ -82,7 +82,7 @@ def _measure_span(
     span_px: SpanPx, window: DisparityWindow, calibration: Calibration, parameters: Parameters
 ) -> Detection:
     """Build the fruitlet between two marked edges, or raise InputError if it has no size."""
-    (x, y) = get_center_px(span_px)
+    x, y = get_center_px(span_px)
     width_px = math.dist(span_px[:2], span_px[2:])
     if width_px < MIN_SPAN_PX:
         raise InputError(

@@ -196,9 +196,9 @@ def _find_best_match(
     around `guess`. The result is None if the patch does not fit.
     """
     half = side // 2
-    (height, width) = left.shape[:2]
-    (x, y) = spot
-    (u, v) = guess
+    height, width = left.shape[:2]
+    x, y = spot
+    u, v = guess
     x0, x1 = max(u - reach[0] - half, 0), min(u + reach[0] + half + 1, width)
     y0, y1 = max(v - reach[1] - half, 0), min(v + reach[1] + half + 1, height)
     patch = left[max(y - half, 0) : y + half + 1, max(x - half, 0) : x + half + 1]

@@ -298,8 +298,8 @@ def find_faint_centers(
 def _decode_instance(raw: RawInstances, index: int, region: Region) -> Instance | None:
     """Convert one network detection to image-resolution masks, or None if it is tiny."""
     box = tuple(float(v) for v in raw.mask_boxes_px[index])
-    (left, top) = map(math.floor, box[:2])
-    (right, bottom) = map(math.ceil, box[2:])
+    left, top = map(math.floor, box[:2])
+    right, bottom = map(math.ceil, box[2:])
     window = Region(left, top, right, bottom).intersect(region)
     if min(window.width, window.height) < 2:
         return None

@@ -459,7 +459,8 @@ def size_fruitlet(
     median = surface.median_px
     fit = _fit_outline(observed.instance, observed.occluders, parameters, corrections)
     problems = [Flag.CUT_BY_BORDER] if observed.is_cut else []
-    problems += [Flag.NO_DEPTH] if median is None else []
+    if median is None:
+        problems.append(Flag.NO_DEPTH)
     if fit is None:
         return SizedOutline(None, None, None, median, 1.0, (*problems, Flag.BAD_OUTLINE))
     ellipse = fit.ellipse

@@ -461,8 +461,8 @@ def _is_near_tag(evidence: PhotoEvidence, fruitlet: Detection, tag: TagPose) -> 
     """Return whether a fruitlet could belong to the tag's cluster, ignoring its depth."""
     if tag.range_mm is None:
         return True
-    (u, v) = fruitlet.center_px
-    (x, y) = tag.center_px
+    u, v = fruitlet.center_px
+    x, y = tag.center_px
     reach_px = CLUSTER_MM * evidence.calibration.px_per_mm(tag.range_mm)
     return (u - x) ** 2 + (v - y) ** 2 < reach_px**2
 

@@ -237,9 +237,10 @@ def build_coco(
             labels.append({"bbox": _to_xywh(prompt.box)})
             if (record := records.get(prompt.key)) and record.outcome is Outcome.KEPT:
                 labels[-1]["segmentation"] = {"size": size, "counts": record.counts}
-        for mask in photo.source.masks if isinstance(photo.source, CocoSample) else ():
-            runs = {"size": size, "counts": mask["counts"].decode("ascii")}
-            labels.append({"bbox": coco_mask.toBbox(mask).tolist(), "segmentation": runs})
+        if isinstance(photo.source, CocoSample):
+            for mask in photo.source.masks:
+                runs = {"size": size, "counts": mask["counts"].decode("ascii")}
+                labels.append({"bbox": coco_mask.toBbox(mask).tolist(), "segmentation": runs})
         annotations += [{"image_id": number, "category_id": 1, "iscrowd": 0} | x for x in labels]
     info = {"model": teacher} | ({"license": TEACHER_LICENSE} if teacher == TEACHER else {})
     return {

@@ -85,7 +85,12 @@ class CalibrationDocument:
         if isinstance(entry, Mapping):
             entry = entry.get("data")
         rows = entry if isinstance(entry, list) else [entry]
-        items = [item for row in rows for item in (row if isinstance(row, list) else [row])]
+        items = []
+        for row in rows:
+            if isinstance(row, list):
+                items.extend(row)
+            else:
+                items.append(row)
         values = np.array([_parse_number(item) for item in items], dtype=np.float64)
         if not np.isfinite(values).all():
             raise self.make_error(

@@ -129,7 +129,9 @@ def _read_sockets(document: CalibrationDocument) -> dict[str, CalibrationDocumen
     """Return the entries of each sensor, by the number of its socket."""
     entries = document.entry("cameraData")
     cameras = {}
-    for entry in entries if isinstance(entries, list) else [entries]:
+    if not isinstance(entries, list):
+        entries = [entries]
+    for entry in entries:
         match entry:
             case [str(socket), dict(camera)]:
                 cameras[socket] = CalibrationDocument(document.path, camera)

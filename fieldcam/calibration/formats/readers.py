@@ -118,8 +118,8 @@ def check_image_size(
     """
     if size_px is None or size_px == window.size_px or size_px != document.size_px():
         return
-    (width, height) = size_px
-    (window_width, window_height) = window.size_px
+    width, height = size_px
+    window_width, window_height = window.size_px
     raise document.make_error(
         f"specifies {window.binning_x} x {window.binning_y} binning or a roi that gives"
         f" images of {window_width} x {window_height}, but this image is the full {width} x"

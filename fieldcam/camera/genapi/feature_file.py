@@ -352,4 +352,7 @@ def _build_feature_file(root: Element) -> FeatureFile:
 
 def _iter_ungrouped(parent: Element) -> Iterator[Element]:
     for element in parent:
-        yield from _iter_ungrouped(element) if element.tag == "Group" else [element]
+        if element.tag == "Group":
+            yield from _iter_ungrouped(element)
+        else:
+            yield element

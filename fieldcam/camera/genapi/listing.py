@@ -64,7 +64,10 @@ def _list_features(document: FeatureFile, describe: Callable[[str], Entry]) -> I
         try:
             if name not in document.nodes:
                 raise MissingFeatureError("The file lists this feature, but does not declare it.")
-            entry |= {"access": "RO"} if node.tag == "Category" else describe(name)
+            if node.tag == "Category":
+                entry["access"] = "RO"
+            else:
+                entry |= describe(name)
         except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
             entry |= {"access": None, "problem": error.message}
         yield entry

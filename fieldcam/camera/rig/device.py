@@ -262,8 +262,9 @@ class UsbStereoRig:
         """Check that the cameras respond, unless they were released while idle."""
         self._raise_thread_error()
         with self._lock:
-            for camera in () if self._rig is None else self._rig.cameras:
-                camera.ping()
+            if self._rig is not None:
+                for camera in self._rig.cameras:
+                    camera.ping()
 
     def watch_shutter(self, pressed: Callable[[], None]) -> None:
         """Register a callback for the shutter button, if the settings name its line."""
@@ -399,9 +400,10 @@ class UsbStereoRig:
 
     def _log_condition(self, occasion: str) -> None:
         """Log each camera's temperature, link errors and frame counts, labeled `occasion`."""
-        for camera in () if self._rig is None else self._rig.cameras:
-            with suppress(DeviceError):
-                log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())
+        if self._rig is not None:
+            for camera in self._rig.cameras:
+                with suppress(DeviceError):
+                    log.info("%s, camera %s: %s", occasion, camera.serial, camera.condition())
 
 
 def _make_power_error() -> CameraPowerError:

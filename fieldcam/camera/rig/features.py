@@ -81,7 +81,8 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
             if each.need is Need.MUST:
                 raise
             warning = _prefix_entry(each, error.message)
-            done.warnings += [] if warning in done.warnings else [warning]
+            if warning not in done.warnings:
+                done.warnings.append(warning)
             continue
         done.values[each.label] = found
         if not _is_close(found, written):

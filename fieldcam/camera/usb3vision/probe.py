@@ -232,7 +232,8 @@ def _fill_report(channel: ControlChannel, cache: Path, report: CameraReport) -> 
             report.description = fetch_description(channel, entries[0], cache)
             report.description = extract_xml(report.description)
         found = load_description(channel, entries, cache)
-        report.problems += [found.note] if found.note else []
+        if found.note:
+            report.problems.append(found.note)
         with closing(found.features):
             for entry in list_current(found.features):
                 report.features.append(entry)

@@ -136,7 +136,7 @@ def format_uvc(device: UvcDevice, all_modes: bool = False) -> Iterator[str]:
     if device.speed_mbps is not None:
         details.append(("speed", f"{device.speed_mbps:g} Mbit/s"))
     details += [
-        ("in use", "by another program" * device.is_busy),
+        ("in use", "by another program" if device.is_busy else ""),
         ("error", str(device.error or "")),
     ]
     if device.is_stereo:

@@ -112,7 +112,8 @@ def _wrap_row(row: list[str], room: int | None) -> Iterator[list[str]]:
     If `room` is None, the row is not wrapped.
     """
     *cells, values = row
-    for piece in [values] if room is None else wrap(values, room) or [""]:
+    pieces = [values] if room is None else wrap(values, room)
+    for piece in pieces or [""]:
         yield [*cells, piece]
         cells = [""] * len(cells)
 

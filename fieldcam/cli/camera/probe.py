@@ -37,7 +37,8 @@ def _probe_all(serial: str | None) -> Findings:
 
     uvc = tuple(each for each in list_devices() if serial is None or each.is_named(serial))
     reports: list[CameraReport] = []
-    for camera in () if serial and uvc else choose_cameras(serial):
-        narrate(f"Querying the camera on USB port {camera.port}.")
-        reports.append(probe_camera(camera, get_cache_folder()))
+    if not (serial and uvc):
+        for camera in choose_cameras(serial):
+            narrate(f"Querying the camera on USB port {camera.port}.")
+            reports.append(probe_camera(camera, get_cache_folder()))
     return Findings(survey_bus(), tuple(reports), uvc)

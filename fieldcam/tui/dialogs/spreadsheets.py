@@ -173,7 +173,8 @@ async def _ask_unread(
     parts = [*(code for each in summary.unread for code in each.codes), *marks]
     while True:
         choices = ["Decide later, without a recommendation", "None of it matters"]
-        choices += ["Say what a mark, code or color means"] if parts else []
+        if parts:
+            choices.append("Say what a mark, code or color means")
         match await app.push_screen_wait(UnreadDialog(summary, choices)):
             case None:
                 return None

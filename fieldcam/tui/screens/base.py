@@ -108,8 +108,8 @@ class FullScreen(Screen[None]):
     @property
     def too_small(self) -> bool:
         """Whether the window is too small, so that only a notice is shown."""
-        (columns, rows) = self.app.size
-        (least_columns, least_rows) = self.min_size
+        columns, rows = self.app.size
+        least_columns, least_rows = self.min_size
         return columns < least_columns or rows < least_rows
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -118,8 +118,8 @@ class FullScreen(Screen[None]):
 
     def on_resize(self, event: Resize) -> None:
         """Show a size warning and disable the keys while the window is too small."""
-        (columns, rows) = event.size
-        (least_columns, least_rows) = self.min_size
+        columns, rows = event.size
+        least_columns, least_rows = self.min_size
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
         self.query_one("#small", PlainText).update(
@@ -167,7 +167,8 @@ class RoutePage(Page):
         if has_moved and not self._has_new_message:
             self.query_one("#message", PlainText).update("")
         self._has_new_message = False
-        self.state, bar = state, self.query_one(TopBar)
+        self.state = state
+        bar = self.query_one(TopBar)
         place = format_place(state.route, state.tag_id) or (state.tree and f"Tree {state.tree}")
         bar.show(place, state.block, state.day, state.simulated, state.free_bytes)
         bar.show_progress(state)

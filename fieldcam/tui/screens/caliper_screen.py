@@ -233,7 +233,8 @@ class CaliperScreen(RoutePage):
         table.select(None if row is None else rows.index(row))
         digits.update(self._typed + (self._typed and self._unit))
         digits.border_title = "Tag number" if row is None else f"Number {row.number}"
-        photo, panel = self._photo if row else None, self.query_one("#photo-panel")
+        photo = self._photo if row else None
+        panel = self.query_one("#photo-panel")
         self.query_one(Picture).draw(sketch_photo(photo, Tone.BUSY, row.number if row else None))
         panel.display = photo is not None
         if photo is not None:

@@ -149,7 +149,8 @@ class DeviceScreen(Page):
                 if item.name and table.row_count and self.has_class("-tall"):
                     table.add_row()
                 color = colors["error" if item.bad else "success"]
-                symbol = Text("✗" if item.bad else "●" * bool(item.name), color)
+                bullet = "●" if item.name else ""
+                symbol = Text("✗" if item.bad else bullet, color)
                 text = Text(
                     item.text, color if item.bad else "" if item.name else colors["secondary"]
                 )

@@ -100,7 +100,7 @@ class PhotoScreen(Page):
         """Move the crosshair by one step, staying inside the image."""
         assert self._shown.result is not None
         step_px = HEIGHTS_PX[self._level] / STEPS_PER_HEIGHT
-        (x, y) = self._center_px
+        x, y = self._center_px
         if self._edges_px is not None:
             step_px = EDGE_STEP_PX
         width, height = self._shown.result.calibration.size_px
@@ -120,7 +120,8 @@ class PhotoScreen(Page):
     def action_mark_edges(self) -> None:
         """Zoom in and start marking a fruitlet's two edges, or stop without measuring."""
         if self._edges_px is None:
-            self._edges_px, self._level = [], max(self._level, EDGE_LEVEL)
+            self._edges_px = []
+            self._level = max(self._level, EDGE_LEVEL)
         else:
             self._edges_px = None
         self.show_notice(Notice(""))

@@ -67,15 +67,15 @@ class Grid(Table, can_focus=True):
         self._refill()
 
     def _refill(self) -> None:
-        (headings, rows) = self._content
-        (width, height) = self.content_size
+        headings, rows = self._content
+        width, height = self.content_size
         room = width - max((len(row[0][0]) for row in rows), default=0) - 2 * len(headings) - 5
         row_height = min(max((height - 1) // max(len(rows), 1), 1), MAX_ROW_HEIGHT)
         self.cell_size = room // max(len(headings) - 1, 1), row_height
         super()._refill()
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
-        (width, height) = self.cell_size
+        width, height = self.cell_size
         text = super()._to_text(cell, heading)
         beside = text.plain.replace("\n ", "")
         text.plain = beside if height == 1 and len(beside) <= width else text.plain

@@ -114,7 +114,9 @@ class StartScreen(FullScreen):
         self._actions = [action for _, action in (*lines, *others)]
         choices = self.query_one(OptionList).clear_options()
         choices.add_options(line for line, _ in lines)
-        choices.add_options([*[None] * bool(lines), *(line for line, _ in others)])
+        if lines:
+            choices.add_option(None)  # This draws a separator.
+        choices.add_options([line for line, _ in others])
         choices.highlighted = 0
         band = (
             Band(Tone.PLAIN, "○ START", HINT) if lines else Band(Tone.PLAIN, "○ WELCOME", WELCOME)

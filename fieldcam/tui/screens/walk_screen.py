@@ -148,7 +148,8 @@ class WalkScreen(RoutePage):
             self.query_one(ScanPanel).table.pick(None)
         if self.state is not None and self.state.fruitlets.used != state.fruitlets.used:
             self._wants_live = False
-        if self.state is not None and self.state.camera is CameraState.LOST is not state.camera:
+        was_lost = self.state is not None and self.state.camera is CameraState.LOST
+        if was_lost and state.camera is not CameraState.LOST:
             self._heard = None  # A second loss must be heard too.
         super().show(state)
         if state.camera is CameraState.LOST:
@@ -349,7 +350,7 @@ class WalkScreen(RoutePage):
         return Pick.of(self.state.tag_id, self.state.day, row)
 
     def _is_repeat(self, action: str) -> bool:
-        (last, at_s) = self._last_press
+        last, at_s = self._last_press
         self._last_press = (action, monotonic())
         return last == action and monotonic() - at_s < REPEAT_S
 

@@ -123,7 +123,7 @@ class Table(DataTable[Text], can_focus=False):
             self.post_message(self.Clicked(row))
 
     def _refill(self) -> None:
-        (headings, rows) = self._content
+        headings, rows = self._content
         cursor = self.cursor_coordinate
         self.clear(columns=True)
         for index, heading in enumerate(headings):
@@ -186,7 +186,7 @@ class TopBar(Horizontal):
         self._set("block", block or "fieldcam")
         self._set("day", format_day(day))
         self._set("place", title)
-        self._set("disk", f"{free_bytes / 1e6:.0f} MB free" * (free_bytes < LOW_DISK_BYTES))
+        self._set("disk", f"{free_bytes / 1e6:.0f} MB free" if free_bytes < LOW_DISK_BYTES else "")
 
     def show_progress(self, state: WalkState) -> None:
         """Display how many clusters are finished, and whether photos are waiting."""
@@ -197,10 +197,10 @@ class TopBar(Horizontal):
         if (bar.progress, bar.total) != (done, len(route.stops)) and route.stops:
             bar.update(total=len(route.stops), progress=done)
         notes = (
-            f"{done} of {len(route.stops)}" * bool(route.stops),
-            f"{state.waiting} waiting" * (state.waiting > 1),
-            f"{state.failed} failed" * bool(state.failed),
-            "no GPS" * bool(state.gps and state.gps.error),
+            f"{done} of {len(route.stops)}" if route.stops else "",
+            f"{state.waiting} waiting" if state.waiting > 1 else "",
+            f"{state.failed} failed" if state.failed else "",
+            "no GPS" if state.gps and state.gps.error else "",
         )
         self.query_one("#done", PlainText).update(", ".join(filter(None, notes)))
 

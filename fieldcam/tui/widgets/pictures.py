@@ -162,7 +162,7 @@ class Picture(Widget):
 
     def render_line(self, y: int) -> Strip:
         """Return one line of the drawing, or of the text that replaces it."""
-        (width, height) = self.size
+        width, height = self.size
         style = self.rich_style
         if y < len(self._drawn.strips):
             return self._drawn.strips[y].apply_style(style).adjust_cell_length(width, style)
@@ -215,7 +215,7 @@ class DiagramPicture(Picture):
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
         """Put each fruitlet's number where it is, and a box where the tag is."""
         marks = sketch.marks
-        (columns, rows) = cells
+        columns, rows = cells
         points = [*list_extremes(marks.rings), *(marks.tag.corners_px if marks.tag else ())]
         if not points:
             is_live = isinstance(sketch, LiveSketch)
@@ -322,8 +322,8 @@ class PixelPicture(DiagramPicture):
         self.app.theme_changed_signal.subscribe(self, lambda _: self._redraw())
         self.app.screen_change_signal.subscribe(self, lambda _: self._erase_if_covered())
         if (screen := self._appearance.framebuffer) is not None:
-            (width, height) = screen.size_px
-            (columns, rows) = self.app.size
+            width, height = screen.size_px
+            columns, rows = self.app.size
             self._true_cell_px = max(width // columns, 1), max(height // rows, 1)
 
     @property

@@ -115,7 +115,7 @@ class PhotoSketch:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
         whole = load_raw_image(self.shown.files)
         if self.window is not None:
-            (x, y) = self.window[0]
+            x, y = self.window[0]
             scale = self.window[1] / size[1]
             crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
         elif self.marks.rings:
@@ -195,17 +195,22 @@ def mark_live(frame: Previewed, state: WalkState) -> Marks:
         return Marks()
     step = camera.width_px / frame.image.shape[1]
     rings = []
-    for each in state.fruitlets.fruitlets if tag.id == state.tag_id else ():
-        refs = (*each.refs, *each.earlier_refs)
-        if each.place_mm is None or each.presence is Presence.FALLEN or not refs:
-            continue
-        center_mm = np.array(tag.rotation) @ each.place_mm + np.array(tag.translation_mm)
-        x, y = camera.project(center_mm).tolist()
-        width_px = (each.diameter_mm or each.last_mm or TYPICAL_MM) * camera.px_per_mm(center_mm[2])
-        outline = Ellipse((x, y), width_px, width_px, 0.0)
-        is_sized = each.diameter_mm is not None
-        text, tone = (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
-        rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
+    if tag.id == state.tag_id:
+        for each in state.fruitlets.fruitlets:
+            refs = (*each.refs, *each.earlier_refs)
+            if each.place_mm is None or each.presence is Presence.FALLEN or not refs:
+                continue
+            center_mm = np.array(tag.rotation) @ each.place_mm + np.array(tag.translation_mm)
+            x, y = camera.project(center_mm).tolist()
+            width_px = (each.diameter_mm or each.last_mm or TYPICAL_MM) * camera.px_per_mm(
+                center_mm[2]
+            )
+            outline = Ellipse((x, y), width_px, width_px, 0.0)
+            is_sized = each.diameter_mm is not None
+            text, tone = (
+                (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
+            )
+            rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
     corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
     last = state.shown.result.tag if state.shown and state.shown.result else None
     is_exact = (
