@@ -277,7 +277,10 @@ class PlayedVideo:
     end_s: float = 0.0
     is_damaged: bool = False
     has_read_tag: bool = False
+    has_mirrored_tag: bool = False
     mirror_checked_s: float = 0.0
+    error: VideoError | None = None
+    """Why a phone's clip could not be used."""
 
 
 def list_problems(played: Sequence[PlayedVideo]) -> list[FolderProblem]:
@@ -285,12 +288,17 @@ def list_problems(played: Sequence[PlayedVideo]) -> list[FolderProblem]:
     passed = {view.scan for each in played for view in each.views}
     problems = []
     for each in played:
+        if each.error is not None:
+            problems.append(FolderProblem(each.video.path, str(each.error)))
+            continue
         texts = [
             f"Tag {tag_id} has no pass, because it {MISSED_BECAUSE[guide]}."
             for tag_id, guide in sorted(each.guides.items())
             if (each.video.day, tag_id) not in passed
         ]
-        if passed and not (each.views or each.refusals):
+        if each.has_mirrored_tag and not each.has_read_tag:
+            texts.append("It is mirrored. Turn off mirroring in the camera app, or flip the video.")
+        elif passed and not (each.views or each.refusals):
             texts.append(
                 "It shows no pass." if each.has_read_tag else "No tag could be read in it."
             )

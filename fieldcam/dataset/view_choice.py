@@ -66,7 +66,7 @@ def choose_views(
         on_progress: Receives the time of each frame that is looked at, from the very first.
 
     Raises:
-        VideoError: If a video is mirrored or crashes the decoder, or if none shows a pass.
+        VideoError: If no video shows a pass, or a stereo video crashes the decoder.
     """
     config = WorkerConfig(videos[0].calibration, Settings(tag_size_mm=tag_size_mm))
     with (
@@ -107,10 +107,14 @@ class _Chooser:
         with RecordedCamera(
             video.path, video.started_at, keeps_thumbnails=True, is_phone=video.is_phone
         ) as camera:
-            if video.is_phone:
-                self._play_phone(played, camera)
-            else:
+            if not video.is_phone:
                 self._play_stereo(played, camera)
+            else:
+                try:
+                    self._play_phone(played, camera)
+                except VideoError as error:  # One bad clip must not hold up the others.
+                    played.views.clear()
+                    played.error = error
         self._offset_s += played.end_s + 1 / PREVIEWS_PER_S
 
     def _play_stereo(self, played: PlayedVideo, camera: RecordedCamera) -> None:
@@ -215,6 +219,8 @@ class _Chooser:
 
 
 def _explain_no_pass(played: Sequence[PlayedVideo]) -> VideoError:
+    if len(played) == 1 and played[0].error is not None:
+        return played[0].error
     problems = [each.text for each in list_problems(played)]
     is_phone = played[0].video.is_phone
     if not problems and any(each.has_read_tag for each in played):
@@ -245,13 +251,13 @@ def _check_single(video: Video, seen: Sequence[PreviewResult]) -> None:
 def _check_mirror(
     played: PlayedVideo, preview: Preview, seen: PreviewResult, mirror: PreviewProcess
 ) -> None:
-    """Raise VideoError if a tag is readable in a mirror, before any was readable as it is."""
+    """Note whether a tag is readable in a mirror, until any is readable as it is.
+
+    One such frame proves nothing, because a tag also shows through its card from behind.
+    """
     played.has_read_tag |= bool(seen.tags)
     if played.has_read_tag or preview.time_s < played.mirror_checked_s + MIRROR_CHECK_EVERY_S:
         return
     played.mirror_checked_s = preview.time_s
     if mirror.analyze(replace(preview, left=preview.left[:, ::-1]), None).tags:
-        raise VideoError(
-            f"{played.video.path.name} is mirrored.",
-            "Turn off mirroring in the camera app, or flip the video horizontally.",
-        )
+        played.has_mirrored_tag = True

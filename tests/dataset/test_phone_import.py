@@ -5,9 +5,11 @@ import json
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import numpy as np
 import pytest
 from support.cli import run
 from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_loop
+from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
 from fieldcam.dataset.forecast import forecast_block
@@ -153,12 +155,15 @@ def test_tags_to_film_again_are_listed_and_a_bad_file_is_skipped(
         import_route(store, store.ensure_block(BlockCreated(BLOCK)), route)
     encode(tmp_path / "VID_20260521_091403.mp4", read_loop()[:1] * 10)
     (tmp_path / "empty.mp4").touch()
+    bars = (450, 450), (0, 0), (0, 0)
+    stereo = [np.pad(each, bars) for each in read_frames(first=11, count=2)]
+    encode(tmp_path / "VID_20260521_091500.mp4", stereo)
     arguments = "--phone", "--block", BLOCK, "--tag-size-mm", 28, "--json"
     code, out, _ = run(capsys, "import", tmp_path, *arguments, "--data", tmp_path / "data")
     document = json.loads(out)
     again = [(each["tag"], each["code"]) for each in document["to_film_again"]]
     assert again == [(8, "too_little_movement"), (9, NOT_FILMED.code)]
-    assert code == ExitCode.BAD_INPUT and "empty.mp4" in document["problems"][0]["text"]
+    assert code == ExitCode.BAD_INPUT and len(document["problems"]) == 2
 
 
 def test_folder_may_hold_a_folder_for_each_visit(tmp_path: Path) -> None:

@@ -126,3 +126,12 @@ def test_stereo_video_is_scanned_with_its_calibration(tmp_path: Path) -> None:
     )
     assert sizes_mm == pytest.approx(TRUE_MM, abs=0.3)
     assert (drawn := found.overlay()) is not None and drawn.shape == (1080, 1440, 3)
+
+
+def test_tag_that_is_first_seen_from_behind_does_not_make_a_clip_mirrored(
+    tmp_path: Path, loop: Frames
+) -> None:
+    behind = loop[0][:, ::-1]
+    assert scan(tmp_path, [*[behind] * 10, *[loop[0]] * 8]).tag == 8
+    with pytest.raises(VideoError, match="mirrored"):
+        scan(tmp_path, [behind] * 10)
