@@ -32,6 +32,7 @@ COMMANDS = {
     "evaluate-verdict": "evaluate.verdict:evaluate_verdict",
     "evaluate-passes": "evaluate.passes:evaluate_passes",
     "evaluate-phone": "evaluate.phone:evaluate_phone",
+    "evaluate-methods": "evaluate.methods:evaluate_methods",
     "evaluate-ablation": "evaluate.ablation:evaluate_ablation",
     "evaluate-adapt": "torch_commands:evaluate_adapt",
     "evaluate-motion": "evaluate.motion:evaluate_motion",

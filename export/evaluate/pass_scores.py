@@ -15,7 +15,7 @@ from export.simulator import ClusterPlan
 from export.simulator.cameras import PASS_YAWS_DEG
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Detection, Presence
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 
@@ -45,12 +45,13 @@ class PassedCluster:
     plan: ClusterPlan
     scans: tuple[ScanInput, ...]
     truths: Mapping[str, ViewTruth]
+    association: Association = Association.GEOMETRY
 
     @cached_property
     def lists(self) -> dict[date, FruitletList]:
         """The list of each day, as it was on that day."""
         return {
-            scan.day: list_fruitlets(track_fruitlets(self.scans[:k]), scan.day)
+            scan.day: list_fruitlets(track_fruitlets(self.scans[:k], self.association), scan.day)
             for k, scan in enumerate(self.scans, 1)
         }
 

@@ -122,7 +122,10 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
     exact = []
     for tag_id, cluster in enumerate(clusters):
         lists[tag_id] = list_visits(
-            track_fruitlets([replace(e, is_finished=True) for e in cluster.scans if e.views])
+            track_fruitlets(
+                [replace(e, is_finished=True) for e in cluster.scans if e.views],
+                cluster.association,
+            )
         )
         before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
         for key, size_mm in before_mm.items():
@@ -165,7 +168,7 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     yield from (f"- {key}: {count:.0f}" for key, count in totals.items() if ": " in key)
     for index, each in enumerate(counts):
         if each["wrong"]:
-            yield (f"- cluster {index} has wrong rates: {each['wrong']:.0f}")
+            yield f"- cluster {index} has wrong rates: {each['wrong']:.0f}"
     yield ""
     yield from format_list_errors(clusters)
     yield f"\n{compare_forecasts(clusters)}"

@@ -47,7 +47,7 @@ class RowPatterns:
 
     def locate(self, rows: Iterable[int], column: int | None = None) -> frozenset[str]:
         """Return the locations of some rows' sizes, or of only a column's if it holds sizes."""
-        found = set()
+        found: set[str] = set()
         for row in rows:
             cells = self._rows.get(row, [])
             own = [each for each in cells if each.column == column]
@@ -91,10 +91,11 @@ class RowPatterns:
         listed = self._list(values)
         if not all(listed) or len(set(listed)) < MIN_LABELS:
             return False
+        rows: list[Hashable] = list(self._rows)
         fruitlets: list[Hashable] = [(each.cluster, each.fruit) for each in self._firsts]
         return any(
             _is_function(labels, listed) and _is_function(listed, labels)
-            for labels in (list(self._rows), fruitlets, *self._list_labels())
+            for labels in (rows, fruitlets, *self._list_labels())
         )
 
     def is_computed(self, values: Mapping[int, str]) -> bool:
