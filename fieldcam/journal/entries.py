@@ -139,15 +139,17 @@ def decode_entry(content: bytes) -> Entry:
     """
     try:
         encoded = msgspec.json.decode(content, type=_Encoded)
-        events = tuple(filter(None, map(_decode_event, encoded.events)))
+        decoded = [_decode_event(each) for each in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
-    unknown = len(encoded.events) - len(events)
-    parts = {"id": compute_entry_id(content), "events": events, "unknown": unknown}
-    return Entry(**msgspec.structs.asdict(encoded) | parts)
+    events = tuple(event for event in decoded if event is not None)
+    values = msgspec.structs.asdict(encoded)
+    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(events))
+    return Entry(**values)
 
 
 def _decode_event(content: msgspec.Raw) -> Event | None:
+    """Parse and validate an event, or return None if only a later version knows its kind."""
     try:
         event: Event = _EVENT_DECODER.decode(content)
     except msgspec.ValidationError:

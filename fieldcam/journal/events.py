@@ -321,7 +321,9 @@ class SettingChanged(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        return f"the setting {self.name}" + (f" of tree {self.tree}" if self.tree else "")
+        if self.tree:
+            return f"the setting {self.name} of tree {self.tree}"
+        return f"the setting {self.name}"
 
     def describe(self) -> str:
         return "unknown" if self.value is None else f"{self.value:g}"
@@ -429,11 +431,13 @@ class Captured(VisitEvent, frozen=True):
 
     def __post_init__(self) -> None:
         check_year(self.exposure.taken_at)
-        at = self.position
-        if at and (abs(at.latitude_deg) > 90 or abs(at.longitude_deg) > 180 or at.accuracy_m <= 0):
-            raise ValueError("the position is impossible")
-        is_in_pass = self.pass_id is not None and self.frame and self.frame.attitude_deg
-        if self.is_phone and not is_in_pass:
+        position = self.position
+        if position is not None:
+            is_off_globe = abs(position.latitude_deg) > 90 or abs(position.longitude_deg) > 180
+            if is_off_globe or position.accuracy_m <= 0:
+                raise ValueError("the position is impossible")
+        has_attitude = self.frame is not None and self.frame.attitude_deg is not None
+        if self.is_phone and (self.pass_id is None or not has_attitude):
             raise ValueError("a phone's view lacks its pass")
 
     @property
@@ -443,7 +447,10 @@ class Captured(VisitEvent, frozen=True):
 
     @property
     def files(self) -> tuple[StoredFile, ...]:
-        return tuple(dict.fromkeys(filter(None, (self.left, self.right, self.calibration))))
+        files = [self.left, self.right]
+        if self.calibration is not None:
+            files.append(self.calibration)
+        return tuple(dict.fromkeys(files))  # Both images may be in one file.
 
 
 # A scan: one cluster on one visit.
@@ -733,7 +740,8 @@ class Outlined(CaptureEvent, frozen=True):
 
     def describe(self) -> str:
         size_mm = self.detection.diameter_mm
-        return f"fruitlet added on the photo, {f'{size_mm:.2f} mm' if size_mm else 'no size'}"
+        size = f"{size_mm:.2f} mm" if size_mm else "no size"
+        return f"fruitlet added on the photo, {size}"
 
 
 class Remeasured(CaptureEvent, frozen=True):
@@ -813,7 +821,7 @@ def check_year(day: date) -> None:
 
 def _check_detection(detection: Detection) -> None:
     check_arrays(detection)
-    if not 0 < (detection.diameter_mm or 1) <= 10_000:
+    if detection.diameter_mm and not 0 < detection.diameter_mm <= 10_000:
         raise ValueError("the diameter is impossible")
 
 
@@ -825,4 +833,6 @@ def _check_name(name: str) -> None:
 def list_kinds(base: type[Event] = Event) -> list[type[Event]]:
     """Return every kind of event. The classes that have subclasses are only bases."""
     subclasses = base.__subclasses__()
-    return [kind for each in subclasses for kind in list_kinds(each)] if subclasses else [base]
+    if not subclasses:
+        return [base]
+    return [kind for subclass in subclasses for kind in list_kinds(subclass)]
