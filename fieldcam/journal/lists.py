@@ -69,10 +69,12 @@ def compute_lists(
 
     inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
     tracking = track_fruitlets(inputs, method, size_rule, list_used_numbers(cluster))
-    by_day = {
-        scan.day: _add_marks(list_fruitlets(tracking, scan.day), scan, views) for scan in scans
-    }
-    unreadable = tuple(each.id for scan in scans for each in scan.views if each.id not in views)
+    by_day = {}
+    for scan in scans:
+        listed = list_fruitlets(tracking, scan.day)
+        by_day[scan.day] = _add_marks(listed, scan, views)
+    view_ids = [view.id for scan in scans for view in scan.views]
+    unreadable = tuple(key for key in view_ids if key not in views)
     return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
 
 
@@ -196,27 +198,31 @@ def build_scan_input(
     stored: Iterable[events.Numbered],
 ) -> ScanInput:
     """Return a scan as the tracker takes it, given the cluster's views and stored numbers."""
-    own = {each.id: views[each.id] for each in scan.views if each.id in views}
-    numbers = {
-        ref: StoredNumber(each.number, each.is_confirmed)
-        for each in stored
-        if (ref := _find_ref(own, (each.capture, each.at_px)))
-    }
-    answers = tuple(
-        Answered(each.answer, each.number, _find_ref(views, each.seen_at), each.is_still_there)
-        for each in scan.facts.all(events.Missing)
-    )
+    own_views = {each.id: views[each.id] for each in scan.views if each.id in views}
+    numbers = {}
+    for numbered in stored:
+        ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
+        if ref is not None:
+            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed)
+    answers = []
+    for missing in scan.facts.all(events.Missing):
+        ref = _find_ref(views, missing.seen_at)
+        answers.append(Answered(missing.answer, missing.number, ref, missing.is_still_there))
+
     added = {each.number for each in scan.facts.all(events.Added)}
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
     sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
     # A fruitlet that was measured is listed, also if the view that showed it was discarded. Until
     # numbers are stored, though, a size that was typed beside views means the tracker's number.
-    added.update(e.number for e in sizes if e.detection is None and (numbers or not e.known_views))
+    for size in sizes:
+        means_tracked_number = bool(size.known_views) and not numbers
+        if size.detection is None and not means_tracked_number:
+            added.add(size.number)
     return ScanInput(
         scan.day,
-        tuple(own.values()),
+        tuple(own_views.values()),
         numbers,
-        answers,
+        tuple(answers),
         frozenset(added),
         sizes,
         calipers=scan.caliper_sheet if is_by_calipers else None,
@@ -229,19 +235,20 @@ def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSiz
     """Return each fruitlet's last size by hand. It wins unless it is only a check of the camera."""
     sizes: dict[int, HandSize] = {}
     for statement in scan.facts.select(events.FruitletEvent):
-        each = statement.event
-        if isinstance(each, events.Missing):
-            sizes.pop(each.number, None)
-        elif isinstance(each, events.Added | events.Calipered) and each.diameter_mm:
-            is_on_whole_sheet = scan.is_calipered and each.seen_at is None
-            wins = isinstance(each, events.Added) or (each.overrides and not is_on_whole_sheet)
-            known = frozenset(e.id for e in scan.views if _knew_result(statement.entry, e))
-            ref = _find_ref(views, each.seen_at)
-            sizes[each.number] = HandSize(each.diameter_mm, each.number, ref, wins, known)
+        event = statement.event
+        if isinstance(event, events.Missing):
+            sizes.pop(event.number, None)
+        elif isinstance(event, events.Added | events.Calipered) and event.diameter_mm:
+            is_on_whole_sheet = scan.is_calipered and event.seen_at is None
+            wins = isinstance(event, events.Added) or (event.overrides and not is_on_whole_sheet)
+            known = frozenset(view.id for view in scan.views if _knew_result(statement.entry, view))
+            ref = _find_ref(views, event.seen_at)
+            sizes[event.number] = HandSize(event.diameter_mm, event.number, ref, wins, known)
     return tuple(sizes.values())
 
 
 def _knew_result(entry: Entry, view: Capture) -> bool:
+    """Return whether an entry's author had an analysis result of a view."""
     return any(entry.knew(each.entry) for each in view.facts.select(events.Analyzed))
 
 
@@ -249,19 +256,25 @@ def _find_ref(
     views: Mapping[EntryId, View], place: tuple[EntryId, events.Pixel] | None
 ) -> DetectionRef | None:
     """Return the detection at a capture's pixel, if that capture is a view and has one there."""
-    if place is None or (view := views.get(place[0])) is None:
+    if place is None:
         return None
-    found = find_detection(view.result.fruitlets, view.warp.apply(place[1]))
+    capture_id, at_px = place
+    if (view := views.get(capture_id)) is None:
+        return None
+    found = find_detection(view.result.fruitlets, view.warp.apply(at_px))
     return None if found is None else DetectionRef(view.id, found.id)
 
 
 def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:
     """Add the `mark` of each statement about a fruitlet to that fruitlet's row."""
-    marks: dict[int, dict[str, None]] = {}
-    for each in scan.facts.all(events.FruitletEvent):
-        if each.mark:
-            ref = _find_ref(views, each.seen_at)
-            number = listed.numbers.get(ref, each.number) if ref else each.number
-            marks.setdefault(number, {})[each.mark] = None
-    rows = (replace(each, marks=tuple(marks.get(each.number, ()))) for each in listed.fruitlets)
+    marks: dict[int, list[str]] = {}
+    for event in scan.facts.all(events.FruitletEvent):
+        if not event.mark:
+            continue
+        ref = _find_ref(views, event.seen_at)
+        number = listed.numbers.get(ref, event.number) if ref else event.number
+        own_marks = marks.setdefault(number, [])
+        if event.mark not in own_marks:
+            own_marks.append(event.mark)
+    rows = [replace(row, marks=tuple(marks.get(row.number, ()))) for row in listed.fruitlets]
     return replace(listed, fruitlets=tuple(rows))

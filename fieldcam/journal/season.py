@@ -120,7 +120,8 @@ class Catalog:
         """
         name = normalize_name(name)
         found = [block for block in self.blocks if block.name == name]
-        found = found or [block for block in self.blocks if name in _list_qualified_names(block)]
+        if not found:
+            found = [block for block in self.blocks if name in _list_qualified_names(block)]
         if len(found) > 1:
             which = " or ".join(f'"{block.label}"' for block in found)
             raise InputError(f'{len(found)} blocks are named "{name}". Specify {which}.')
@@ -133,14 +134,20 @@ class Catalog:
 
     def find_accuracy_check(self, calibration: str) -> events.AccuracyChecked | None:
         """Return the latest accuracy check of a calibration file, if there is one."""
-        checks = self.facts.all(events.AccuracyChecked)
-        return {each.calibration: each for each in checks}.get(calibration)
+        for check in reversed(self.facts.all(events.AccuracyChecked)):
+            if check.calibration == calibration:
+                return check
+        return None
 
 
 def _list_qualified_names(block: Block) -> set[str]:
+    """Return the block's name followed by each selection of its details, as in "Hollow, 2026"."""
     details = (*block.details, block.id)
-    chosen = (some for count in range(1, 5) for some in combinations(details, count))
-    return {", ".join((block.name, *some)) for some in chosen}
+    names = set()
+    for count in range(1, len(details) + 1):
+        for chosen in combinations(details, count):
+            names.add(", ".join((block.name, *chosen)))
+    return names
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -217,15 +224,18 @@ class Capture:
     @property
     def is_flawed(self) -> bool:
         """Whether its verdict is RETAKE for a reason that biases its sizes."""
-        result = self.result
-        is_retake = result is not None and result.status is Status.RETAKE
-        return is_retake and not HARMLESS_FLAWS.issuperset(result.reasons if result else ())
+        if self.result is None or self.result.status is not Status.RETAKE:
+            return False
+        return not HARMLESS_FLAWS.issuperset(self.result.reasons)
 
     @property
     def wrong_tag(self) -> int | None:
         """The tag that was read, if it is not the capture's and nobody has corrected that."""
-        read = None if self.result is None else self.result.tag_read
-        return None if read == self.tag_id or self.facts.last(events.TagCorrected) else read
+        if self.result is None or self.result.tag_read == self.tag_id:
+            return None
+        if self.facts.last(events.TagCorrected):
+            return None
+        return self.result.tag_read
 
 
 @dataclass(frozen=True, eq=False)
@@ -243,16 +253,17 @@ class Scan:
     @cached_property
     def state(self) -> ScanState:
         """The scan's state. Nothing else decides whether it counts."""
-        is_usable = any(e.result and e.result.status is not Status.RETAKE for e in self.undecided)
+        new_results = [each.result for each in self.undecided if each.result]
+        has_new_view = any(result.status is not Status.RETAKE for result in new_results)
         if any(each.action is Action.ACCEPT and each.result for each in self.kept):
-            return ScanState.EXTENDED if self.is_analyzing or is_usable else ScanState.BY_CAMERA
-        if is_usable:
+            return ScanState.EXTENDED if self.is_analyzing or has_new_view else ScanState.BY_CAMERA
+        if has_new_view:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
         if self.is_calipered or self._is_all_answered():
             return ScanState.BY_CALIPERS
         if any(each.result is None for each in self.kept):
             return ScanState.WAITING
-        if any(map(self._is_last_word, self.facts.select(events.Skipped))):
+        if any(self._is_still_skipped(skip) for skip in self.facts.select(events.Skipped)):
             return ScanState.SKIPPED
         return ScanState.DISCARDED if self.captures else ScanState.TODO
 
@@ -266,7 +277,7 @@ class Scan:
         answered = {each.number for each in self.facts.all(events.Missing) if each.seen_at}
         return self.last_numbers <= answered
 
-    def _is_last_word(self, skip: Statement[events.Skipped]) -> bool:
+    def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
         """Return whether every photo since a skip was undone."""
         later = (each.decision for each in self.captures if not each.precedes(skip.entry))
         return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later)
@@ -291,15 +302,16 @@ class Scan:
         kept = []
         for each in self.captures:
             if each.decision is None:
-                is_skipped = any(map(each.precedes, skips))
+                is_skipped = any(each.precedes(skip) for skip in skips)
             else:
                 is_skipped = any(skip.knew(each.decision) for skip in skips)
             if not is_skipped and each.id not in self.retaken:
                 kept.append(each)
         if any(each.action is Action.ACCEPT and each.result for each in kept):
             return kept
-        sheets = [each.entry for each in self.facts.select(events.CalipersFinished)]
-        return [each for each in kept if not any(map(each.precedes, sheets))]
+        for sheet in self.facts.select(events.CalipersFinished):
+            kept = [each for each in kept if not each.precedes(sheet.entry)]
+        return kept
 
     @property
     def views(self) -> list[Capture]:
@@ -334,9 +346,12 @@ class Scan:
     @property
     def is_calipered(self) -> bool:
         """Whether it has a whole caliper sheet, as its sizes or as a check of the camera."""
-        skips = [each.entry for each in self.facts.select(events.Skipped)]
-        sheets = [each.entry for each in self.facts.select(events.CalipersFinished)]
-        return any(not any(skip.knew(sheet) for skip in skips) for sheet in sheets)
+        skips = self.facts.select(events.Skipped)
+        for sheet in self.facts.select(events.CalipersFinished):
+            was_skipped_since = any(skip.entry.knew(sheet.entry) for skip in skips)
+            if not was_skipped_since:
+                return True
+        return False
 
     @property
     def caliper_sheet(self) -> dict[int, Sighting]:
@@ -396,9 +411,13 @@ class Visit:
     def retaken(self) -> frozenset[EntryId]:
         """The captures that were rejected or replaced, also those that showed no tag."""
         replaced = {each.taken.retake_of for each in self.captures}
-        without_tag = (each for each in self.captures if each.tag_id is None)
-        own = (each.id for each in without_tag if each.action or each.id in replaced)
-        return frozenset(own).union(*(scan.retaken for scan in self.scans))
+        retaken: set[EntryId] = set()
+        for capture in self.captures:
+            if capture.tag_id is None and (capture.action or capture.id in replaced):
+                retaken.add(capture.id)
+        for scan in self.scans:
+            retaken.update(scan.retaken)
+        return frozenset(retaken)
 
     @property
     def is_partly_recalibrated(self) -> bool:
@@ -412,24 +431,35 @@ class Visit:
 
     def compute_times(self) -> VisitTimes:
         """Compute the time per cluster, from its first shutter to its first acceptance."""
-        accepted = []
+        accepted_by: dict[Scan, Entry] = {}
         for scan in self.scans:
-            decisions = (d for each in scan.captures for d in each.facts.select(events.Decided))
-            if entries := [d.entry for d in decisions if d.event.action is Action.ACCEPT]:
-                accepted.append((min(entries, key=lambda entry: entry.order), scan))
-        accepted.sort(key=lambda each: each[0].order)
-        clusters: list[ClusterTime] = []
-        before: Moment | None = None
-        for entry, scan in accepted:
-            at_cluster_s = entry.moment.seconds_since(scan.captures[0].entry.moment)
-            since_last_s = None if before is None else entry.moment.seconds_since(before)
+            if (entry := _find_first_acceptance(scan)) is not None:
+                accepted_by[scan] = entry
+        clusters = []
+        previous: Moment | None = None
+        for scan in sorted(accepted_by, key=lambda each: accepted_by[each].order):
+            accepted = accepted_by[scan].moment
+            at_cluster_s = accepted.seconds_since(scan.captures[0].entry.moment)
+            since_last_s = None if previous is None else accepted.seconds_since(previous)
             clusters.append(ClusterTime(scan.tag_id, at_cluster_s, since_last_s))
-            before = entry.moment
-        duration_s = before.seconds_since(self.captures[0].entry.moment) if before else None
+            previous = accepted
+        duration_s = None
+        if previous is not None:
+            duration_s = previous.seconds_since(self.captures[0].entry.moment)
         if duration_s is not None:
-            gaps_s = (each.since_last_s or 0.0 for each in clusters)
-            duration_s -= sum(filter(is_pause, gaps_s))
+            gaps_s = [each.since_last_s or 0.0 for each in clusters]
+            duration_s -= sum(gap_s for gap_s in gaps_s if is_pause(gap_s))
         return VisitTimes(tuple(clusters), duration_s)
+
+
+def _find_first_acceptance(scan: Scan) -> Entry | None:
+    """Return the earliest entry that accepted one of a scan's captures, if any did."""
+    entries = []
+    for capture in scan.captures:
+        for decision in capture.facts.select(events.Decided):
+            if decision.event.action is Action.ACCEPT:
+                entries.append(decision.entry)
+    return min(entries, key=lambda entry: entry.order, default=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -519,5 +549,9 @@ class Season:
     def iter_corrections(self) -> Iterator[Correction]:
         """Yield what the operators stated on visits, oldest first, even if it was replaced."""
         for entry in self.entries:
-            located = (self.locate(Statement(e, entry)) for e in entry.events if e.describe())
-            yield from filter(None, located)
+            for event in entry.events:
+                if not event.describe():
+                    continue
+                correction = self.locate(Statement(event, entry))
+                if correction is not None:
+                    yield correction
