@@ -128,7 +128,9 @@ class _Hypotheses:
     covariance: F64
 
     def select(self, chosen: Ints) -> Self:
-        return type(self)(*(getattr(self, each.name)[chosen] for each in fields(self)))
+        """Return copies of the hypotheses at some indices, which may repeat."""
+        arrays = [getattr(self, each.name) for each in fields(self)]
+        return type(self)(*(array[chosen] for array in arrays))
 
 
 def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motion) -> Matching:
@@ -146,15 +148,17 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
         weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
         origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
     beam = _make_priors(first, second, origin_mm, motion)
-    for index in np.argsort(-log_odds.max(axis=0), kind="stable"):
+    likeliest_first = np.argsort(-log_odds.max(axis=0), kind="stable")
+    for index in likeliest_first:
         beam = _extend(beam, first, origin_mm, second, index, log_odds[:, index])
     log_evidence = float(logsumexp(beam.log_weight))
     posterior = np.exp(beam.log_weight - log_evidence)
-    is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]
+    is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
     probabilities = np.tensordot(posterior, is_match, axes=1)
     # Hypotheses that differ only in their prior rotation support each other.
-    support = (beam.partners[:, None] == beam.partners).all(axis=2) @ posterior
-    best = int(np.lexsort((posterior, support.round(9)))[-1])
+    has_same_partners = (beam.partners[:, None] == beam.partners).all(axis=2)  # (H, H)
+    support = has_same_partners @ posterior
+    best = int(np.lexsort((posterior, support.round(9)))[-1])  # The posterior breaks ties.
     scale = float(np.exp(beam.log_scale[best]))
     pose = Pose(origin_mm, beam.rotation[best], beam.center_mm[best], scale, beam.covariance[best])
     return Matching(probabilities, beam.partners[best], pose, log_evidence)
@@ -164,36 +168,42 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
     """Return one hypothesis for each likely rotation, with the cluster placed by its tag."""
     rotations = _list_orbits(motion.orbits_deg)
     weights = np.full(len(rotations), 1 / len(rotations))
-    sds = np.full(len(rotations), motion.rotation_sd_rad)
-    one, other = first.tag, second.tag
-    if one and other and one.rotation and other.rotation:
-        with_tag = np.array(other.rotation) @ np.array(one.rotation).T
+    rotation_sds_rad = np.full(len(rotations), motion.rotation_sd_rad)
+    old_tag = first.tag
+    new_tag = second.tag
+    if old_tag and new_tag and old_tag.rotation and new_tag.rotation:
+        # One more hypothesis says that the cluster has turned with its tag.
+        with_tag = np.array(new_tag.rotation) @ np.array(old_tag.rotation).T
         rotations = np.concatenate([_find_grip(with_tag) @ rotations, with_tag[None]])
         weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
-        sds = np.append(sds, motion.tag_rotation_sd_rad)
-    if one and other and one.translation_mm and other.translation_mm:
-        arms_mm = rotations @ (origin_mm - one.translation_mm)
-        centers_mm = arms_mm + other.translation_mm
+        rotation_sds_rad = np.append(rotation_sds_rad, motion.tag_rotation_sd_rad)
+    count = len(rotations)
+
+    if old_tag and new_tag and old_tag.translation_mm and new_tag.translation_mm:
+        arms_mm = rotations @ (origin_mm - old_tag.translation_mm)
+        centers_mm = arms_mm + new_tag.translation_mm
         sd_mm = motion.swing_sd_mm
     else:
-        arms_mm = np.zeros((len(weights), 3))
+        arms_mm = np.zeros((count, 3))
         sd_mm = NO_TAG_SD_MM
         seen_mm = second.focus_mm
         if seen_mm is None:
             seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
         centers_mm = arms_mm + seen_mm
-    variances = np.tile([0, 0, 0, sd_mm, sd_mm, sd_mm, motion.log_scale_sd], (len(sds), 1)) ** 2
-    variances[:, :3] = sds[:, None] ** 2
+
+    # A pose has seven parameters: the rotation vector, the center and the log scale.
+    variances = np.tile([0, 0, 0, sd_mm, sd_mm, sd_mm, motion.log_scale_sd], (count, 1)) ** 2
+    variances[:, :3] = rotation_sds_rad[:, None] ** 2
     # An error in the rotation swings the cluster around its tag.
-    lever = np.tile(np.eye(7), (len(sds), 1, 1))
+    lever = np.tile(np.eye(7), (count, 1, 1))
     lever[:, 3:6, :3] = _compute_jacobians(arms_mm)[..., :3]
     return _Hypotheses(
-        np.log(weights),
-        np.full((len(weights), len(second.centers_mm)), UNMATCHED),
-        rotations,
-        centers_mm,
-        np.full(len(weights), motion.log_scale),
-        lever * variances[:, None] @ lever.mT,
+        log_weight=np.log(weights),
+        partners=np.full((count, len(second.centers_mm)), UNMATCHED),
+        rotation=rotations,
+        center_mm=centers_mm,
+        log_scale=np.full(count, motion.log_scale),
+        covariance=(lever * variances[:, None]) @ lever.mT,
     )
 
 
@@ -210,52 +220,58 @@ def _find_grip(with_tag: F64) -> F64:
 @cache
 def _list_orbits(angles_deg: tuple[float, ...]) -> F64:
     """Return (K, 3, 3) rotations that tilt the optical axis by each angle, in all directions."""
-    rings = [(each, round(2 * math.pi * each / ORBIT_STEP_DEG) or 1) for each in angles_deg]
-    turns = [
-        angle_deg * np.array([math.cos(azimuth), math.sin(azimuth), 0])
-        for angle_deg, count in rings
-        for azimuth in np.linspace(0, 2 * math.pi, count, endpoint=False)
-    ]
-    return np.asarray(Rotation.from_rotvec(turns, degrees=True).as_matrix())
+    vectors_deg = []
+    for angle_deg in angles_deg:
+        count = max(round(2 * math.pi * angle_deg / ORBIT_STEP_DEG), 1)
+        for azimuth in np.linspace(0, 2 * math.pi, count, endpoint=False):
+            axis = np.array([math.cos(azimuth), math.sin(azimuth), 0])
+            vectors_deg.append(angle_deg * axis)
+    return np.asarray(Rotation.from_rotvec(vectors_deg, degrees=True).as_matrix())
 
 
 def _extend(
     beam: _Hypotheses, first: PointSet, origin_mm: F64, second: PointSet, index: int, log_odds: F64
 ) -> _Hypotheses:
     """Branch on the match of one point of the second set, and keep the best branches."""
+    # Predict each point of the first set under each hypothesis. The leading axes are (H, N).
     count = len(first.centers_mm)
     arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
     arms_mm *= np.exp(beam.log_scale)[:, None, None]
     gaps_mm = second.centers_mm[index] - arms_mm - beam.center_mm[:, None]
     jacobians = _compute_jacobians(arms_mm)
     rotation = beam.rotation[:, None]
-    shared = jacobians @ beam.covariance[:, None]
-    spread = shared @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
-    spread += second.covariances_mm2[index]
-    precision, determinant = _invert_symmetric(spread)
-    squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
-    gains = compute_t_log_density(squared, determinant, 3) + log_odds
-    gains[(beam.partners[:, None] == np.arange(count)[:, None]).any(axis=2)] = -np.inf
-    # The last column is the branch without a match.
-    scores = np.column_stack([beam.log_weight[:, None] + gains, beam.log_weight]).ravel()
+    cross_covariance = jacobians @ beam.covariance[:, None]
+    gap_mm2 = cross_covariance @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
+    gap_mm2 += second.covariances_mm2[index]
+    precision, determinant = _invert_symmetric(gap_mm2)
+    mahalanobis_squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
+
+    # Score the branches, and keep the best. The last column is the branch without a match.
+    log_gains = compute_t_log_density(mahalanobis_squared, determinant, 3) + log_odds
+    is_taken = (beam.partners[:, None] == np.arange(count)[:, None]).any(axis=2)
+    log_gains[is_taken] = -np.inf
+    scores = np.column_stack([beam.log_weight[:, None] + log_gains, beam.log_weight]).ravel()
     kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
     kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
     parent, partner = np.divmod(kept, count + 1)
     beam = beam.select(parent)
     is_match = partner < count
-    at = parent, partner % count
-    # A gross error must not drag the pose along.
-    trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + squared[at]), 1) * is_match
-    kalman = shared[at].mT @ precision[at] * trust[:, None, None]
-    step = (kalman @ gaps_mm[at][..., None])[..., 0]
     beam.partners[is_match, index] = partner[is_match]
+
+    # Update the poses. A branch without a match reads point 0, but has a Kalman gain of 0.
+    branch = parent, partner % count
+    # A gross error must not drag the pose along.
+    trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + mahalanobis_squared[branch]), 1)
+    trust *= is_match
+    kalman_gain = cross_covariance[branch].mT @ precision[branch] * trust[:, None, None]
+    step = (kalman_gain @ gaps_mm[branch][..., None])[..., 0]
     return _Hypotheses(
-        scores[kept],
-        beam.partners,
-        Rotation.from_rotvec(step[:, :3]).as_matrix() @ beam.rotation,
-        beam.center_mm + step[:, 3:6],
-        beam.log_scale + step[:, 6],
-        beam.covariance - kalman @ shared[at],
+        log_weight=scores[kept],
+        partners=beam.partners,
+        rotation=Rotation.from_rotvec(step[:, :3]).as_matrix() @ beam.rotation,
+        center_mm=beam.center_mm + step[:, 3:6],
+        log_scale=beam.log_scale + step[:, 6],
+        covariance=beam.covariance - kalman_gain @ cross_covariance[branch],
     )
 
 
@@ -275,10 +291,10 @@ def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
 
 def _compute_jacobians(arms_mm: F64) -> F64:
     """Return the (..., 3, 7) derivatives of (..., 3) points by rotation, center and log scale."""
-    turning = (arms_mm @ _CROSS).reshape(*arms_mm.shape, 3)
-    return np.concatenate(
-        [turning, np.broadcast_to(np.eye(3), turning.shape), arms_mm[..., None]], -1
-    )
+    by_rotation = (arms_mm @ _CROSS).reshape(*arms_mm.shape, 3)
+    by_center = np.broadcast_to(np.eye(3), by_rotation.shape)
+    by_log_scale = arms_mm[..., None]
+    return np.concatenate([by_rotation, by_center, by_log_scale], axis=-1)
 
 
 def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F64:

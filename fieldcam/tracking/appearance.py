@@ -25,10 +25,12 @@ SHRINKAGE = 2.0
 
 def compare_views(first: Sequence[Looks], second: Sequence[Looks]) -> F64:
     """Return the (N, M) log odds of a match within a visit, which are 0 where a look is missing."""
-    one, other = _find_traits(first, first), _find_traits(second, second)
-    if not (one.size and other.size):
+    first_traits = _find_traits(first, first)
+    second_traits = _find_traits(second, second)
+    if not (first_traits.size and second_traits.size):
         return np.zeros((len(first), len(second)))
-    return VIEW_LOG_ODDS * _measure_similarity(one, other, np.zeros((0, one.shape[1])))
+    no_noise = np.zeros((0, first_traits.shape[1]))
+    return VIEW_LOG_ODDS * _measure_similarity(first_traits, second_traits, no_noise)
 
 
 def compare_visits(
@@ -45,12 +47,16 @@ def compare_visits(
         now: The M fruitlets that may be theirs.
         cluster_now: Those of `now` that seem to be the cluster's.
     """
-    one, other = _find_traits(before, before), _find_traits(now, cluster_now)
-    if not (one.size and other.size):
+    traits_before = _find_traits(before, before)
+    traits_now = _find_traits(now, cluster_now)
+    if not (traits_before.size and traits_now.size):
         return np.zeros((len(before), len(now)))
-    noise = np.vstack([each - np.mean(each, axis=0) for each in (*before, *now) if each])
-    views = np.minimum.outer([len(each) for each in before], [len(each) for each in now])
-    return np.asarray(VISIT_LOG_ODDS * np.sqrt(views) * _measure_similarity(one, other, noise))
+    noise = np.vstack([looks - np.mean(looks, axis=0) for looks in (*before, *now) if looks])
+    similarity = _measure_similarity(traits_before, traits_now, noise)
+    views_before = [len(looks) for looks in before]
+    views_now = [len(looks) for looks in now]
+    fewer_views = np.minimum.outer(views_before, views_now)
+    return np.asarray(VISIT_LOG_ODDS * np.sqrt(fewer_views) * similarity)
 
 
 def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
@@ -74,7 +80,8 @@ def _measure_similarity(one: F64, other: F64, noise: F64) -> F64:
         # There are fewer samples than features, so the Woodbury identity saves time.
         floor = SHRINKAGE * (noise**2).sum() / noise.shape[1]
         shared = noise @ traits.T
-        products -= shared.T @ np.linalg.solve(noise @ noise.T + floor * np.eye(len(noise)), shared)
+        noise_products = noise @ noise.T + floor * np.eye(len(noise))
+        products -= shared.T @ np.linalg.solve(noise_products, shared)
     lengths = np.sqrt(np.diag(products).clip(min=0))
     scales = np.outer(lengths[: len(one)], lengths[len(one) :])
     cosines = np.full(scales.shape, NEUTRAL_COSINE)

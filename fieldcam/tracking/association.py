@@ -88,12 +88,12 @@ def match_visit(
         np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
         survey.tag,
     )
-    seen_again = (1 - FALL_PER_VISIT) * (1 - (1 - DETECTION_RATE) ** len(survey.poses))
+    missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
+    seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
     seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted])
     densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
-    log_odds = _compute_growth_log_odds(predicted, spots) + np.log(
-        np.outer(seen / (1 - seen), 1 / densities)
-    )
+    prior_odds = np.outer(seen / (1 - seen), 1 / densities)
+    log_odds = _compute_growth_log_odds(predicted, spots) + np.log(prior_odds)
     log_odds += compare_visits(
         [each.looks for each in predicted],
         [spot.looks for spot in spots],
@@ -126,6 +126,7 @@ def is_same_cluster(matching: Matching, expected: int, survey: Survey) -> bool:
 
 
 def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
+    """Return the density of unknown fruitlets at a spot, against which a match must compete."""
     if spot.is_manual:
         return POINTED_PER_MM3
     own = survey.membership.get(spot, 0.0)

@@ -41,18 +41,22 @@ def track_by_baseline(
     """Track a cluster with the paper's method or by size rank. Absences get no entries."""
     match = match_by_paper if method is Association.PAPER else match_by_size_order
     tracks: list[dict[date, list[tuple[View, Detection]]]] = []
+    # The index of the track of each detection in the latest visit's fullest view.
     anchors: dict[Detection, int] = {}
     for visit in visits:
-        views = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
-        for view in views:
+        fullest_first = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
+        for view in fullest_first:
             known = list(anchors)
             seen = _list_placed(view)
-            indices = {seen[j]: anchors[known[i]] for i, j in match(known, seen)}
+            track_of = {seen[j]: anchors[known[i]] for i, j in match(known, seen)}
             for fruitlet in seen:
-                if indices.setdefault(fruitlet, len(tracks)) == len(tracks):
+                if fruitlet not in track_of:
+                    track_of[fruitlet] = len(tracks)
                     tracks.append({})
-                tracks[indices[fruitlet]].setdefault(visit.day, []).append((view, fruitlet))
-            anchors = indices if view is views[0] else anchors
+                track = tracks[track_of[fruitlet]]
+                track.setdefault(visit.day, []).append((view, fruitlet))
+            if view is fullest_first[0]:
+                anchors = track_of
     return tuple(
         Track(number, {day: _combine(found, rule) for day, found in track.items()})
         for number, track in enumerate(tracks, start=1)
@@ -60,11 +64,13 @@ def track_by_baseline(
 
 
 def _list_placed(view: View) -> list[Detection]:
+    """Return a view's target fruitlets that have a 3D position, the largest first."""
     placed = (each for each in view.target if each.centroid_mm is not None)
     return sorted(placed, key=lambda each: -(each.diameter_mm or 0.0))
 
 
 def _combine(found: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
+    """Combine a fruitlet's detections in one visit's views into its entry for that visit."""
     refs = tuple(DetectionRef(view.id, fruitlet.id) for view, fruitlet in found)
     return TrackedVisit(combine_views((fruitlet for _, fruitlet in found), rule), refs)
 
@@ -75,17 +81,23 @@ def match_by_paper(
     """Return the index pairs of the fruitlets that match after aligning their point clouds."""
     if not first or not second:
         return []
-    clouds = [[np.asarray(f.cloud_mm, np.float64) for f in side] for side in (first, second)]
-    if not all(len(cloud) for side in clouds for cloud in side):
-        clouds = [[np.asarray([f.centroid_mm]) for f in side] for side in (first, second)]
-    source, target = (np.concatenate(side) for side in clouds)
+    first_clouds = [np.asarray(each.cloud_mm, np.float64) for each in first]
+    second_clouds = [np.asarray(each.cloud_mm, np.float64) for each in second]
+    if any(len(cloud) == 0 for cloud in (*first_clouds, *second_clouds)):
+        first_clouds = [np.asarray([each.centroid_mm]) for each in first]
+        second_clouds = [np.asarray([each.centroid_mm]) for each in second]
+    source = np.concatenate(first_clouds)
+    target = np.concatenate(second_clouds)
     source_mean = source.mean(axis=0)
     target_mean = target.mean(axis=0)
     rotation, shift = _icp(source - source_mean, target - target_mean)
-    moved = np.array([c.mean(axis=0) - source_mean for c in clouds[0]]) @ rotation.T + shift
-    fixed = np.array([c.mean(axis=0) - target_mean for c in clouds[1]])
-    distance = np.linalg.norm(moved[:, None] - fixed[None], axis=-1)
-    pairs = zip(*linear_sum_assignment(distance), strict=True)
+
+    first_centers = np.array([cloud.mean(axis=0) - source_mean for cloud in first_clouds])
+    second_centers = np.array([cloud.mean(axis=0) - target_mean for cloud in second_clouds])
+    moved = first_centers @ rotation.T + shift
+    distance = np.linalg.norm(moved[:, None] - second_centers[None], axis=-1)
+    rows, columns = linear_sum_assignment(distance)
+    pairs = zip(rows, columns, strict=True)
     return [(int(i), int(j)) for i, j in pairs if distance[i, j] < GATE_MM]
 
 
@@ -130,5 +142,6 @@ def match_by_size_order(
 
 
 def _rank_by_size(fruitlets: Sequence[Detection]) -> list[int]:
+    """Return the indices of the fruitlets that have a size, the largest first."""
     sizes_mm = {k: each.diameter_mm for k, each in enumerate(fruitlets) if each.diameter_mm}
     return sorted(sizes_mm, key=lambda k: -sizes_mm[k])
