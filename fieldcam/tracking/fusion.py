@@ -81,7 +81,7 @@ def is_sound(view: View) -> bool:
     if view.is_kept or result.verdict.status is not Status.RETAKE:
         return True
     working = result.calibration.working_range
-    range_mm = result.tag and result.tag.range_mm
+    range_mm = result.tag.range_mm if result.tag else None
     if range_mm and not working.near_mm / RANGE_SLACK < range_mm < working.far_mm * RANGE_SLACK:
         return False
     return all(reason.code in HARMLESS_FLAWS for reason in result.verdict.reasons)
@@ -107,21 +107,17 @@ def fuse_views(views: Sequence[View]) -> Survey:
     Their order changes no spot. If they show two clusters, the one that was seen first counts,
     unless it has only one view and the other has more, or the other has four times as many.
     """
-    return _fuse_first_group(tuple(list_distinct([view for view in views if is_sound(view)])))
+    sound = [view for view in views if is_sound(view)]
+    return _fuse_first_group(tuple(list_distinct(sound)))
 
 
 @lru_cache(maxsize=32)
 def _fuse_first_group(views: tuple[View, ...]) -> Survey:
-    def rank(survey: Survey) -> tuple[int, int]:
-        first = min((views.index(view) for view, _ in survey.poses), default=0)
-        return min(len(survey.poses), 2), -first
-
+    """Fuse the views of one cluster as `fuse_views` says, and put them in their original order."""
     survey = _fuse(views)
     rest = [view for view in views if view not in dict(survey.poses)]
     if any(view.result.tag for view in rest):
-        smaller, larger = sorted((survey, _fuse(rest)), key=lambda each: len(each.poses))
-        is_outweighed = len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses)
-        survey = larger if is_outweighed else max(smaller, larger, key=rank)
+        survey = _choose_survey(survey, _fuse(rest), views)
     poses = dict(survey.poses)
     spots = []
     for spot in survey.spots:
@@ -129,10 +125,24 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
         spots.append(replace(spot, detections=tuple(as_taken)))
     misfits = [view for view in views if view not in poses and view.result.tag]
     has_misfit = len(misfits) * VIEWS_PER_MISFIT > len(poses)
-    return Survey(tuple((v, poses[v]) for v in views if v in poses), tuple(spots), has_misfit)
+    poses_as_taken = tuple((view, poses[view]) for view in views if view in poses)
+    return Survey(poses_as_taken, tuple(spots), has_misfit)
+
+
+def _choose_survey(one: Survey, other: Survey, views: Sequence[View]) -> Survey:
+    """Return the survey that counts if `views`, in the order taken, show two clusters."""
+    smaller, larger = sorted((one, other), key=lambda each: len(each.poses))
+    if len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses):
+        return larger
+    if len(smaller.poses) == 1 and len(larger.poses) > 1:
+        return larger
+    smaller_start = min(views.index(view) for view, _ in smaller.poses)
+    larger_start = min(views.index(view) for view, _ in larger.poses)
+    return smaller if smaller_start <= larger_start else larger
 
 
 def _fuse(views: Sequence[View]) -> Survey:
+    """Align the views one by one, then match each again with all others, and join duplicates."""
     ordered = _sort_from_center(views)
     survey = _adopt_joint_fit(ordered)
     unplaced = [view for view in ordered if view not in dict(survey.poses)]
@@ -163,16 +173,19 @@ def _sort_from_center(views: Sequence[View]) -> list[View]:
     """Sort views by their angle from the others around the tag. Those without one come last."""
     sights = {}
     for view in views:
-        if (tag := view.result.tag) is not None and tag.rotation is not None:
+        tag = view.result.tag
+        if tag is not None and tag.rotation is not None:
             sight_mm = np.array(tag.translation_mm) @ np.array(tag.rotation)
             sights[view] = sight_mm / np.linalg.norm(sight_mm)
 
     def rank(view: View) -> tuple[bool, float, int, list[tuple[float, float]]]:
-        apart = (
-            sum(math.dist(sights[view], e) for e in sights.values()) if view in sights else math.inf
-        )
+        """Put empty views last, and break ties by content so that the given order has no effect."""
+        distance = math.inf
+        if view in sights:
+            distance = sum(math.dist(sights[view], other) for other in sights.values())
         centers_px = sorted(each.center_px for each in view.fruitlets)
-        return not centers_px, round(apart, 6), -len(centers_px), centers_px
+        is_empty = not centers_px
+        return is_empty, round(distance, 6), -len(centers_px), centers_px
 
     return sorted(views, key=rank)
 
@@ -182,11 +195,16 @@ def _add_view(survey: Survey, view: View) -> Survey:
     found = locate_detections(view)
     is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
     if not survey.spots:
-        poses = {**dict(survey.poses), view: _align_tags(survey.tag, view.result.tag)}
-        first = tuple(make_spot([each], poses) for each in found)
-        return Survey(tuple(poses.items()), first) if is_identified or view.is_followed else survey
+        if not (is_identified or view.is_followed):
+            return survey
+        poses = dict(survey.poses)
+        poses[view] = _align_tags(survey.tag, view.result.tag)
+        spots = tuple(make_spot([each], poses) for each in found)
+        return Survey(tuple(poses.items()), spots)
     matching = _match_view(survey, view)
-    comparable = min(sum(each.support >= 1 for each in side) for side in (found, survey.spots))
+    clear_detections = sum(each.support >= 1 for each in found)
+    clear_spots = sum(spot.support >= 1 for spot in survey.spots)
+    comparable = min(clear_detections, clear_spots)
     # Each fruitlet more doubles the chance of a fit by coincidence.
     fit = matching.log_evidence - comparable * math.log(2)
     if is_identified:
@@ -229,15 +247,16 @@ def _center_frame(survey: Survey) -> Survey:
     """Turn a survey's frame to the mean of its cameras' orientations."""
     if len(survey.poses) < 2:
         return survey
-    turn = Rotation.from_matrix([pose.rotation for _, pose in survey.poses]).mean().as_matrix()
-    poses = (
-        (view, replace(pose, origin_mm=turn @ pose.origin_mm, rotation=pose.rotation @ turn.T))
-        for view, pose in survey.poses
-    )
-    spots = (
-        Spot(s.detections, turn @ s.center_mm, turn @ s.covariance_mm2 @ turn.T)
-        for s in survey.spots
-    )
+    rotations = Rotation.from_matrix([pose.rotation for _, pose in survey.poses])
+    turn = rotations.mean().as_matrix()
+    poses = []
+    for view, pose in survey.poses:
+        turned = replace(pose, origin_mm=turn @ pose.origin_mm, rotation=pose.rotation @ turn.T)
+        poses.append((view, turned))
+    spots = []
+    for spot in survey.spots:
+        covariance_mm2 = turn @ spot.covariance_mm2 @ turn.T
+        spots.append(Spot(spot.detections, turn @ spot.center_mm, covariance_mm2))
     return Survey(tuple(poses), tuple(spots))
 
 
@@ -246,7 +265,10 @@ def _match_view(survey: Survey, view: View) -> Matching:
     spots = survey.spots
     found = locate_detections(view)
     centers_mm = np.array([spot.center_mm for spot in spots])
-    focuses_mm = [pose.invert(at) for v, pose in survey.poses if (at := _find_focus(v)) is not None]
+    focuses_mm = []
+    for other, pose in survey.poses:
+        if (in_view_mm := _find_focus(other)) is not None:
+            focuses_mm.append(pose.invert(in_view_mm))
     focus_mm = np.median(focuses_mm, axis=0)
     sway_mm2 = SWAY_MM**2 + SWAY_RAD**2 * ((centers_mm - focus_mm) ** 2).sum(axis=1)
     known = PointSet(
@@ -261,17 +283,23 @@ def _match_view(survey: Survey, view: View) -> Matching:
         view.result.tag,
         _find_focus(view),
     )
-    before, before_sd = list_sizes_mm([spot.sighting for spot in spots])
-    now, now_sd = list_sizes_mm([each.fruitlet for each in found])
-    variance = np.add.outer(before_sd**2, now_sd**2)
-    by_size = compute_t_log_density(np.subtract.outer(before, now) ** 2 / variance, variance, 1)
-    log_odds = np.nan_to_num(np.log(np.exp(by_size) * SIZE_SPREAD_MM + WRONG_SIZES))
+    log_odds = _compute_size_log_odds(spots, found)
     # A spot that few views showed is hard to see or is no fruit, so it attracts matches less.
     support = np.array([spot.support for spot in spots])
     seen_again = SEEN_AGAIN * 2 * support / (support + len(survey.poses))
     log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
     log_odds += compare_views([spot.looks for spot in spots], [each.looks for each in found])
     return match_points(known, seen, log_odds, BETWEEN_VIEWS)
+
+
+def _compute_size_log_odds(spots: Sequence[Spot], found: Sequence[PlacedDetection]) -> F64:
+    """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
+    known_mm, known_sd = list_sizes_mm([spot.sighting for spot in spots])
+    seen_mm, seen_sd = list_sizes_mm([each.fruitlet for each in found])
+    variance = np.add.outer(known_sd**2, seen_sd**2)
+    squared = np.subtract.outer(known_mm, seen_mm) ** 2 / variance
+    density = np.exp(compute_t_log_density(squared, variance, 1))
+    return np.asarray(np.nan_to_num(np.log(density * SIZE_SPREAD_MM + WRONG_SIZES)))
 
 
 @lru_cache(maxsize=64)
@@ -300,9 +328,11 @@ def _join_duplicates(survey: Survey) -> tuple[Spot, ...]:
     kept: list[Spot] = []
     for spot in sorted(survey.spots, key=lambda each: -each.support):
         views = {each.view for each in spot.detections}
-        others = (each for each in kept if views.isdisjoint(d.view for d in each.detections))
-        gaps_sd = {each: _measure_gap_sd(spot, each, poses) for each in others}
-        best = min(gaps_sd, key=gaps_sd.__getitem__, default=None)
+        gaps_sd = {}
+        for stronger in kept:
+            if views.isdisjoint(each.view for each in stronger.detections):
+                gaps_sd[stronger] = _measure_gap_sd(spot, stronger, poses)
+        best = min(gaps_sd, key=lambda each: gaps_sd[each], default=None)
         if best is None or gaps_sd[best] > MAX_DUPLICATE_SD or spot.is_manual:
             kept.append(spot)
             continue
@@ -348,6 +378,7 @@ def _project_on_sight(spot: Spot, poses: Mapping[View, Pose]) -> F64:
 
 
 def _align_tags(one: TagPose | None, other: TagPose | None) -> Pose:
+    """Return the pose that takes one tag onto the other, or the identity if either lacks a pose."""
     if not (one and other and one.rotation and other.rotation):
         return IDENTITY
     rotation = np.array(other.rotation) @ np.array(one.rotation).T

@@ -148,18 +148,21 @@ class Survey:
     @cached_property
     def tag(self) -> TagPose | None:
         """The tag with its mean pose in the survey's frame, because the card swings."""
-        read = [
-            (tag, pose) for view, pose in self.poses if (tag := view.result.tag) and tag.rotation
-        ]
-        if not read:
+        tags = []
+        centers_mm = []
+        rotations = []
+        for view, pose in self.poses:
+            tag = view.result.tag
+            if tag is not None and tag.rotation:
+                tags.append(tag)
+                centers_mm.append(pose.invert(np.array(tag.translation_mm)))
+                rotations.append(pose.rotation.T @ np.array(tag.rotation))
+        if not tags:
             return None
-        centers_mm = [pose.invert(np.array(tag.translation_mm)) for tag, pose in read]
-        turns = Rotation.from_matrix(
-            [pose.rotation.T @ np.array(tag.rotation) for tag, pose in read]
-        )
         x, y, z = np.mean(centers_mm, axis=0).tolist()
-        rows = tuple((a, b, c) for a, b, c in turns.mean().as_matrix().tolist())
-        return replace(read[0][0], translation_mm=(x, y, z), rotation=rows)
+        mean_rotation = Rotation.from_matrix(rotations).mean().as_matrix()
+        rows = tuple((a, b, c) for a, b, c in mean_rotation.tolist())
+        return replace(tags[0], translation_mm=(x, y, z), rotation=rows)
 
     @property
     def is_corrected(self) -> bool:
@@ -169,19 +172,22 @@ class Survey:
     @property
     def membership(self) -> dict[Spot, float]:
         """The probability that each spot is a fruitlet of the cluster, by this visit alone."""
-        return self._weighed[0]
+        probabilities, _ = self._weighed
+        return probabilities
 
     @property
     def chosen(self) -> list[Spot]:
         """The spots of the cluster that the tag, the aim and the operator point to."""
-        return self._weighed[1]
+        _, members = self._weighed
+        return members
 
     def complete(self, core: Collection[Spot], log_odds: float = 0.0) -> list[Spot]:
         """Return the likeliest cluster that some spots are part of.
 
         `log_odds` is what else is known about whether any other spot is the cluster's.
         """
-        return self._weigh(core, log_odds)[1]
+        _, members = self._weigh(core, log_odds)
+        return members
 
     @cached_property
     def _stray_log_odds(self) -> F64:
@@ -199,29 +205,32 @@ class Survey:
 
     @cached_property
     def _weighed(self) -> tuple[dict[Spot, float], list[Spot]]:
-        corrected = (view for view, _ in reversed(self.poses) if view.cluster is not None)
-        refs = next(({DetectionRef(v.id, each.id) for each in v.target} for v in corrected), set())
-        return self._weigh([spot for spot in self.spots if refs.intersection(spot.refs)])
+        """The result of `_weigh`, given the operator's latest choice of the cluster, if any."""
+        target_refs: set[DetectionRef] = set()
+        for view, _ in reversed(self.poses):
+            if view.cluster is not None:
+                target_refs = {DetectionRef(view.id, each.id) for each in view.target}
+                break
+        core = [spot for spot in self.spots if target_refs.intersection(spot.refs)]
+        return self._weigh(core)
 
     def _weigh(
         self, core: Collection[Spot], log_odds: float = 0.0
     ) -> tuple[dict[Spot, float], list[Spot]]:
-        if not (spots := self.spots):
+        """Return each spot's probability of being the cluster's, and the spots that are members.
+
+        The `core` spots are known to be members, and `log_odds` applies to each of the others.
+        """
+        spots = self.spots
+        if not spots:
             return {}, []
-        cameras_mm = []
-        sights = []
-        for view, pose in self.poses:
-            camera = view.result.calibration
-            ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
-            cameras_mm.append(pose.invert(np.zeros(3)))
-            sights.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
-        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
+        is_core = [spot in core for spot in spots]
         found = weigh_membership(
-            np.array([each.center_mm for each in spots]),
-            median(each.diameter_mm for each in spots),
-            Cues(tag_mm, np.array(cameras_mm), np.array(sights)),
-            np.array([MANUAL_LOG_ODDS if each in core else log_odds for each in spots]),
-            self._stray_log_odds,
+            centers_mm=np.array([spot.center_mm for spot in spots]),
+            diameter_mm=median(spot.diameter_mm for spot in spots),
+            cues=self._collect_cues(),
+            log_odds=np.where(is_core, MANUAL_LOG_ODDS, log_odds),
+            stray_log_odds=self._stray_log_odds,
         )
         probabilities = dict(zip(spots, found.probabilities.tolist(), strict=True))
         members = []
@@ -232,6 +241,18 @@ class Survey:
             if is_member or spot.is_manual or spot in core:
                 members.append(spot)
         return probabilities, members
+
+    def _collect_cues(self) -> Cues:
+        """Return the tag's center and each camera's position and aim, in the survey's frame."""
+        cameras_mm = []
+        sights = []
+        for view, pose in self.poses:
+            camera = view.result.calibration
+            ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
+            cameras_mm.append(pose.invert(np.zeros(3)))
+            sights.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
+        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
+        return Cues(tag_mm, np.array(cameras_mm), np.array(sights))
 
 
 def make_spot(detections: Sequence[PlacedDetection], poses: Mapping[View, Pose]) -> Spot:
@@ -277,21 +298,31 @@ def apply_numbers(
     A spot whose detections differ takes the operator's number, or else the most frequent one. Two
     spots that one view shows side by side are never joined, and the second gets no number.
     """
-    spots = list(survey.spots)
-    numbered = dict[int, tuple[Spot, StoredNumber]]()
     claims = {}
-    for spot in spots:
-        if counts := Counter(stored[ref] for ref in spot.refs if ref in stored):
+    for spot in survey.spots:
+        counts = Counter(stored[ref] for ref in spot.refs if ref in stored)
+        if counts:
             claims[spot] = max(counts, key=lambda each: (each.is_confirmed, counts[each]))
-    for spot in sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs))):
-        first, number = numbered.setdefault(claims[spot].value, (spot, claims[spot]))
-        if {ref.view for ref in first.refs}.isdisjoint(ref.view for ref in spot.refs):
-            joined = replace(first, detections=first.detections + spot.detections)
-            spots[spots.index(first)] = joined
-            numbered[number.value] = (joined, number)
+    # Confirmed numbers are given out first, and then those of the spots with the most detections.
+    by_priority = sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs)))
+
+    spots = list(survey.spots)
+    owners: dict[int, tuple[Spot, StoredNumber]] = {}
+    for spot in by_priority:
+        value = claims[spot].value
+        if value not in owners:
+            owners[value] = (spot, claims[spot])
+            continue
+        owner, number = owners[value]
+        owner_views = {ref.view for ref in owner.refs}
+        if owner_views.isdisjoint(ref.view for ref in spot.refs):
+            joined = replace(owner, detections=owner.detections + spot.detections)
+            spots[spots.index(owner)] = joined
             spots.remove(spot)
-    is_same = len(spots) == len(survey.spots)
-    return survey if is_same else replace(survey, spots=tuple(spots)), dict(numbered.values())
+            owners[value] = (joined, number)
+    if len(spots) != len(survey.spots):  # An unchanged survey keeps what it has cached.
+        survey = replace(survey, spots=tuple(spots))
+    return survey, dict(owners.values())
 
 
 @lru_cache(maxsize=64)
@@ -302,8 +333,13 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
     """
     camera = view.result.calibration
     tag = view.result.tag
-    ranges_mm = [each.range_mm for each in view.target or view.fruitlets if each.range_mm]
-    usual_mm = float(np.median(ranges_mm)) if ranges_mm else (tag.range_mm if tag else None)
+    target = view.target or view.fruitlets
+    ranges_mm = [each.range_mm for each in target if each.range_mm]
+    usual_mm = None
+    if ranges_mm:
+        usual_mm = float(np.median(ranges_mm))
+    elif tag is not None:
+        usual_mm = tag.range_mm
     found = []
     for each in view.result.fruitlets:
         if (range_mm := each.range_mm or usual_mm) is None:
@@ -311,10 +347,14 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
         radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
         depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
         center_mm = camera.back_project(np.array(each.center_px), depth_mm)
-        sds_mm = SIZED_SD_MM if each.diameter_mm else UNSIZED_SD_MM
-        across_mm, along_mm = sds_mm if each.range_mm else NO_DEPTH_SD_MM
-        sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
-        covariance = along_mm**2 * sight + across_mm**2 * (np.eye(3) - sight)
+        if not each.range_mm:
+            across_mm, along_mm = NO_DEPTH_SD_MM
+        elif each.diameter_mm:
+            across_mm, along_mm = SIZED_SD_MM
+        else:
+            across_mm, along_mm = UNSIZED_SD_MM
+        onto_sight = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
+        covariance = along_mm**2 * onto_sight + across_mm**2 * (np.eye(3) - onto_sight)
         found.append(PlacedDetection(view, each, np.asarray(center_mm, np.float64), covariance))
     return tuple(found)
 
@@ -322,6 +362,5 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
 def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
     """Return (N,) diameters, with NaN if unknown, and the (N,) standard deviations to match by."""
     diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
-    return diameters_mm, np.array(
-        [max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64
-    )
+    sds_mm = np.array([max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64)
+    return diameters_mm, sds_mm

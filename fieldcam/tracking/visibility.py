@@ -73,7 +73,9 @@ def measure_open_fraction(
 def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
     """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
     region = window.region
-    column, row = np.moveaxis(np.rint(positions_px).astype(int) - (region.x0, region.y0), -1, 0)
+    in_window_px = np.rint(positions_px).astype(int) - (region.x0, region.y0)
+    column = in_window_px[..., 0]
+    row = in_window_px[..., 1]
     inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
     found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
     return np.where(inside, found, np.inf)
