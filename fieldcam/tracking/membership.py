@@ -62,6 +62,7 @@ class Cues:
         if self.tag_mm is None:
             return _compute_log_density(centers_mm - mean_mm, covariance, variances_mm2)
         by_tag = TAG_SD_MM**2 * np.eye(3)
+        # The aim and the tag are two estimates of the center, which a Kalman gain combines.
         gain = by_tag @ np.linalg.inv(covariance + by_tag)
         mean_mm = self.tag_mm + gain @ (mean_mm - self.tag_mm)
         aimed = _compute_log_density(centers_mm - mean_mm, gain @ covariance, variances_mm2)
@@ -72,6 +73,10 @@ class Cues:
 
 
 def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F64) -> F64:
+    """Return the (K,) log density of (K, 3) offsets under Student's t.
+
+    All share the (3, 3) covariance, to which each adds its own variance along every axis.
+    """
     along_axes, axes = np.linalg.eigh(covariance_mm2)
     spread = along_axes + variances_mm2[:, None]
     squared = ((offsets_mm @ axes) ** 2 / spread).sum(axis=1)
@@ -103,24 +108,17 @@ def weigh_membership(
     variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
     alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
     promise = alone + log_odds - np.logaddexp(0, stray_log_odds)
-    chosen = np.argsort(-promise, kind="stable")[:MAX_CANDIDATES]
-    members = _list_members(len(chosen))[1:]
-    counts = members.sum(axis=1)
-    points_mm = centers_mm[chosen]
-    means_mm = members @ points_mm / counts[:, None]
-    scatter_mm2 = members @ (points_mm**2).sum(axis=1) - counts * (means_mm**2).sum(axis=1)
-    # The likelihood of a set as one group, whose center is integrated out.
-    as_group = (
-        counts * math.log(FRUITLETS_PER_CLUSTER)
-        - FRUITLETS_PER_CLUSTER
-        - scatter_mm2 / (2 * variance_mm2)
-        - 1.5 * ((counts - 1) * math.log(2 * math.pi * variance_mm2) + np.log(counts))
-    )
-    as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / counts)
-    as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[chosen])
+    candidates = np.argsort(-promise, kind="stable")[:MAX_CANDIDATES]
+
+    # Weigh each set of candidates as the tagged cluster and as a neighbor. Set 0 is the empty one.
+    members = _list_members(len(candidates))[1:]
+    as_group, means_mm = _weigh_groups(members, centers_mm[candidates], variance_mm2)
+    as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / members.sum(axis=1))
+    as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[candidates])
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
+
     # A single spot is a stray, or all that the views show of a neighbor.
-    as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[chosen])
+    as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[candidates])
     in_groups = _sum_divisions(as_neighbor)
     # The sets are in order, so the reverse order has the complement of each.
     others = _add_singles(in_groups, as_stray + NEIGHBORS_PER_MM3)[::-1]
@@ -128,23 +126,45 @@ def weigh_membership(
     log_weights = as_tagged + np.log(others.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
     probabilities = np.zeros(len(centers_mm))
-    is_member = np.zeros(len(centers_mm), np.bool_)
-    probabilities[chosen] = weights[1:] @ members / weights.sum()
+    probabilities[candidates] = weights[1:] @ members / weights.sum()
+
     # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
-    with_best = weights[1:] * members[:, probabilities[chosen].argmax()]
+    best = probabilities[candidates].argmax()
+    with_best = weights[1:] * members[:, best]
     # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
     without_any = weights[0] * _add_singles(in_groups, as_stray)[-1] / max(others[0], tiny)
-    is_member[chosen] = with_best @ members > max(with_best.sum(), without_any) / 2
+    is_member = np.zeros(len(centers_mm), np.bool_)
+    is_member[candidates] = with_best @ members > max(with_best.sum(), without_any) / 2
     return Membership(probabilities.clip(max=1), is_member)
+
+
+def _weigh_groups(members: Ints, points_mm: F64, variance_mm2: float) -> tuple[F64, F64]:
+    """Return the (S,) log likelihood of each set as one group, and its (S, 3) mean.
+
+    `members` is (S, N), and says which of the (N, 3) points each nonempty set has. The number of
+    members has a Poisson prior, and the group's center is integrated out.
+    """
+    counts = members.sum(axis=1)
+    means_mm = members @ points_mm / counts[:, None]
+    scatter_mm2 = members @ (points_mm**2).sum(axis=1) - counts * (means_mm**2).sum(axis=1)
+    log_prior = counts * math.log(FRUITLETS_PER_CLUSTER) - FRUITLETS_PER_CLUSTER
+    log_normalizer = 1.5 * ((counts - 1) * math.log(2 * math.pi * variance_mm2) + np.log(counts))
+    return log_prior - scatter_mm2 / (2 * variance_mm2) - log_normalizer, means_mm
 
 
 def _sum_divisions(as_group: F64) -> F64:
     """Return for each set the sum, over its divisions into groups, of their weights' product."""
-    part, rest = _list_splits(len(as_group).bit_length() - 1)
-    total = into_k = np.eye(1, len(as_group))[0]
+    member_count = len(as_group).bit_length() - 1
+    part, rest = _list_splits(member_count)
+    # Each round allows one more group. Only the empty set can be divided into none.
+    into_k_groups = np.zeros(len(as_group))
+    into_k_groups[0] = 1.0
+    total = into_k_groups
     for _ in range(MAX_NEIGHBORS):
-        into_k = np.bincount(part | rest, as_group[part] * into_k[rest], len(as_group))
-        total = total + into_k
+        products = as_group[part] * into_k_groups[rest]
+        sums = np.bincount(part | rest, weights=products, minlength=len(as_group))
+        into_k_groups = np.asarray(sums, np.float64)
+        total = total + into_k_groups
     return np.asarray(total, np.float64)
 
 
@@ -160,14 +180,18 @@ def _add_singles(in_groups: F64, as_single: F64) -> F64:
 @cache
 def _list_members(count: int) -> Ints:
     """Return (2^count, count) whether each set has each member."""
-    return np.arange(2**count)[:, None] >> np.arange(count) & 1
+    sets = np.arange(2**count)[:, None]
+    return (sets >> np.arange(count)) & 1
 
 
 @cache
 def _list_splits(count: int) -> tuple[Ints, Ints]:
     """Return all pairs of disjoint sets in which the first has the highest member of the two."""
-    part = rest = np.zeros(1, np.intp)
+    part = np.zeros(1, np.intp)
+    rest = np.zeros(1, np.intp)
     for bit in 2 ** np.arange(count):
-        part = np.r_[part, part | bit, part]
-        rest = np.r_[rest, rest, rest | bit]
-    return part[part > rest], rest[part > rest]
+        # Each member is in neither set, in the first, or in the second.
+        part = np.concatenate([part, part | bit, part])
+        rest = np.concatenate([rest, rest, rest | bit])
+    has_highest = part > rest
+    return part[has_highest], rest[has_highest]
