@@ -5,8 +5,9 @@ be occluded. Where a view shows the background, it would have been detected. The
 views is combined by Bayes' rule, and the operator's word overrides it.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import date
 
 import numpy as np
 
@@ -72,29 +73,38 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
     A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
     """
     numbers = {ref: track.number for track in tracks for ref in track.refs}
-    answers = {
-        (scan.day, numbers.get(each.detection) if each.detection in numbers else each.number): each
-        for scan in scans
-        for each in scan.answers
-    }
+    answers: dict[tuple[date, int], Answered] = {}
+    for scan in scans:
+        for answered in scan.answers:
+            number = answered.number
+            if answered.detection is not None:
+                number = numbers.get(answered.detection, number)
+            answers[scan.day, number] = answered
     settled = []
     for track in tracks:
         visits = {
             day: _apply_answer(visit, answers.get((day, track.number)))
             for day, visit in track.visits.items()
         }
-        last_seen = max((day for day, each in visits.items() if each.is_present), default=None)
-        has_fallen = False
-        for day, visit in visits.items():
-            if visit.answer is None:
-                has_fallen = has_fallen or visit.fall_probability >= MIN_FALLEN_PROBABILITY
-            else:
-                has_fallen = visit.answer is Answer.FALLEN
-            has_fallen = has_fallen and (last_seen is None or day > last_seen)
-            if has_fallen:
-                visits[day] = replace(visit, sighting=Sighting(Presence.FALLEN))
-        settled.append(Track(track.number, visits))
+        settled.append(Track(track.number, _mark_falls(visits)))
     return tuple(settled)
+
+
+def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:
+    """Return a fruitlet's visits, marked as fallen from its fall on if no later one found it."""
+    last_seen = max((day for day, visit in visits.items() if visit.is_present), default=None)
+    marked = dict(visits)
+    has_fallen = False
+    for day, visit in visits.items():
+        if last_seen is not None and day <= last_seen:
+            has_fallen = False
+        elif visit.answer is not None:
+            has_fallen = visit.answer is Answer.FALLEN
+        elif visit.fall_probability >= MIN_FALLEN_PROBABILITY:
+            has_fallen = True
+        if has_fallen:
+            marked[day] = replace(visit, sighting=Sighting(Presence.FALLEN))
+    return marked
 
 
 def _apply_answer(visit: TrackedVisit, answered: Answered | None) -> TrackedVisit:

@@ -11,7 +11,7 @@ Caliper sizes are entered under the same numbers.
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
-from itertools import count, product
+from itertools import product
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
@@ -94,34 +94,41 @@ def track_fruitlets(
     if method is not Association.GEOMETRY:
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         return Tracking(by_day, settle_absences(tracks, scans))
-    tracker = _Tracker(rule, {*used, *(n.value for s in scans for n in s.numbers.values())})
+
+    stored = {number.value for scan in scans for number in scan.numbers.values()}
+    tracker = _Tracker(rule, stored.union(used))
     surveys = {}
-    places = {}
+    places: dict[date, dict[_OpenTrack, Whereabouts]] = {}
     ambiguities = {}
     for scan in scans:
         ambiguities[scan.day] = tracker.add(scan)
         surveys[scan.day] = tracker.survey
-        places[scan.day] = [(each, each.where) for each in tracker.tracks]
-    tracker.number_tracks()
-    built = (Track(each.number or 0, each.visits) for each in tracker.tracks)
-    whereabouts = {
-        day: {each.number or 0: where for each, where in own if where and surveys[day].poses}
-        for day, own in places.items()
-    }
-    settled = settle_absences(sorted(built, key=lambda track: track.number), scans)
-    return Tracking(by_day, settled, surveys, whereabouts, ambiguities)
+        places[scan.day] = {}
+        if tracker.survey.poses:
+            places[scan.day] = {track: track.where for track in tracker.tracks if track.where}
+
+    tracker.number_tracks()  # No track's number is None after this.
+    whereabouts = {}
+    for day, by_track in places.items():
+        whereabouts[day] = {track.number or 0: where for track, where in by_track.items()}
+    tracks = [Track(track.number or 0, track.visits) for track in tracker.tracks]
+    tracks.sort(key=lambda track: track.number)
+    return Tracking(by_day, settle_absences(tracks, scans), surveys, whereabouts, ambiguities)
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
     """Complete a baseline's tracks with the caliper sheets, and with an entry for each absence."""
-    visits = {track.number: dict(track.visits) for track in tracks}
+    by_number = {track.number: dict(track.visits) for track in tracks}
     for scan in scans:
-        for number, sighting in (scan.calipers or {}).items():
-            visits.setdefault(number, {})[scan.day] = TrackedVisit(sighting)
-    return [
-        Track(number, {s.day: own.get(s.day, _NOT_SEEN) for s in scans if s.day >= min(own)})
-        for number, own in sorted(visits.items())
-    ]
+        if scan.calipers is not None:
+            for number, sighting in scan.calipers.items():
+                by_number.setdefault(number, {})[scan.day] = TrackedVisit(sighting)
+    completed = []
+    for number, visits in sorted(by_number.items()):
+        first_day = min(visits)
+        days = [scan.day for scan in scans if scan.day >= first_day]
+        completed.append(Track(number, {day: visits.get(day, _NOT_SEEN) for day in days}))
+    return completed
 
 
 @dataclass(slots=True, eq=False)
@@ -148,22 +155,37 @@ class _OpenTrack:
     @property
     def is_confirmed(self) -> bool:
         """Whether the operator checked its number when it was last photographed."""
-        return next((each.by_hand for each in reversed(self.visits.values()) if each.refs), False)
+        for visit in reversed(self.visits.values()):
+            if visit.refs:
+                return visit.by_hand
+        return False
 
     def was_present(self, today: date) -> bool:
-        earlier = (each for day, each in reversed(self.visits.items()) if day < today)
-        return next((each.is_present for each in earlier), False)
+        """Return whether the last visit before `today` saw it on the tree."""
+        for day, visit in reversed(self.visits.items()):
+            if day < today:
+                return visit.is_present
+        return False
 
     def find_last_size(self, today: date) -> tuple[date, Sighting]:
-        sightings = ((day, each.sighting) for day, each in reversed(self.visits.items()))
-        sized = (each for each in sightings if each[1].diameter_mm)
-        return next(sized, (today, Sighting(Presence.SEEN)))
+        """Return its latest size with that day, or else `today` and a sighting without a size."""
+        for day, visit in reversed(self.visits.items()):
+            if visit.sighting.diameter_mm:
+                return day, visit.sighting
+        return today, Sighting(Presence.SEEN)
 
     def predict(self, today: date) -> Prediction:
+        """Return what today's survey should show of it. A view must have shown it before."""
         assert self.where is not None
-        day, size = self.find_last_size(today)
-        place = self.where.center_mm, self.where.covariance_mm2
-        return Prediction(*place, size, (today - day).days, self.fall_probability, self.looks)
+        sized_on, size = self.find_last_size(today)
+        return Prediction(
+            center_mm=self.where.center_mm,
+            covariance_mm2=self.where.covariance_mm2,
+            size=size,
+            days=(today - sized_on).days,
+            fall_probability=self.fall_probability,
+            looks=self.looks,
+        )
 
 
 @dataclass(slots=True, eq=False)
@@ -185,13 +207,14 @@ class _Tracker:
         survey = remove_struck(fuse_views(scan.views), scan.numbers)
         self.survey, self.numbers = apply_numbers(survey, scan.numbers)
         self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
-        fits = True
         if self.survey.is_corrected:
-            self.numbers = {s: n for s, n in self.numbers.items() if s in self.survey.chosen}
+            chosen = self.survey.chosen
+            self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
         for number in sorted(scan.added):
             self._get_track(number).visits[scan.day] = TrackedVisit(Sighting(Presence.SEEN))
         if scan.calipers is not None:
             self._add_calipers(scan.day, scan.calipers)
+        fits = True
         if self.survey.poses:
             fits = self._add_survey(scan.day, scan.sizes)
             self.placed = scan.day, self.survey
@@ -210,6 +233,7 @@ class _Tracker:
         return self._find_ambiguity(scan.day) if fits else Ambiguity.UNLIKE_LAST_VISIT
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
+        """Return why a survey that fits the earlier visits may yet be of the wrong cluster."""
         if self.is_confirmed:
             return None
         shown = [track.membership for track in self.tracks if track.visits[day].refs]
@@ -220,22 +244,35 @@ class _Tracker:
     def number_tracks(self) -> None:
         """Give a number to each track that has none."""
         taken = self.used | {track.number for track in self.tracks}
-        free = (number for number in count(1) if number not in taken)
+        number = 1
         for track in self.tracks:
-            track.number = track.number or next(free)
+            if not track.number:
+                while number in taken:
+                    number += 1
+                track.number = number
+                number += 1
 
     def _get_track(self, number: int) -> _OpenTrack:
-        if all(track.number != number for track in self.tracks):
-            self.tracks.append(_OpenTrack(number))
-        return next(track for track in self.tracks if track.number == number)
+        """Return the track with a number, starting one if there is none."""
+        for track in self.tracks:
+            if track.number == number:
+                return track
+        track = _OpenTrack(number)
+        self.tracks.append(track)
+        return track
 
     def _find_track(self, number: int, detection: DetectionRef | None) -> _OpenTrack | None:
         """Return the track that a statement means: that of its detection, or else its number."""
-        by_detection = (track for track in self.tracks if detection in track.refs)
-        by_number = (track for track in self.tracks if track.number == number)
-        return next(by_detection, None) or next(by_number, None)
+        for track in self.tracks:
+            if detection in track.refs:
+                return track
+        for track in self.tracks:
+            if track.number == number:
+                return track
+        return None
 
     def _add_hand_size(self, day: date, size: HandSize) -> None:
+        """Give a fruitlet its caliper size, if that size wins or the camera has none."""
         self.number_tracks()  # The operator read its number from the screen.
         if (track := self._find_track(size.number, size.detection)) is None:
             return  # The operator has since chosen another cluster.
@@ -253,8 +290,10 @@ class _Tracker:
         for number, sighting in sheet.items():
             track = self._get_track(number)
             track.visits[day] = TrackedVisit(sighting)
-            if sighting.presence is not Presence.NOT_SEEN:
-                track.fall_probability = float(sighting.presence is Presence.FALLEN)
+            if sighting.presence is Presence.FALLEN:
+                track.fall_probability = 1.0
+            elif sighting.presence is not Presence.NOT_SEEN:
+                track.fall_probability = 0.0
 
     def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
         """Extend the tracks by today's survey, and return whether it fits the earlier ones."""
@@ -281,52 +320,68 @@ class _Tracker:
     def _follow(
         self, tracks: Sequence[_OpenTrack], day: date, since: date, last: Survey
     ) -> tuple[list[Spot], bool]:
-        """Extend the tracks with their spots or their absence; return those, and if they fit."""
+        """Extend each track with its spot or its absence, given the `last` survey and its day.
+
+        Returns the matched spots, and whether today's survey fits the tracks.
+        """
         spots = self.survey.spots
+        # In the matching, each track is a row and each spot is a column.
         rows = {track.number: row for row, track in enumerate(tracks)}
-        stored = {spots.index(spot): number for spot, number in self.numbers.items()}
-        # A match is the operator's if the operator has checked both of its ends.
-        # A number that no track has is a new fruitlet's, unless some tracks have none yet.
-        confirmed = {
-            column: rows.get(number)
-            for column, (number, is_confirmed) in stored.items()
-            if is_confirmed
-            and (tracks[rows[number]].is_confirmed if number in rows else None not in rows)
-        }
+        partners: dict[int, int] = {}
+        confirmed: dict[int, int | None] = {}
+        for spot, number in self.numbers.items():
+            column = spots.index(spot)
+            if number.value in rows:
+                row = rows[number.value]
+                partners[row] = column
+                # A match is the operator's if the operator has checked both of its ends.
+                if number.is_confirmed and tracks[row].is_confirmed:
+                    confirmed[column] = row
+            elif number.is_confirmed and None not in rows:
+                # A number that no track has is a new fruitlet's, unless some tracks have none yet.
+                confirmed[column] = None
+
         predicted = [track.predict(day) for track in tracks]
         matching = match_visit(predicted, last.tag, self.survey, (day - since).days, confirmed)
         expected = sum(track.was_present(day) for track in tracks)
-        fits = (
-            self.is_confirmed or bool(confirmed) or is_same_cluster(matching, expected, self.survey)
-        )
+        is_checked = self.is_confirmed or bool(confirmed)
+        fits = is_checked or is_same_cluster(matching, expected, self.survey)
         probabilities = matching.probabilities
-        partners = {rows[n.value]: column for column, n in stored.items() if n.value in rows}
         partners |= self._assign_by_geometry(tracks, probabilities, partners)
+
         for row, track in enumerate(tracks):
-            if (column := partners.get(row)) is None:
+            if row not in partners:
                 self._miss(track, day, matching.pose, probabilities[row].sum())
+                continue
+            column = partners[row]
+            if not fits:
+                confidence = 0.0
+            elif column in confirmed:
+                confidence = 1.0
             else:
-                confidence = 1.0 if column in confirmed else float(probabilities[row, column])
-                self._see(track, day, spots[column], min(confidence, 1.0) * fits)
+                confidence = min(float(probabilities[row, column]), 1.0)
+            self._see(track, day, spots[column], confidence)
         return [spots[column] for column in partners.values()], fits
 
     def _assign_by_geometry(
         self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
     ) -> dict[int, int]:
         """Return the spot's index by the track's, for those that stored numbers leave free."""
-        spots = self.survey.spots
         taken = {track.number for track in self.tracks}
+        has_number = [track.number is not None for track in tracks]
+        # A pair whose score is not positive is never matched.
         scores = probabilities - MIN_MATCH_PROBABILITY
         scores[list(partners)] = 0
-        for column, spot in enumerate(spots):
+        for column, spot in enumerate(self.survey.spots):
             number = self.numbers.get(spot)
-            if (number and number.value in taken) or (
-                self.survey.is_corrected and spot not in self.survey.chosen
-            ):
+            is_taken = number is not None and number.value in taken
+            is_excluded = self.survey.is_corrected and spot not in self.survey.chosen
+            if is_taken or is_excluded:
                 scores[:, column] = 0
-            elif number:  # An earlier day that was imported late has no numbers yet.
-                scores[[track.number is not None for track in tracks], column] = 0
-        pairs = zip(*linear_sum_assignment(scores.clip(min=0), maximize=True), strict=True)
+            elif number is not None:  # An earlier day that was imported late has no numbers yet.
+                scores[has_number, column] = 0
+        rows, columns = linear_sum_assignment(scores.clip(min=0), maximize=True)
+        pairs = zip(rows, columns, strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
     def _place_new(self, new: Sequence[Spot], day: date, sizes: Sequence[HandSize]) -> None:
@@ -345,7 +400,12 @@ class _Tracker:
         by_size = _pair_by_size(unnumbered, [each for each in sizes if each.number in unplaced])
         sized = {each.number for each in sizes}
         by_rank = [track for number, track in unplaced.items() if number not in sized]
-        by_rank.sort(key=lambda track: -(track.find_last_size(day)[1].diameter_mm or 0))
+        last_mm = {}
+        for track in by_rank:
+            _, last_size = track.find_last_size(day)
+            last_mm[track] = last_size.diameter_mm or 0
+        by_rank.sort(key=lambda track: -last_mm[track])
+
         for spot in new:
             if (number := self.numbers.get(spot)) is not None:
                 track = self._get_track(number.value)
@@ -356,13 +416,20 @@ class _Tracker:
             else:
                 track = _OpenTrack()
                 self.tracks.append(track)
-            is_guess = min(track.visits, default=day) < day and not (number and number.is_confirmed)
+            has_history = any(earlier < day for earlier in track.visits)
+            is_confirmed = number is not None and number.is_confirmed
+            is_guess = has_history and not is_confirmed
             self._see(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
     def _see(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
+        """Extend a track with today's spot, given the probability that the match is right."""
         sighting = combine_views(spot.measurements, self.rule)
-        size_mm = sighting.diameter_mm or (track.where and track.where.diameter_mm)
-        number, by_hand = self.numbers.get(spot, (track.number, False))
+        size_mm = sighting.diameter_mm
+        if not size_mm and track.where is not None:
+            size_mm = track.where.diameter_mm
+        by_hand = False
+        if spot in self.numbers:
+            track.number, by_hand = self.numbers[spot]
         track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))
         if by_hand or self.is_confirmed:
             track.membership = 1.0
@@ -377,7 +444,6 @@ class _Tracker:
         track.where = Whereabouts(
             spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
         )
-        track.number = number
         track.fall_probability = 0.0
         track.looks = spot.looks
 
@@ -408,11 +474,13 @@ class _Tracker:
     def _rank(self, spot: Spot) -> tuple[int, bool, float]:
         """Order new spots by the view that first showed them, and then by decreasing size."""
         first = spot.detections[0]
-        order = [view for view, _ in self.survey.poses].index(first.view)
+        views = [view for view, _ in self.survey.poses]
         if spot.is_manual and first.fruitlet.cluster is None:
-            return len(self.survey.poses), False, self.survey.spots.index(spot)
-        is_late = all(each.id != first.fruitlet.id for each in first.view.target)
-        return order, is_late, -(first.fruitlet.diameter_mm or 0.0)
+            # A fruit that only the operator found comes after those of all views.
+            return len(views), False, self.survey.spots.index(spot)
+        is_outside_target = all(each.id != first.fruitlet.id for each in first.view.target)
+        size_mm = first.fruitlet.diameter_mm or 0.0
+        return views.index(first.view), is_outside_target, -size_mm
 
 
 def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot, int]:
