@@ -4,10 +4,9 @@ The screens, the phone page, `import` and the Python API all show and act on thi
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import date
-from itertools import takewhile
 
 import numpy as np
 
@@ -53,33 +52,40 @@ def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
 def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     """Return a cluster's fruitlet list and next step on a day, whose scan need not have begun."""
     scan = tracking.scans.get(day) or ScanInput(day, ())
-    views = scan.views
     survey = tracking.surveys.get(day) or Survey()
-    places = tracking.whereabouts.get(day, {})
+    whereabouts = tracking.whereabouts.get(day, {})
     found_as = _pair_lost_with_new(tracking, day)
-    rows = tuple(
-        replace(
-            _list_fruitlet(track, scan, _project(places.get(track.number), survey, views)),
-            place_mm=_place_by_tag(places.get(track.number), survey),
-            found_as=found_as.get(track.number),
-        )
-        for track in tracking.tracks
-        if min(track.visits) <= day
-    )
-    used = [view for view in views if view in dict(survey.poses)]
+    rows = []
+    for track in tracking.tracks:
+        if min(track.visits) > day:
+            continue
+        where = whereabouts.get(track.number)
+        row = _list_fruitlet(track, scan, _project(where, survey, scan.views))
+        place_mm = _place_by_tag(where, survey)
+        rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
+
+    places = list(whereabouts.values())
+    used = [view for view in scan.views if view in dict(survey.poses)]
     ambiguity = tracking.ambiguities.get(day)
-    final_step = (
-        NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, list(places.values()))
-    )
-    step = _choose_step(rows, views, survey, places, final_step)
+    final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)
+    step = _choose_step(rows, scan.views, survey, places, final_step)
     turn_deg = 0
     if step is None:
-        wanted = [places[row.number] for row in rows if not row.is_settled and row.number in places]
-        step, turn_deg = _choose_move(survey, used[-1], list(places.values()), wanted)
-    ids = tuple(view.id for view in used)
-    cluster_mm = _locate_by_tag(survey, list(places.values()))
-    cluster_mm = None if ambiguity or len(used) + 1 == WIDE_VIEW else cluster_mm
-    return FruitletList(rows, step, turn_deg, ids, cluster_mm, final_step, scan.source, ambiguity)
+        unsettled = [row.number for row in rows if not row.is_settled]
+        wanted = [whereabouts[number] for number in unsettled if number in whereabouts]
+        step, turn_deg = _choose_move(survey, used[-1], places, wanted)
+
+    is_next_view_wide = ambiguity is not None or len(used) + 1 == WIDE_VIEW
+    return FruitletList(
+        fruitlets=tuple(rows),
+        next_step=step,
+        turn_deg=turn_deg,
+        used=tuple(view.id for view in used),
+        cluster_mm=None if is_next_view_wide else _locate_by_tag(survey, places),
+        final_step=final_step,
+        source=scan.source,
+        ambiguity=ambiguity,
+    )
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
@@ -90,80 +96,115 @@ def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
     """
     lost: dict[date, list[int]] = {}
     for track in tracking.tracks:
-        missed = list(
-            takewhile(lambda each: not each[1].is_present, reversed(track.visits.items()))
-        )
-        if missed and all(
-            e.sighting.presence is Presence.NOT_SEEN and not e.answer for _, e in missed
-        ):
-            lost.setdefault(missed[-1][0], []).append(track.number)
+        if (lost_on := _find_day_lost(track)) is not None:
+            lost.setdefault(lost_on, []).append(track.number)
     pairs = {}
     for track in tracking.tracks:
-        day, first = next(iter(track.visits.items()))
+        day = min(track.visits)
+        first = track.visits[day]
         is_candidate = day <= until and tracking.scans[day].is_finished and not first.by_hand
         if is_candidate and first.refs and lost.get(day):
-            pairs[lost[day].pop(0)] = track.number
+            lost_number = lost[day].pop(0)
+            pairs[lost_number] = track.number
     return pairs
+
+
+def _find_day_lost(track: Track) -> date | None:
+    """Return the day since which a fruitlet is missing without a fall or an answer, if it is."""
+    lost_on = None
+    for day, visit in reversed(track.visits.items()):
+        if visit.is_present:
+            break
+        if visit.sighting.presence is not Presence.NOT_SEEN or visit.answer:
+            return None
+        lost_on = day
+    return lost_on
 
 
 def _list_fruitlet(
     track: Track, scan: ScanInput, expected: tuple[str, Ellipse] | None
 ) -> ListedFruitlet:
     """Build a track's row, given its predicted outline in the last view and that view's ID."""
-    day = scan.day
-    earlier = [(on, each) for on, each in track.visits.items() if on < day]
-    before = earlier[-1][1].sighting.presence if earlier else None
+    earlier = [visit for day, visit in track.visits.items() if day < scan.day]
+    before = earlier[-1].sighting.presence if earlier else None
     had_fallen = before is Presence.FALLEN
     absent = TrackedVisit(Sighting(Presence.FALLEN if had_fallen else Presence.NOT_SEEN))
-    today = track.visits.get(day, absent)
-    last = next(((on, e.sighting) for on, e in reversed(earlier) if e.sighting.diameter_mm), None)
-    growth = compute_growth(last, (day, today.sighting))
-    is_uncertain = False
-    if last is not None and growth is not None:
-        since = (each.sighting for on, each in track.visits.items() if last[0] < on <= day)
-        is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
-        is_uncertain = is_impossible or any(map(is_uncertain_match, since))
+    today = track.visits.get(scan.day, absent)
+    last_mm, rate_mm_per_day, is_uncertain = _measure_growth(track, scan, today.sighting)
     source = None
     if today.sighting.diameter_mm is not None:
         source = today.sighting.source or scan.source
-    is_shown = expected is None or had_fallen or any(r.view == expected[0] for r in today.refs)
+    expected_outline = None
+    if expected is not None and not had_fallen:
+        view_id, outline = expected
+        if all(ref.view != view_id for ref in today.refs):
+            expected_outline = outline
     return ListedFruitlet(
         number=track.number,
         presence=today.sighting.presence,
         diameter_mm=today.sighting.diameter_mm,
         sd_mm=today.sighting.sd_mm,
         before=before,
-        last_mm=last and last[1].diameter_mm,
-        rate_mm_per_day=None if growth is None or is_uncertain else growth.rate_mm_per_day,
+        last_mm=last_mm,
+        rate_mm_per_day=rate_mm_per_day,
         is_uncertain=is_uncertain,
         answer=today.answer,
         refs=today.refs,
-        earlier_refs=tuple(ref for _, each in earlier for ref in each.refs),
+        earlier_refs=tuple(ref for visit in earlier for ref in visit.refs),
         is_confirmed=today.by_hand,
         source=source,
         camera_mm=today.camera_mm,
         confidence=today.sighting.confidence,
-        expected=None if expected is None or is_shown else expected[1],
+        expected=expected_outline,
     )
+
+
+def _measure_growth(
+    track: Track, scan: ScanInput, today: Sighting
+) -> tuple[float | None, float | None, bool]:
+    """Return the last earlier size in mm, the growth since then in mm/day, and if it is uncertain.
+
+    There is no rate if a size is missing, or if the two sizes may not be of one fruitlet.
+    """
+    sightings = {day: visit.sighting for day, visit in track.visits.items()}
+    sized_days = [day for day, each in sightings.items() if day < scan.day and each.diameter_mm]
+    if not sized_days:
+        return None, None, False
+    last_day = sized_days[-1]
+    last = sightings[last_day]
+    growth = compute_growth((last_day, last), (scan.day, today))
+    if growth is None:
+        return last.diameter_mm, None, False
+    since = [each for day, each in sightings.items() if last_day < day <= scan.day]
+    is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
+    if is_impossible or any(is_uncertain_match(each) for each in since):
+        return last.diameter_mm, None, True
+    return last.diameter_mm, growth.rate_mm_per_day, False
 
 
 def _project(
     where: Whereabouts | None, survey: Survey, views: Sequence[View]
 ) -> tuple[str, Ellipse] | None:
     """Return the last view's ID and a fruitlet's outline in it, if both are known."""
-    if where is None or (pose := dict(survey.poses).get(views[-1])) is None:
+    if where is None:
         return None
-    camera = views[-1].result.calibration
+    view = views[-1]
+    if (pose := dict(survey.poses).get(view)) is None:
+        return None
+    camera = view.result.calibration
     center_mm = pose.apply(where.center_mm)
     x, y = camera.project(center_mm).tolist()
     width_px = where.diameter_mm * camera.px_per_mm(float(center_mm[2]))
-    return views[-1].id, Ellipse((x, y), width_px, width_px, 0.0)
+    return view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
 def _place_by_tag(where: Whereabouts | None, survey: Survey) -> tuple[float, float, float] | None:
     """Return a fruitlet's center in the frame of the last tag that was read, if both are known."""
+    if where is None:
+        return None
     for view, pose in reversed(survey.poses):
-        if where is not None and (tag := view.result.tag) is not None and tag.rotation is not None:
+        tag = view.result.tag
+        if tag is not None and tag.rotation is not None:
             offset_mm = pose.apply(where.center_mm) - np.array(tag.translation_mm)
             x, y, z = (offset_mm @ np.array(tag.rotation)).round(1).tolist()
             return x, y, z
@@ -188,7 +229,7 @@ def _choose_step(
     rows: Sequence[ListedFruitlet],
     views: Sequence[View],
     survey: Survey,
-    places: Mapping[int, Whereabouts],
+    places: Sequence[Whereabouts],
     final_step: NextStep,
 ) -> NextStep | None:
     """Return the next step, or None if it is to move to another angle."""
@@ -196,10 +237,9 @@ def _choose_step(
     if not used or used >= MAX_VIEWS or len(list_distinct(views)) - used >= MAX_UNUSED_VIEWS:
         return final_step
     # An uncertainty is worth one view more than a first visit takes, but leads to no question.
-    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_uncertainty(
-        rows, survey, list(places.values())
-    )
-    is_rough = used < FIRST_VISIT_VIEWS and any((r.sd_mm or 0) > ROUGH_SD_MM for r in rows)
+    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_uncertainty(rows, survey, places)
+    sds_mm = [row.sd_mm for row in rows if row.sd_mm is not None]
+    is_rough = used < FIRST_VISIT_VIEWS and any(sd_mm > ROUGH_SD_MM for sd_mm in sds_mm)
     if final_step is NextStep.DONE and not (is_uncertain or is_rough):
         return NextStep.DONE
     # After a pass, the best new direction is worth more than the one that happened to fail.
@@ -241,7 +281,9 @@ def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:
     if places:
         centers_mm = np.array([each.center_mm for each in places])
         return np.asarray((centers_mm.min(axis=0) + centers_mm.max(axis=0)) / 2)
-    return np.array((survey.tag and survey.tag.translation_mm) or (0.0, 0.0, 1.0))
+    if survey.tag is not None and survey.tag.translation_mm is not None:
+        return np.array(survey.tag.translation_mm)
+    return np.array((0.0, 0.0, 1.0))  # Without either, it is straight ahead.
 
 
 def _compute_bearings(survey: Survey, places: Sequence[Whereabouts]) -> dict[View, F64]:
@@ -252,6 +294,7 @@ def _compute_bearings(survey: Survey, places: Sequence[Whereabouts]) -> dict[Vie
 
 
 def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
+    """Count the views that see the cluster from directions at least `SEPARATE_DEG` apart."""
     separate: list[F64] = []
     for bearing in _compute_bearings(survey, places).values():
         if all(bearing @ other < math.cos(math.radians(SEPARATE_DEG)) for other in separate):
@@ -283,7 +326,7 @@ def _choose_move(
             off_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
             beyond_deg = np.linalg.norm(np.maximum(np.abs(off_deg) - REACH_DEG, 0))
             scores_deg[step, turn_deg] = gap_deg - beyond_deg + preference_deg
-    return max(scores_deg, key=scores_deg.__getitem__)
+    return max(scores_deg, key=lambda move: scores_deg[move])
 
 
 def _locate_by_tag(

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
+from operator import attrgetter
 from typing import NamedTuple, Protocol
 
 import numpy as np
@@ -73,37 +74,44 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     The mean's standard deviation allows for the error that the views share, and grows if they
     disagree by more than their own standard deviations explain.
     """
-    sized = [(each.diameter_mm, each.sd_mm) for each in views if each.diameter_mm is not None]
+    sized = [each for each in views if each.diameter_mm is not None]
     if not sized:
         return Sighting(Presence.SEEN)
     if rule is SizeRule.LARGER or len(sized) == 1:
-        diameter_mm, sd_mm = max(sized, key=lambda each: each[0])
-        return Sighting(Presence.SIZED, diameter_mm, sd_mm=sd_mm)
-    sizes, sds = np.array([(size, sd or math.nan) for size, sd in sized]).T
+        largest = max(sized, key=attrgetter("diameter_mm"))
+        return Sighting(Presence.SIZED, largest.diameter_mm, sd_mm=largest.sd_mm)
+    sizes, sds = np.array([(each.diameter_mm, each.sd_mm or math.nan) for each in sized]).T
     if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
-    agree = _find_credible(sizes, sds)
-    precisions = np.where(agree, sds**-2, 0.0)
+    is_credible = _find_credible(sizes, sds)
+    precisions = np.where(is_credible, sds**-2, 0.0)
     weights = precisions / precisions.sum()
     mean_mm = float(weights @ sizes)
+
     # Sizes that were dropped without a majority against them may yet be the right ones.
-    heard = agree if 2 * agree.sum() > len(sizes) else np.ones_like(agree)
-    scatter = (((sizes - mean_mm) / sds)[heard] ** 2).sum() / (heard.sum() - 1)
-    own = max(1 - VIEW_CORRELATION, scatter) / precisions.sum()
-    variance = own + VIEW_CORRELATION * (weights @ sds) ** 2
-    return Sighting(Presence.SIZED, mean_mm, sd_mm=math.sqrt(variance))
+    has_majority = 2 * is_credible.sum() > len(sizes)
+    is_counted = is_credible if has_majority else np.ones_like(is_credible)
+    residuals = (sizes - mean_mm) / sds
+    reduced_chi_square = (residuals[is_counted] ** 2).sum() / (is_counted.sum() - 1)
+    independent_mm2 = max(1 - VIEW_CORRELATION, reduced_chi_square) / precisions.sum()
+    shared_mm2 = VIEW_CORRELATION * (weights @ sds) ** 2
+    return Sighting(Presence.SIZED, mean_mm, sd_mm=math.sqrt(independent_mm2 + shared_mm2))
 
 
 def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
     """Return which of (N,) sizes agree with the one that has the most support."""
-    median_mm = np.median(sizes_mm)
-    off = np.abs(sizes_mm / median_mm - 1)
-    if 2 * (off <= AGREEMENT).sum() > len(sizes_mm):
-        return np.asarray(off <= DISAGREEMENT)
-    larger_sd = np.subtract.outer(sizes_mm, sizes_mm) / np.hypot.outer(sds_mm, sds_mm)
-    agree = np.abs(larger_sd) <= AGREEING_SD
-    support = agree.sum(axis=1) + SMALLER_VOTE * (larger_sd > AGREEING_SD).sum(axis=1)
-    return np.asarray(agree[np.lexsort((-sds_mm, sizes_mm, support))[-1]])
+    deviations = np.abs(sizes_mm / np.median(sizes_mm) - 1)
+    has_majority = 2 * (deviations <= AGREEMENT).sum() > len(sizes_mm)
+    if has_majority:
+        return np.asarray(deviations <= DISAGREEMENT)
+    # Entry (i, j) is by how many standard deviations size i exceeds size j.
+    excess_sd = np.subtract.outer(sizes_mm, sizes_mm) / np.hypot.outer(sds_mm, sds_mm)
+    agrees = np.abs(excess_sd) <= AGREEING_SD
+    is_larger = excess_sd > AGREEING_SD
+    support = agrees.sum(axis=1) + SMALLER_VOTE * is_larger.sum(axis=1)
+    # A tie goes to the larger size, and then to the more precise one.
+    best = np.lexsort((-sds_mm, sizes_mm, support))[-1]
+    return np.asarray(agrees[best])
 
 
 class Association(StrEnum):
@@ -254,30 +262,44 @@ def build_block_record(
 
     The block's source is the instrument that measured most of its clusters.
     """
-    fruitlets: list[FruitletRecord] = []
-    sources: dict[tuple[int, date], SizeSource] = {}
+    fruitlets = []
+    sources: Counter[SizeSource] = Counter()
+    visited: dict[date, set[int]] = {}
     for tag_id, lists in clusters.items():
-        sightings: dict[int, dict[date, Sighting]] = {}
         for day, listed in lists.items():
-            sources[tag_id, day] = listed.source
-            for each in listed.fruitlets:
-                sighting = replace(each.sighting, source=each.source or listed.source)
-                sightings.setdefault(each.number, {})[day] = sighting
-        last = lists[max(lists)].fruitlets if lists else ()
-        # A fruitlet that was found again may have been lost again, so the earliest come first.
-        for lost in sorted(last, key=lambda each: min(sightings[each.number])):
-            if lost.found_as is not None:
-                found = sightings[lost.found_as]
-                found[min(found)] = replace(found[min(found)], confidence=0.0)
-                sightings[lost.found_as] = sightings.pop(lost.number) | found
-        fruitlets += (FruitletRecord(tag_id, str(n), seen) for n, seen in sorted(sightings.items()))
-    days = sorted({day for _, day in sources})
-    counts = Counter(sources.values())
-    source = max(SizeSource, key=counts.__getitem__)
+            sources[listed.source] += 1
+            visited.setdefault(day, set()).add(tag_id)
+        for number, sightings in sorted(_collect_sightings(lists).items()):
+            fruitlets.append(FruitletRecord(tag_id, str(number), sightings))
+    days = sorted(visited)
+    main_source = max(SizeSource, key=lambda source: sources[source])
     return BlockRecord(
         name,
-        source,
+        main_source,
         tuple(days),
-        {day: frozenset(tag for tag, on in sources if on == day) for day in days},
+        {day: frozenset(visited[day]) for day in days},
         tuple(fruitlets),
     )
+
+
+def _collect_sightings(lists: Mapping[date, FruitletList]) -> dict[int, dict[date, Sighting]]:
+    """Return a cluster's sightings by number and day.
+
+    A lost fruitlet is joined with the new one that it was found as, by a match of zero confidence.
+    """
+    if not lists:
+        return {}
+    sightings: dict[int, dict[date, Sighting]] = {}
+    for day, listed in lists.items():
+        for row in listed.fruitlets:
+            sighting = replace(row.sighting, source=row.source or listed.source)
+            sightings.setdefault(row.number, {})[day] = sighting
+    last_rows = lists[max(lists)].fruitlets
+    # A fruitlet that was found again may have been lost again, so the earliest come first.
+    for lost in sorted(last_rows, key=lambda row: min(sightings[row.number])):
+        if lost.found_as is not None:
+            found = sightings[lost.found_as]
+            found_on = min(found)
+            found[found_on] = replace(found[found_on], confidence=0.0)
+            sightings[lost.found_as] = sightings.pop(lost.number) | found
+    return sightings
