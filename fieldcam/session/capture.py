@@ -73,18 +73,24 @@ class CaptureMachine:
         self._tag_id: int | None = None
         self._orders: list[Order] = []
         self._camera = CameraState.OPENING
-        self._is_live = self._is_automatic = self._is_previewing = self._is_pressed = False
+        self._is_live = False
+        self._is_automatic = False
+        self._is_previewing = False
+        """Whether a preview was ordered and has not arrived yet."""
+        self._is_pressed = False
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
         self._aim = Aim()
         self._is_watching = False
+        """Whether previews arrive with a calibration, so that tags have poses."""
         self._orbit: Orbit | None = None
         """The path around the current cluster, while the camera is there."""
         self._pass: Pass | None = None
         self._look: Look | None = None
         self._passes = Counter[int | None]()
         self._looks = Counter[int | None]()
-        self._failures = self._missed_previews = 0
+        self._failures = 0
+        self._missed_previews = 0
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
         self._closed: set[int | None] = set()
@@ -183,7 +189,8 @@ class CaptureMachine:
     def close_scan(self, tag_id: int | None) -> None:
         """Take no more photos of a cluster unasked, because the operator has finished it."""
         self._closed.add(tag_id)
-        self.reopened = self._retaking = None
+        self.reopened = None
+        self._retaking = None
         if tag_id == self.passing:
             self._end_pass()
 
@@ -242,27 +249,29 @@ class CaptureMachine:
         photo = self.in_flight
         self.in_flight = None
         assert photo is not None
-        self._failures = 0 if is_saved else self._failures + 1
-        circling = self._pass if photo.tag_id == self.passing else None
-        orbit = (
-            self._orbit if self._orbit is not None and self._orbit.tag_id == photo.tag_id else None
-        )
-        if is_saved and orbit is not None:
-            orbit.note_photo()
         if not is_saved:
+            self._failures += 1
             if self._failures >= MAX_FAILURES:
                 self._end_pass()
-        elif circling is not None:
-            circling.note_view()
-            if circling.views == 1:
+            return
+        self._failures = 0
+        is_of_orbit = False
+        if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
+            is_of_orbit = True
+            self._orbit.note_photo()
+        if self._pass is not None and self.passing == photo.tag_id:
+            self._pass.note_view()
+            if self._pass.views == 1:
                 self._passes[photo.tag_id] += 1
                 self._retaking = None
-                self._orders.append(PassStarted(circling.orbit.tag_id))
-            if circling.is_complete:
+                self._orders.append(PassStarted(self._pass.orbit.tag_id))
+            if self._pass.is_complete:
                 self._end_pass()
-        elif orbit is not None:
-            self._looks[photo.tag_id] += self._passes[photo.tag_id] > 0
-            self._false_start = self._look = None
+        elif is_of_orbit:
+            if self._passes[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
+                self._looks[photo.tag_id] += 1
+            self._false_start = None
+            self._look = None
 
     def note_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
@@ -277,18 +286,7 @@ class CaptureMachine:
             self._lose_sight()
         if seen is None or not self._is_live:
             return None
-        self._aim.observe(seen, time_s)
-        self._is_watching = seen.calibration is not None
-        if self._orbit is not None:
-            self._orbit.advance(self._aim)
-        if self._pass is not None:
-            self._pass.advance()
-            if self._pass.has_ended and self.in_flight is None:
-                self._end_pass()
-        if self._pass is None and self._orbit is not None and self._orbit.has_left:
-            self._orbit = None
-        if self._aim.steady_s <= 0 and (seen.aimed is None or seen.aimed.id != self._dismissed):
-            self._dismissed = None
+        self._follow_camera(seen, time_s)
         can_fire = flash_ready is not False and self.camera is CameraState.READY
         self._plan_look()
         guide = Guide.NOTHING
@@ -303,16 +301,36 @@ class CaptureMachine:
             coverage = self._look.orbit.describe(self._look.wanted_deg)
         return Cue(seen, guide, coverage, self.advice)
 
+    def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
+        """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
+        self._aim.observe(seen, time_s)
+        self._is_watching = seen.calibration is not None
+        if self._orbit is not None:
+            self._orbit.advance(self._aim)
+        if self._pass is not None:
+            self._pass.advance()
+            if self._pass.has_ended and self.in_flight is None:
+                self._end_pass()
+        if self._pass is None and self._orbit is not None and self._orbit.has_left:
+            self._orbit = None
+        has_aim_moved = self._aim.steady_s <= 0
+        is_at_dismissed = seen.aimed is not None and seen.aimed.id == self._dismissed
+        if has_aim_moved and not is_at_dismissed:
+            self._dismissed = None
+
     # The decisions between passes.
 
     def _steer(self, seen: PreviewResult, can_fire: bool) -> Guide:
         """Follow the operator to a cluster, and start its pass or take its one more look."""
         aimed = self._aim.tag
         orbit = self._orbit
-        if aimed is not None and (orbit is None or (aimed.id != orbit.tag_id and orbit.has_panned)):
-            if (guide := self._approach(aimed, seen)) is not None:
-                return guide
-            orbit = self._orbit = Orbit(aimed.id, self._aim)
+        if aimed is not None:
+            is_at_neighbor = orbit is not None and aimed.id != orbit.tag_id and orbit.has_panned
+            if orbit is None or is_at_neighbor:
+                if (guide := self._approach(aimed, seen)) is not None:
+                    return guide
+                orbit = Orbit(aimed.id, self._aim)
+                self._orbit = orbit
         if orbit is None:
             is_due = self._tag_id is not None and self._needs_pass(self._tag_id)
             return Guide.FIND_TAG if is_due or self._needs_look() else Guide.NOTHING
@@ -351,10 +369,10 @@ class CaptureMachine:
 
     def _approach(self, aimed: TagPose, seen: PreviewResult) -> Guide | None:
         """Go to the cluster that the camera points at, or else return why not yet."""
-        if aimed.id == self._dismissed != self._tag_id:
-            return Guide.FIND_TAG
         if aimed.id == self._tag_id:
             return None
+        if aimed.id == self._dismissed:
+            return Guide.FIND_TAG
         if self._route.planned and self._route.find_stop(aimed.id) is None:
             return Guide.FOREIGN_TAG
         if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.
@@ -378,6 +396,7 @@ class CaptureMachine:
         return tag_id != self._tag_id or not self._listed.used
 
     def _needs_pass(self, tag_id: int) -> bool:
+        """Return whether a cluster is to be retaken, or lacks a whole pass and may get another."""
         if tag_id == self._retaking:
             return True
         is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
@@ -395,6 +414,7 @@ class CaptureMachine:
         return is_open and bool(self._listed.used)
 
     def _fire(self, orbit: Orbit, is_due: bool) -> None:
+        """Order a photo that is due, if the camera points at the cluster and the image is sharp."""
         if is_due and orbit.is_on_target and self._aim.is_sharp:
             self._order_photo(TakePhoto(orbit.tag_id, is_followed=True))
 
@@ -403,6 +423,7 @@ class CaptureMachine:
         self._orders.append(photo)
 
     def _end_pass(self) -> None:
+        """End any pass that is under way, and report it if it has a view."""
         ended = self._pass
         self._pass = None
         if ended is not None and ended.views:
@@ -412,6 +433,7 @@ class CaptureMachine:
             self._orders.append(PassEnded(ended.orbit.tag_id, ended.views))
 
     def _lose_sight(self) -> None:
+        """End any pass, and forget where the camera points."""
         self._end_pass()
         self._aim = Aim()
         self._orbit = None

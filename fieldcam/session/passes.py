@@ -96,6 +96,14 @@ class Aim:
         elapsed_s = time_s - self.time_s
         self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
+        self._update_motion(seen, time_s, elapsed_s)
+        self._update_tag(seen, time_s)
+        self._update_steadiness(time_s, elapsed_s)
+        self.seen = seen
+        self.time_s = time_s
+
+    def _update_motion(self, seen: PreviewResult, time_s: float, elapsed_s: float) -> None:
+        """Judge by the parallax whether the camera is circling or at rest."""
         motion = seen.motion or ImageMotion()
         is_moving = motion.parallax > CREEPING_PARALLAX_PER_S * elapsed_s
         self.turn_deg = np.array(motion.turn_deg) if is_moving else np.zeros(3)
@@ -103,6 +111,9 @@ class Aim:
         self.is_resting = self._has_seen_depth and seen.motion is not None and not is_moving
         if motion.parallax > RESTING_PARALLAX_PER_S * elapsed_s or self._resting_since_s > time_s:
             self._resting_since_s = time_s
+
+    def _update_tag(self, seen: PreviewResult, time_s: float) -> None:
+        """Take the tag that the camera points at, unless the last one is only briefly hidden."""
         self._drift = self._drift + self.pan
         is_hidden = self.tag is not None and seen.find_tag(self.tag.id) is None
         has_stayed = np.hypot(*self._drift) < STEADY_PAN and time_s - self._read_s < HIDDEN_S
@@ -110,17 +121,20 @@ class Aim:
             self.tag = seen.aimed
             self._drift = np.zeros(2)
             self._read_s = time_s
+
+    def _update_steadiness(self, time_s: float, elapsed_s: float) -> None:
+        """Restart the steady time after a pan, a change of range, or a gap in the previews."""
         range_mm = None if self.tag is None else self.tag.range_mm
         self._wander = self._wander + self.pan
         self._range_mm = self._range_mm or range_mm
-        is_approaching = abs((range_mm or 0) - (self._range_mm or 0)) > STEADY_RANGE_MM
+        has_changed_range = False
+        if range_mm and self._range_mm:
+            has_changed_range = abs(range_mm - self._range_mm) > STEADY_RANGE_MM
         has_jumped = elapsed_s > 2 * MOVING_AIM_S or np.hypot(*self._wander) > STEADY_PAN
-        if has_jumped or (range_mm and is_approaching):
+        if has_jumped or has_changed_range:
             self.steady_since_s = time_s
             self._wander = np.zeros(2)
             self._range_mm = range_mm
-        self.seen = seen
-        self.time_s = time_s
 
     @property
     def steady_s(self) -> float:
@@ -138,7 +152,9 @@ def _measure_pan(before: PreviewResult, after: PreviewResult) -> Floats:
     """Return the (2,) pan in image widths. Without texture, it is that of the tag."""
     if after.motion is not None:
         return np.array(after.motion.pan)
-    if (tag := after.aimed) is None or (earlier := before.find_tag(tag.id)) is None:
+    tag = after.aimed
+    earlier = None if tag is None else before.find_tag(tag.id)
+    if tag is None or earlier is None:
         return np.full(2, np.inf)
     assert after.calibration is not None  # The tag has a pose.
     places_px = after.calibration.project(np.array([earlier.translation_mm, tag.translation_mm]))
@@ -181,19 +197,16 @@ class Compass:
             return
         self._anchors = self._anchors or self._anchor(tag)
         bearing = compute_bearing(tag)
-        errors_deg = np.array(
-            [
-                [
-                    _find_turn_deg(anchor @ each @ self._attitude)
-                    for each in (bearing, MIRROR * bearing)
-                ]
-                for anchor in self._anchors
-            ]
-        )
+        # The first reading and this one each allow two poses, which gives (2, 2, 3) errors.
+        errors_deg = np.zeros((2, 2, 3))
+        for row, rotation in enumerate(self._anchors):
+            for column, candidate in enumerate((bearing, MIRROR * bearing)):
+                errors_deg[row, column] = _find_turn_deg(rotation @ candidate @ self._attitude)
         misses_deg = np.linalg.norm(errors_deg, axis=2)
         self._misfits_deg += misses_deg.min(axis=1)
         anchor = int(self._misfits_deg.argmin())
-        pose = int(misses_deg[anchor, 1] + FLIP_DEG < misses_deg[anchor, 0])
+        as_read_deg, flipped_deg = misses_deg[anchor]
+        pose = 1 if flipped_deg + FLIP_DEG < as_read_deg else 0
         miss_deg = misses_deg[anchor, pose]
         allowed_deg = CARD_SWING_DEG if aim.is_resting else 0.0
         if miss_deg > allowed_deg:
@@ -201,10 +214,12 @@ class Compass:
             self._attitude = self._attitude @ _make_rotation(weight * errors_deg[anchor, pose])
 
     def _anchor(self, tag: TagPose) -> tuple[Floats, ...]:
+        """Return the (3, 3) rotation from a tag's frame to the first frame, for both its poses."""
         # The turns leave out all pans, so the camera is taken to look straight at the tag.
         centering = _make_rotation(-_find_turn_deg(-np.array(tag.translation_mm)))
         pose = centering @ np.array(tag.rotation)
-        return self._attitude @ pose, self._attitude @ (np.outer(MIRROR, MIRROR) * pose)
+        flipped = np.outer(MIRROR, MIRROR) * pose
+        return self._attitude @ pose, self._attitude @ flipped
 
     @property
     def direction_deg(self) -> Direction:
@@ -221,9 +236,15 @@ class Orbit:
         self.is_on_target = True
         """Whether the camera certainly points at this cluster."""
         self._tag = aim.seen.find_tag(tag_id)
-        self.time_s = self._read_s = self._near_s = aim.time_s
-        self._drift, self._pan = np.zeros(2), np.zeros(2)
-        """The pan since the tag was last read, and since the last photo."""
+        self.time_s = aim.time_s
+        self._read_s = aim.time_s
+        """When the tag was last read."""
+        self._near_s = aim.time_s
+        """When the camera last pointed near the cluster."""
+        self._drift = np.zeros(2)
+        """The pan since the tag was last read, or infinity if the tag was off center then."""
+        self._pan = np.zeros(2)
+        """The pan since the last photo."""
         self._has_rival = False
         """Whether the last tag that the camera was seen to point at is another one."""
         self.restart()
@@ -259,8 +280,8 @@ class Orbit:
             self._drift = np.full(2, 0.0 if is_centered else np.inf)
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
-        is_lured = self._has_rival and (self.has_panned or drift > MOVED_PAN)
-        self.is_on_target = is_near and not is_lured
+        may_mean_rival = self._has_rival and (self.has_panned or drift > MOVED_PAN)
+        self.is_on_target = is_near and not may_mean_rival
         if is_near:
             self._near_s = aim.time_s
         if math.dist(self.direction_deg, self._mark_deg) >= STOP_DEG:
@@ -304,8 +325,10 @@ class Pass:
         self.orbit = orbit
         self._vertices = [(orbit.direction_deg, 0.0)]
         """Directions along the path, each with the length of the path up to it."""
-        self._length_deg = self._viewed_deg = 0.0
-        """The length of the path up to the camera, and up to the last view."""
+        self._length_deg = 0.0
+        """The length of the path up to the camera."""
+        self._viewed_deg = 0.0
+        """The length of the path up to the last view."""
         self._reach_deg = 0.0
         self._begun_s = math.inf
 
@@ -317,7 +340,8 @@ class Pass:
         self._length_deg = length_deg + step_deg
         if step_deg >= VERTEX_DEG:
             self._vertices.append((here_deg, self._length_deg))
-        self._reach_deg = max(self._reach_deg, math.hypot(here_deg[0], RISE_WEIGHT * here_deg[1]))
+        right_deg, up_deg = here_deg
+        self._reach_deg = max(self._reach_deg, math.hypot(right_deg, RISE_WEIGHT * up_deg))
         if math.hypot(*here_deg) >= MIN_STEP_DEG:
             self._begun_s = min(self._begun_s, self.orbit.time_s)
 
@@ -339,18 +363,23 @@ class Pass:
     def is_view_due(self) -> bool:
         """Whether the camera has reached the next view, or has ended up well away from all."""
         orbit = self.orbit
-        if not self.views or self.is_complete:
-            return not self.views
+        if not self.views:
+            return True
+        if self.is_complete:
+            return False
         gap_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
         chord_deg = math.hypot(*orbit.direction_deg)
-        if self.views < ARC_VIEWS and chord_deg >= STRAIGHTNESS * self._length_deg:
+        is_straight = chord_deg >= STRAIGHTNESS * self._length_deg
+        if is_straight and self.views < ARC_VIEWS:
             is_reached = self._length_deg >= STEP_DEG * self.views
             return gap_deg >= MIN_STEP_DEG and (is_reached or orbit.has_stopped)
         loop_deg = LOOP_DEG * min(self._reach_deg / OVAL_DEG[0], 1.0)
         # The last view comes half a step before the expected end, in case the loop is shorter.
         step_deg = (loop_deg - self._viewed_deg) / (PASS_VIEWS - self.views + 0.5)
         is_reached = self._length_deg >= self._viewed_deg + max(step_deg, STEP_DEG)
-        return (is_reached and gap_deg >= MIN_STEP_DEG) or (self._is_over and gap_deg >= STEP_DEG)
+        if is_reached and gap_deg >= MIN_STEP_DEG:
+            return True
+        return self._is_over and gap_deg >= STEP_DEG
 
     @property
     def has_ended(self) -> bool:
@@ -398,7 +427,8 @@ class Look:
         """The main direction of the way, and its length in degrees."""
         way_deg = np.subtract(self.wanted_deg, self._start_deg)
         step = max(MOVES, key=lambda each: float(way_deg @ MOVES[each]))
-        return step, 5 * max(round(math.hypot(*way_deg) / 5), 1)
+        rounded_deg = 5 * round(math.hypot(*way_deg) / 5)
+        return step, max(rounded_deg, 5)
 
     @property
     def is_due(self) -> bool:
@@ -409,5 +439,6 @@ class Look:
         if self.orbit.has_stopped and math.dist(here_deg, self._start_deg) >= MIN_STEP_DEG:
             return True
         # The operator hears only the main direction, and so passes beside the wanted one.
-        is_past = np.subtract(here_deg, self.wanted_deg) @ MOVES[self.move[0]] >= 0
-        return bool(is_past)
+        step, _ = self.move
+        beyond_deg = np.subtract(here_deg, self.wanted_deg) @ MOVES[step]
+        return bool(beyond_deg >= 0)
