@@ -57,8 +57,8 @@ class AnalysisService(Protocol):
     ) -> Future[EncodedResult]:
         """Queue a saved capture for analysis and return a future for its result.
 
-        An `urgent` capture goes to the
-        front of the queue, and `again` retries one that crashed the worker too often.
+        An `urgent` capture goes to the front of the queue, and `again` retries one that crashed the
+        worker too often.
         """
 
 
@@ -98,17 +98,16 @@ def record_analysis(
     errors are raised without storing anything, so the capture stays pending.
     """
     try:
-        verdict = (result := done.result()).decoded.verdict
+        result = done.result()
+        verdict = result.decoded.verdict
     except FieldcamError as error:
         if isinstance(error, (WorkerStoppedError, *retryable)):
             raise
         failure = events.AnalysisFailure(
             saved.key, type(error).__name__, escape_surrogates(error.message)
         )
-        if (
-            store.load_capture(saved.key).facts.all(events.AnalysisFailure).count(failure)
-            < MAX_ATTEMPTS
-        ):
+        earlier_failures = store.load_capture(saved.key).facts.all(events.AnalysisFailure)
+        if earlier_failures.count(failure) < MAX_ATTEMPTS:
             store.append(failure)
         return AnalysisFailed(saved, store.load_capture(saved.key).tag_id, error)
     duration_ms = (perf_counter() - started) * 1000
@@ -150,9 +149,10 @@ def plan_analysis(
             raise CalibrationError(camera.problem)
         saved = complete
     tag_id = capture.tag_id
-    if capture.facts.last(events.TagCorrected) and capture.result is not None:
+    tag_read = None if capture.result is None else capture.result.tag_read
+    if tag_read is not None and capture.facts.last(events.TagCorrected):
         # The operator has said which cluster it is, so accept whichever tag it shows.
-        tag_id = tag_id if capture.result.tag_read is None else capture.result.tag_read
+        tag_id = tag_read
     cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
     results = capture.facts.all(events.Analyzed)
     is_followed = capture.taken.is_followed or any(each.is_followed for each in results)
@@ -274,8 +274,10 @@ class AnalysisQueue:
         saved = season.locate_files(capture)
         result = season.load_view(capture).result
         attached = None if self.calibration is None else self.calibration.attach_to(saved)
-        self.analysis.measure_at(attached or saved, result, at_px).add_done_callback(
-            lambda done: self.post(partial(self._handle_measurement, saved, len(at_px) == 4, done))
+        is_span = len(at_px) == 4
+        future = self.analysis.measure_at(attached or saved, result, at_px)
+        future.add_done_callback(
+            lambda done: self.post(partial(self._handle_measurement, saved, is_span, done))
         )
 
     def _handle_measurement(
@@ -283,7 +285,7 @@ class AnalysisQueue:
     ) -> None:
         """Store the fruitlet that the worker measured, or report why there is none."""
         try:
-            found = next(iter(done.result().decoded.fruitlets), None)
+            fruitlets = done.result().decoded.fruitlets
         except FieldcamError as error:
             self.notify(Refused(str(error)))
             return
@@ -291,10 +293,10 @@ class AnalysisQueue:
         if self.visit.now.season.captures[key].correction_name != saved.correction:
             self.notify(Refused("The photo's calibration has just changed. Point at it again."))
             return
+        found = fruitlets[0] if fruitlets else None
         try:
-            self.notify(
-                Done(self.visit.store.transact(add_outline, self.visit, key, found, is_span))
-            )
+            message = self.visit.store.transact(add_outline, self.visit, key, found, is_span)
+            self.notify(Done(message))
         except CommandRefusedError as refusal:
             self.notify(Refused(refusal.message, refusal.alternative))
 

@@ -66,7 +66,9 @@ class DisplayedCapture:
         except CorruptResultError as error:
             failure = error.message
         shown = cls(capture, files, view, failure=failure)
-        return shown.with_list(season.load_list(capture.tag_id, capture.day)) if view else shown
+        if view is None:
+            return shown
+        return shown.with_list(season.load_list(capture.tag_id, capture.day))
 
     def with_list(self, listed: FruitletList) -> Self:
         """Return the capture with the numbers of a list of its own or a later day."""
@@ -95,7 +97,8 @@ class DisplayedCapture:
         """The detections that are on the list or, if none is, those of the photo's own choice."""
         if self.view is None:
             return []
-        return [each for each in self.view.fruitlets if each.id in self.numbers] or self.view.target
+        listed = [each for each in self.view.fruitlets if each.id in self.numbers]
+        return listed or self.view.target
 
 
 @dataclass(frozen=True, slots=True)

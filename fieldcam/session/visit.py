@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 from functools import cached_property
+from operator import itemgetter
 from typing import NamedTuple
 
 from fieldcam.journal import events
@@ -63,30 +64,37 @@ class Standpoint:
 
         This machine's come last, so that a pull does not move the operator to another crew.
         """
-        timed: list[tuple[bool, float, events.Moved | Capture]] = [
-            (each.entry.device in self.own_devices, each.entry.logical_time, each.event)
-            for each in self.visit.facts.select(events.Moved)
-        ]
-        for each in self.visit.captures:
-            requested_at = each.taken.requested_at or each.entry.logical_time
-            timed.append((each.entry.device in self.own_devices, requested_at + 0.5, each))
-        return [step for *_, step in sorted(timed, key=lambda each: each[:2])]
+        timed: list[tuple[tuple[bool, float], events.Moved | Capture]] = []
+        for move in self.visit.facts.select(events.Moved):
+            is_own = move.entry.device in self.own_devices
+            timed.append(((is_own, move.entry.logical_time), move.event))
+        for capture in self.visit.captures:
+            is_own = capture.entry.device in self.own_devices
+            requested_at = capture.taken.requested_at or capture.entry.logical_time
+            # The request came after the entry with that logical time, and before the next one.
+            timed.append(((is_own, requested_at + 0.5), capture))
+        return [step for _, step in sorted(timed, key=itemgetter(0))]
 
     @cached_property
     def location(self) -> Location:
         """The place of the last move or capture, or the next one if that capture was accepted."""
-        steps = (
-            s for s in reversed(self._steps) if isinstance(s, events.Moved) or s.tag_id is not None
-        )
-        if (last := next(steps, None)) is None:
+        steps = [
+            step
+            for step in self._steps
+            if isinstance(step, events.Moved) or step.tag_id is not None
+        ]
+        if not steps:
             tag_id = self.route.next_tag()
-            tree = None
-        else:
-            is_done = isinstance(last, Capture) and last.action is Action.ACCEPT
-            tag_id = self.route.next_tag(last.tag_id) if is_done else last.tag_id
-            tree = last.tree if isinstance(last, events.Moved) else last.taken.tree
-            tree = self.season.successors.get(tree or "", tree)
-            tree = tree if tree in self.season.trees else self._get_tree(last.tag_id)
+            return Location(tag_id, self._get_tree(tag_id) or None)
+        last = steps[-1]
+        tag_id = last.tag_id
+        if isinstance(last, Capture) and last.action is Action.ACCEPT:
+            tag_id = self.route.next_tag(last.tag_id)
+        # Without a tree for that tag, the operator is still at the last step's tree.
+        tree = last.tree if isinstance(last, events.Moved) else last.taken.tree
+        tree = self.season.successors.get(tree or "", tree)
+        if tree not in self.season.trees:
+            tree = self._get_tree(last.tag_id)
         return Location(tag_id, self._get_tree(tag_id) or tree)
 
     def _get_tree(self, tag_id: int | None) -> str | None:
@@ -100,13 +108,16 @@ class Standpoint:
     @property
     def tree_for_new_tag(self) -> str:
         """The tree that a new tag would join: the current one, or else the block's first."""
-        return self.location.tree or next(iter(self.season.trees), FIRST_TREE)
+        if self.location.tree:
+            return self.location.tree
+        return self.season.trees[0] if self.season.trees else FIRST_TREE
 
     @property
     def last_capture(self) -> Capture | None:
         """The current cluster's last capture or, between clusters, one whose tag is unknown."""
         if self.tag_id is not None:
-            return next(reversed(self.season.get_scan(self.tag_id, self.day).captures), None)
+            captures = self.season.get_scan(self.tag_id, self.day).captures
+            return captures[-1] if captures else None
         last = self._steps[-1] if self._steps else None
         return last if isinstance(last, Capture) and last.tag_id is None else None
 
@@ -154,8 +165,11 @@ class VisitReader:
         tag_id, tree = now.location
         capture = now.last_capture
         shown = None if capture is None else DisplayedCapture.load(season, capture)
-        has_ended = bool(route.stops) and (route.is_complete or (tag_id is None and shown is None))
-        pending = [each for each in now.visit.captures if each.result is None]
+        is_past_last_stop = tag_id is None and shown is None
+        has_ended = bool(route.stops) and (route.is_complete or is_past_last_stop)
+        unanalyzed = [each for each in now.visit.captures if each.result is None]
+        waiting = [each for each in unanalyzed if not each.failure]
+        failed = [each for each in unanalyzed if each.failure and each.id not in now.visit.retaken]
         unreadable = () if tag_id is None else season.load_lists(tag_id, now.day).unreadable
         return WalkState(
             season=season,
@@ -173,21 +187,22 @@ class VisitReader:
             seconds_per_cluster=now.visit.compute_times().median_s,
             free_bytes=self.store.space.free_bytes,
             space_warning=self._check_space(route) if shown is None else "",
-            waiting=sum(not each.failure for each in pending),
-            failed=sum(bool(each.failure) and each.id not in now.visit.retaken for each in pending),
+            waiting=len(waiting),
+            failed=len(failed),
             unreadable=unreadable,
         )
 
     def _check_space(self, route: WalkRoute) -> str:
         """Return a warning if the scans that are left will not fit on the disk, or else ""."""
-        left = sum(stop.state.is_due for stop in route.stops)
-        each = estimate_capture_bytes(self.store) or TYPICAL_CAPTURE_BYTES
-        fitting = int(self.store.space.captures_left(each) / MAX_VIEWS)
-        if fitting >= left:
+        due = sum(stop.state.is_due for stop in route.stops)
+        capture_bytes = estimate_capture_bytes(self.store) or TYPICAL_CAPTURE_BYTES
+        fitting = int(self.store.space.captures_left(capture_bytes) / MAX_VIEWS)
+        if fitting >= due:
             return ""
+        lacking_mb = (due - fitting) * MAX_VIEWS * capture_bytes / 1e6
         return (
-            f"The disk has room for about {fitting} of the {left} clusters left."
-            f" Free {(left - fitting) * MAX_VIEWS * each / 1e6:,.0f} MB before you walk."
+            f"The disk has room for about {fitting} of the {due} clusters left."
+            f" Free {lacking_mb:,.0f} MB before you walk."
         )
 
 
@@ -257,57 +272,70 @@ def find_last_walk(store: StoreReader) -> events.WalkOpened | None:
     """Return the walk that this folder opened last or, at an office, that any laptop did."""
     catalog = store.load_catalog()
     opened = catalog.facts.select(events.WalkOpened)
-    for each in sorted(opened, key=lambda each: each.entry.device in store.own_devices)[::-1]:
-        if catalog.get_block(each.event.block) and store.journal.find(each.event.visit):
-            return each.event
+    own_last = sorted(opened, key=lambda each: each.entry.device in store.own_devices)
+    for statement in reversed(own_last):
+        walk = statement.event
+        if catalog.get_block(walk.block) and store.journal.find(walk.visit):
+            return walk
     return None
 
 
 def estimate_capture_bytes(store: StoreReader) -> float | None:
     """Return the mean disk usage of the newest captures with a result, or None without any."""
-    means = []
+    capture_bytes = 0.0
     for kind in events.Captured, events.Analyzed:
         newest = store.journal.read_newest(kind, RECENT_CAPTURES)
-        means.append(sum(f.bytes for e in newest for f in e.events[0].files) / max(len(newest), 1))
-    return sum(means) or None
+        if newest:
+            files = [file for entry in newest for file in entry.events[0].files]
+            capture_bytes += sum(file.bytes for file in files) / len(newest)
+    return capture_bytes or None
 
 
 def _summarize(now: Standpoint) -> WalkSummary:
-    accepted = (each for each in now.visit.captures if each.action is Action.ACCEPT)
-    overridden = (each.tag_id for each in accepted if each.result is None or each.is_flawed)
-    others = (each for each in now.season.visits.values() if each.day != now.day)
+    """Compute the totals of the visit, which the screen shows once no cluster is left."""
+    overridden = []
+    for capture in now.visit.captures:
+        is_unusable = capture.result is None or capture.is_flawed
+        if capture.action is Action.ACCEPT and is_unusable and capture.tag_id is not None:
+            overridden.append(capture.tag_id)
+    other_visits = [visit for visit in now.season.visits.values() if visit.day != now.day]
     return WalkSummary(
         taken=now.route.taken,
         retaken=len(now.visit.retaken),
         skipped=now.route.skipped,
-        overridden_tags=tuple(tag for tag in dict.fromkeys(overridden) if tag is not None),
-        visited_before=any(each.finished for each in others),
+        overridden_tags=tuple(dict.fromkeys(overridden)),
+        visited_before=any(visit.finished for visit in other_visits),
     )
 
 
 def format_unfinished(route: WalkRoute) -> str:
     """List the unfinished clusters, as in "Skipped: tag 9.", or return an empty string."""
-    found = {
-        label: [stop.tag_id for stop in route.stops if stop.state is state]
-        for state, label in UNFINISHED_LABELS.items()
-    }
-    return " ".join(f"{label}: {format_tags(tags)}." for label, tags in found.items() if tags)
+    sentences = []
+    for state, label in UNFINISHED_LABELS.items():
+        tags = [stop.tag_id for stop in route.stops if stop.state is state]
+        if tags:
+            sentences.append(f"{label}: {format_tags(tags)}.")
+    return " ".join(sentences)
 
 
 def format_tags(tags: Sequence[int]) -> str:
     """Format tags as in "tags 9, 10", truncating a long list."""
     named = ", ".join(str(tag_id) for tag_id in tags[:MAX_LISTED_TAGS])
     more = f" and {len(tags) - MAX_LISTED_TAGS} more" if len(tags) > MAX_LISTED_TAGS else ""
-    return f"{'tag' if len(tags) == 1 else 'tags'} {named}{more}"
+    noun = "tag" if len(tags) == 1 else "tags"
+    return f"{noun} {named}{more}"
 
 
 def _iter_warnings(now: Standpoint, capture: Capture) -> Iterator[str]:
     """Yield warnings about the displayed capture's tag, such as a wrong or repeated one."""
-    if (read := capture.wrong_tag) is None:
-        is_found = capture.tag_id is not None and capture.taken.tag_expected is None
-        if is_found and now.season.get_scan(capture.tag_id or 0, now.day).captures[1:]:
+    wrong_tag = capture.wrong_tag
+    if wrong_tag is not None:
+        stop = now.route.find_stop(wrong_tag)
+        if stop is None:
+            yield f"Tag {wrong_tag} is not on this route."
+        elif stop.state.is_finished:
+            yield f"Tag {wrong_tag} is already done."
+    elif capture.tag_id is not None and capture.taken.tag_expected is None:
+        scan = now.season.get_scan(capture.tag_id, now.day)
+        if len(scan.captures) > 1:
             yield f"Tag {capture.tag_id} was already photographed on this visit."
-    elif (stop := now.route.find_stop(read)) is None:
-        yield f"Tag {read} is not on this route."
-    elif stop.state.is_finished:
-        yield f"Tag {read} is already done."

@@ -189,7 +189,8 @@ class LiveWalk:
         self._verifier.close()
         self._sync.close()
         # A press must reach the camera thread before that thread is stopped.
-        self._inbox.put(caught_up := threading.Event())
+        caught_up = threading.Event()
+        self._inbox.put(caught_up)
         if self._thread.is_alive():
             caught_up.wait(CLOSE_TIMEOUT_S)
         self._shutter.close()
@@ -292,9 +293,13 @@ class LiveWalk:
             self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
 
     def _handle_preview(self, answer: _AnalyzedPreview) -> None:
-        if (preview := answer.preview) is None:
+        """Pass a preview to the machine, and show its frame if the machine returns a cue."""
+        preview = answer.preview
+        if preview is None:
             self._machine.note_preview(None)
-        elif cue := self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready):
+            return
+        cue = self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready)
+        if cue is not None:
             self._previews.show(messages.Previewed(preview.left, cue))
 
     def _carry_out(self, order: Order) -> None:
@@ -319,12 +324,14 @@ class LiveWalk:
         try:
             if photo.is_followed and (day := self._check_date()) is not None:
                 self._notify(messages.DateConfirmationRequested(day))
-            elif (shot := plan_shot(self._visit.now, self._machine.role)).tag_id == photo.tag_id:
-                # Otherwise, the move to its cluster has failed.
-                self._shutter.fire(replace(shot, is_followed=photo.is_followed))
-                is_fired = True
-                if shot.tag_id is not None and shot.view == 1:
-                    self._tables.prepare(self._visit.now.season, shot.tag_id)
+                return
+            shot = plan_shot(self._visit.now, self._machine.role)
+            if shot.tag_id != photo.tag_id:  # The move to its cluster has failed.
+                return
+            self._shutter.fire(replace(shot, is_followed=photo.is_followed))
+            is_fired = True
+            if shot.tag_id is not None and shot.view == 1:
+                self._tables.prepare(self._visit.now.season, shot.tag_id)
         finally:
             if not is_fired:
                 self._machine.note_outcome(is_saved=False)
@@ -455,7 +462,7 @@ class WalkConfig:
             listener,
             self.deadline_s,
             self.calibration,
-            **({} if setup is None else {"another_day": setup.check_date}),
+            another_day=_same_day if setup is None else setup.check_date,
             find_gps=self.find_gps,
             previews=PreviewProcess(analysis),
             frame_s=self.frame_s,
