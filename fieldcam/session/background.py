@@ -286,8 +286,12 @@ def verify_old_files(
         with open_read_only(folder) as store:
             files = {each.name: each.entry for each in store.journal.list_files()}
             missing = files.keys() - {path.name for path in store.objects.iter_paths()}
-            found = [check_file(store, name, files.pop(name)) for name in sorted(missing)]
-            for message in format_file_problems(list(filter(None, found))):
+            problems = []
+            for name in sorted(missing):
+                entry = files.pop(name)
+                if (problem := check_file(store, name, entry)) is not None:
+                    problems.append(problem)
+            for message in format_file_problems(problems):
                 notify(CorruptionFound(message))
             for name, entry in files.items():
                 if closed.wait(pause_s):

@@ -41,16 +41,16 @@ def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
 
 def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
+    """Do the work of `import_route` inside its transaction, and return the summary."""
     season = store.load_season(block)
     label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}
     labels = dict.fromkeys(label_of_tag.values())
     new = [label for label in labels if label not in season.trees]
-    measured = (
-        tag_id
-        for tag_id, cluster in season.clusters.items()
-        if any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
-    )
-    kept_tags = set(measured) - label_of_tag.keys()
+    kept_tags = set()
+    for tag_id, cluster in season.clusters.items():
+        is_measured = any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
+        if is_measured and tag_id not in label_of_tag:
+            kept_tags.add(tag_id)
     kept_trees = {season.tree_of.get(tag_id) for tag_id in kept_tags}
     removed = [label for label in season.trees if label not in labels and label not in kept_trees]
     successors = _match_renamed_trees(removed, new, season.tree_of, label_of_tag)
@@ -96,20 +96,18 @@ def _match_renamed_trees(
     is_all_new = len(new_labels) == len(set(new_label_of_tag.values()))
     if is_all_new and set(removed).isdisjoint(old_tree_of_tag.values()):
         return dict(zip(removed, new_labels, strict=False))
-    pairs = {
-        (label, tree)
-        for tag_id, label in new_label_of_tag.items()
-        if (tree := old_tree_of_tag.get(tag_id)) is not None
-    }
-    labels = [label for label, _ in pairs]
-    origins = [tree for _, tree in pairs]
-    return {
-        tree: label
-        for label, tree in pairs
-        if label in new_labels
-        and tree in removed
-        and labels.count(label) == origins.count(tree) == 1
-    }
+    moves = set()
+    for tag_id, new in new_label_of_tag.items():
+        if (old := old_tree_of_tag.get(tag_id)) is not None:
+            moves.add((old, new))
+    origins = [old for old, _ in moves]
+    destinations = [new for _, new in moves]
+    successors = {}
+    for old, new in moves:
+        is_one_to_one = origins.count(old) == 1 and destinations.count(new) == 1
+        if is_one_to_one and old in removed and new in new_labels:
+            successors[old] = new
+    return successors
 
 
 def _describe_effect_on_settings(
@@ -134,7 +132,9 @@ def _format_trees(labels: Iterable[str]) -> str:
     names = list(labels)
     unlisted = len(names) - MAX_LISTED_TREES
     more = f" and {unlisted} more" if unlisted > 0 else ""
-    return f"{'tree' if len(names) == 1 else 'trees'} {', '.join(names[:MAX_LISTED_TREES])}{more}"
+    noun = "tree" if len(names) == 1 else "trees"
+    listed = ", ".join(names[:MAX_LISTED_TREES])
+    return f"{noun} {listed}{more}"
 
 
 def find_season(store: StoreReader, name: str) -> Season | None:
@@ -154,17 +154,20 @@ def check_season(
 ) -> None:
     """Raise InputError if a day is outside the season of a block's visits, without `ignored`."""
     known = get_visit_days(store, name).difference(ignored)
-    if known:
-        for day in sorted(days):
-            if min(abs(day - walked) for walked in known) > MAX_SEASON:
-                last = max(known)
-                raise InputError(
-                    f"{day} is outside the season of block {name}, which was last walked on"
-                    f" {last}. A block covers one season.",
-                    f'Use a separate name for the other season, such as --block "{name}'
-                    f' {day.year + (day.year == last.year)}". If {last} is wrong, correct that'
-                    " visit's date in Setup, or import its video again with --replace and --date.",
-                )
+    if not known:
+        return
+    last = max(known)
+    for day in sorted(days):
+        gap = min(abs(day - walked) for walked in known)
+        if gap > MAX_SEASON:
+            other_year = day.year + 1 if day.year == last.year else day.year
+            raise InputError(
+                f"{day} is outside the season of block {name}, which was last walked on"
+                f" {last}. A block covers one season.",
+                f'Use a separate name for the other season, such as --block "{name}'
+                f' {other_year}". If {last} is wrong, correct that'
+                " visit's date in Setup, or import its video again with --replace and --date.",
+            )
 
 
 def find_tag_size_mm(store: StoreReader, name: str) -> float:

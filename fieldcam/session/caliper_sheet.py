@@ -63,10 +63,10 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
     entered = season.get_scan(tag_id, day).caliper_sheet
     last = {}
-    for on, listed in season.load_lists(tag_id).by_day.items():
+    for listed_on, listed in season.load_lists(tag_id).by_day.items():
         for each in listed.fruitlets:
-            if on < day and each.diameter_mm and each.source:
-                last[each.number] = LastSize(on, each.diameter_mm, each.source)
+            if listed_on < day and each.diameter_mm and each.source:
+                last[each.number] = LastSize(listed_on, each.diameter_mm, each.source)
     rows = {number: SheetRow(number, seen) for number, seen in entered.items()}
     for each in season.load_list(tag_id, day).fruitlets:
         rows[each.number] = SheetRow(
@@ -78,23 +78,27 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
             refs=(*each.earlier_refs, *each.refs),
         )
     new = SheetRow(max(rows, default=0) + 1)
-    return CaliperSheet(tag_id, (*(rows[number] for number in sorted(rows)), new))
+    in_order = [rows[number] for number in sorted(rows)]
+    return CaliperSheet(tag_id, (*in_order, new))
 
 
 def build_caliper_record(season: Season) -> BlockRecord:
     """Return all caliper entries of a block, including those made next to a photo."""
-    sightings: dict[tuple[int, str], dict[date, Sighting]] = {}
+    sightings: dict[tuple[int, int], dict[date, Sighting]] = {}
     visited: dict[date, frozenset[int]] = {}
-    for day, scan in ((day, scan) for day, visit in season.visits.items() for scan in visit.scans):
-        if scan.is_calipered or any(each.diameter_mm for each in scan.caliper_sheet.values()):
+    for day, visit in season.visits.items():
+        for scan in visit.scans:
+            sheet = scan.caliper_sheet
+            if not (scan.is_calipered or any(each.diameter_mm for each in sheet.values())):
+                continue
             visited[day] = visited.get(day, frozenset()) | {scan.tag_id}
-            for number, sighting in scan.caliper_sheet.items():
-                sightings.setdefault((scan.tag_id, str(number)), {})[day] = sighting
+            for number, sighting in sheet.items():
+                sightings.setdefault((scan.tag_id, number), {})[day] = sighting
+    fruitlets = tuple(
+        FruitletRecord(tag_id, str(number), by_day)
+        for (tag_id, number), by_day in sightings.items()
+    )
+    trees = {tag_id: tree for tag_id, tree in season.tree_of.items() if tree is not None}
     return BlockRecord(
-        season.block.label,
-        SizeSource.CALIPERS,
-        tuple(visited),
-        visited,
-        tuple(FruitletRecord(*key, seen) for key, seen in sightings.items()),
-        {tag_id: tree for tag_id, tree in season.tree_of.items() if tree is not None},
+        season.block.label, SizeSource.CALIPERS, tuple(visited), visited, fruitlets, trees
     )

@@ -48,21 +48,21 @@ def load_equipment(folder: Path) -> Equipment:
     with open_read_only(folder) as store:
         size = estimate_capture_bytes(store)
         space = store.space
-        left = None if size is None else space.captures_left(size)
-        newest = [
-            entry.events[0]
-            for kind in (events.Captured, events.Analyzed)
-            for entry in store.journal.read_newest(kind, SEARCHED_CAPTURES)
-        ]
-        exposures = (each.exposure for each in newest if isinstance(each, events.Captured))
-        results = [
-            store.objects.path(each.file.name)
-            for each in newest
-            if isinstance(each, events.Analyzed) and each.tag_read is not None
-        ]
+        captures_left = None if size is None else space.captures_left(size)
+        camera = None
+        for entry in store.journal.read_newest(events.Captured, SEARCHED_CAPTURES):
+            event = entry.events[0]
+            if isinstance(event, events.Captured) and event.exposure.left_serial:
+                camera = event.exposure
+                break
+        results = []
+        for entry in store.journal.read_newest(events.Analyzed, SEARCHED_CAPTURES):
+            event = entry.events[0]
+            if isinstance(event, events.Analyzed) and event.tag_read is not None:
+                results.append(store.objects.path(event.file.name))
         return Equipment(
-            next((each for each in exposures if each.left_serial), None),
-            Disk(space.free_bytes, space.reserve_bytes, left),
+            camera,
+            Disk(space.free_bytes, space.reserve_bytes, captures_left),
             tuple(results[:MAX_CHECKED_RESULTS]),
             summarize_sync(store),
         )

@@ -139,7 +139,8 @@ class WalkSetup:
         """Sign in the last operator, if there is one."""
         for each in self._store.load_catalog().facts.select(events.SignedIn):
             if each.entry.device == self._store.identity.device:
-                self.operator = self._store.operator = each.entry.operator
+                self.operator = each.entry.operator
+                self._store.operator = each.entry.operator
 
     def resume(self) -> None:
         """Restore the last operator and block, and open today's visit if the date is plausible.
@@ -247,11 +248,10 @@ class WalkSetup:
                 f"{count} is a lot of sampled trees. Count only the trees that you measure.",
                 partial(self.set_trees, count, confirmed=True),
             )
-        free = (str(n) for n in range(1, 2 * count + 1) if str(n) not in labels)
-        if new := [
-            events.TreeListed(season.block.id, next(free)) for _ in range(count - len(labels))
-        ]:
-            self._store.append(*new)
+        free_labels = [str(number) for number in range(1, count + 1) if str(number) not in labels]
+        new_labels = free_labels[: count - len(labels)]
+        if new_labels:
+            self._store.append(*(events.TreeListed(season.block.id, label) for label in new_labels))
         return f"The block has {format_count(count, 'sampled tree')}."
 
     def set_setting(
@@ -277,8 +277,9 @@ class WalkSetup:
         if not value:
             return "The value is now unknown."
         season = self._load_season()
-        unusual = find_unusual_values(list(map(season.get_settings, season.trees)))
-        return " ".join(("Saved.", *format_warnings(check_tree_settings(unusual))))
+        unusual = find_unusual_values([season.get_settings(label) for label in season.trees])
+        warnings = format_warnings(check_tree_settings(unusual))
+        return " ".join(("Saved.", *warnings))
 
     @property
     def walk_key(self) -> tuple[EntryId | None, float | None]:
@@ -310,17 +311,19 @@ class WalkSetup:
         """
         season = self._load_season()
         device = self._store.identity.device
-        changes = (
-            entry
-            for entry in season.catalog.entries
-            if any((events.BlockChange, each) in entry.by_subject for each in season.block.members)
-        )
-        own = (
-            e for e in (*season.entries, *changes) if e.device == device and e.seq > self._start_seq
-        )
-        if not (steps := filter_undoable(own, [events.UndoScope.SETUP])):
+        entries = list(season.entries)
+        # A change to the block's details is an entry about the folder, and not in the season.
+        subjects = {(events.BlockChange, member) for member in season.block.members}
+        for entry in season.catalog.entries:
+            if not subjects.isdisjoint(entry.by_subject):
+                entries.append(entry)
+        own = [entry for entry in entries if entry.device == device and entry.seq > self._start_seq]
+        steps = filter_undoable(own, [events.UndoScope.SETUP])
+        if not steps:
             raise CommandRefusedError("There is nothing to undo since the app started.")
-        return f"Undone: {revoke(self._store, max(steps, key=lambda entry: entry.seq))}."
+        latest = max(steps, key=lambda entry: entry.seq)
+        label = revoke(self._store, latest)
+        return f"Undone: {label}."
 
     def get_clock_warning(self) -> str | None:
         """Return a warning if today's date is too early or the clock went backward."""
@@ -328,12 +331,11 @@ class WalkSetup:
             return None  # Simulated dates do not come from the clock.
         day = self.today()
         walked = list(self._load_season().visits)
-        last = find_last_walk(self._store)
-        if day in walked or last is None:
-            return format_clock_warning(day, () if day in walked else walked)
-        return format_clock_warning(
-            day, (*walked, self._store.load_season(last.block).days[last.visit])
-        )
+        if day in walked:  # Returning to an existing visit is no sign of a clock that ran back.
+            return format_clock_warning(day, ())
+        if (last := find_last_walk(self._store)) is not None:  # It may be of another block.
+            walked.append(self._store.load_season(last.block).days[last.visit])
+        return format_clock_warning(day, walked)
 
     def get_season_warning(self) -> str | None:
         """Return a warning if today is outside this block's season."""
@@ -373,15 +375,12 @@ class WalkSetup:
             raise CommandRefusedError(f"The visit is already dated {format_day(day)}.")
         if before not in visits:
             raise CommandRefusedError(f"There is no visit on {format_day(before)} any longer.")
-        self._store.append(
-            *(events.VisitRedated(each, day) for each in visits[before].ids), why=reason
-        )
+        redated = [events.VisitRedated(visit_id, day) for visit_id in visits[before].ids]
+        self._store.append(*redated, why=reason)
         message = f"Moved the visit from {format_day(before)} to {format_day(day)}."
-        return (
-            f"{message} That day now has two visits, which count as one."
-            if day in visits
-            else message
-        )
+        if day in visits:
+            message += " That day now has two visits, which count as one."
+        return message
 
     def _load_season(self) -> Season:
         return self._store.load_season(self._require_block())
