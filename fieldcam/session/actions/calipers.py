@@ -12,7 +12,7 @@ from fieldcam.session.actions.scans import store_numbers
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, DateChangedError
 from fieldcam.session.visit import OpenVisit
-from fieldcam.types import Answer, ScanState, SizeSource, cluster_name
+from fieldcam.types import Answer, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
@@ -45,20 +45,17 @@ def enter_caliper(
     if visit.date_change is not None:
         raise DateChangedError(visit.date_change)
     if now.tag_id is None and may_be_tag:
-        stop = now.route.find_stop(int(value))
-        if stop is not None and stop.tree != now.location.tree:
-            visit.confirm(
-                f"Tag {stop.tag_id} is on tree {stop.tree}. Each cluster in the block needs its own"
-                " number. Go to that cluster?"
-            )
-        return open_cluster(visit, int(value))
+        return _open_typed_tag(visit, int(value))
     sheet = _load_sheet(visit)
     number = number or sheet.next_row.number
-    if (row := next((row for row in sheet.rows if row.number == number), None)) is None:
+    rows = {row.number: row for row in sheet.rows}
+    if number not in rows:
         raise CommandRefusedError(f"This cluster has no fruitlet {number}.")
+    row = rows[number]
     if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
         visit.confirm(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
+
     scan = now.season.get_scan(sheet.tag_id, now.day)
     is_by_camera = scan.state.is_finished and bool(scan.views)
     stated: list[events.Event] = []
@@ -66,7 +63,8 @@ def enter_caliper(
         if not row.is_known:
             raise CommandRefusedError(f"Fruitlet {number} is new, so it cannot be missing.")
         stated.append(events.Missing(visit.id, sheet.tag_id, number=number, answer=value))
-        message = f"Fruitlet {number}: {'dropped' if value is Answer.FALLEN else 'not found'}."
+        reason = "dropped" if value is Answer.FALLEN else "not found"
+        message = f"Fruitlet {number}: {reason}."
         if is_by_camera and any(ref.view in now.load_list(now.tag_id).used for ref in row.refs):
             message += " Today's photos show it, so it still counts."
     else:
@@ -77,11 +75,14 @@ def enter_caliper(
         message = f"Fruitlet {number}: {value:.2f} mm."
         if is_from_inches:
             message += " The calipers are set to inches."
+
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     stated += store_numbers(now.season, sheet.tag_id, now.day)
     stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)
-    if [each for each in sheet.rows if each.is_open] == [row]:
-        return f"{message} {_finish(visit, sheet.tag_id, stated)}"
+    open_rows = [each for each in sheet.rows if each.is_open]
+    if open_rows == [row]:
+        done = _finish(visit, sheet.tag_id, stated)
+        return f"{message} {done}"
     visit.store.append(*stated)
     if scan.state is ScanState.SKIPPED:
         return f"{message} {NOT_YET}"
@@ -107,7 +108,20 @@ def open_cluster(visit: OpenVisit, tag_id: int) -> str:
     return go_to(visit, tag_id)
 
 
+def _open_typed_tag(visit: OpenVisit, tag_id: int) -> str:
+    """Move to the cluster whose tag was typed, asking first if it is on another tree."""
+    now = visit.now
+    stop = now.route.find_stop(tag_id)
+    if stop is not None and stop.tree != now.location.tree:
+        visit.confirm(
+            f"Tag {stop.tag_id} is on tree {stop.tree}. Each cluster in the block needs its own"
+            " number. Go to that cluster?"
+        )
+    return open_cluster(visit, tag_id)
+
+
 def _load_sheet(visit: OpenVisit) -> CaliperSheet:
+    """Load today's sheet of the current cluster, or raise CommandRefusedError if there is none."""
     now = visit.now
     if now.tag_id is None:
         raise CommandRefusedError("Type the number on the tag first.")
@@ -138,12 +152,23 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:
-        # Calipers may be checking the camera, on clusters that already have a photo.
-        later = route.stops[[stop.tag_id for stop in route.stops].index(tag_id) :]
-        unchecked = (s for s in later if s.state is ScanState.BY_CAMERA and not s.is_calipered)
-        following = next((stop.tag_id for stop in unchecked if later[0].has_photos), None)
+        following = _find_next_unchecked(route, tag_id)
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
     message = f"{cluster_name(tag_id).capitalize()} is done."
     is_check = visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
     return f"{message} {ONLY_A_CHECK}" if is_check else message
+
+
+def _find_next_unchecked(route: WalkRoute, tag_id: int) -> int | None:
+    """Return the next cluster that only the camera has measured, if this one has photos too.
+
+    The calipers are then checking the camera, so the walk goes on although no cluster is due.
+    """
+    index = [stop.tag_id for stop in route.stops].index(tag_id)
+    if not route.stops[index].has_photos:
+        return None
+    for stop in route.stops[index:]:
+        if stop.state is ScanState.BY_CAMERA and not stop.is_calipered:
+            return stop.tag_id
+    return None

@@ -44,13 +44,17 @@ def retake(visit: OpenVisit) -> Outcome:
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
         stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
-        if is_single and (pointed := list(_keep_pointed_fruit(visit, tag_id, last))):
-            stated += [*pointed, *store_numbers(now.season, tag_id, now.day)]
-        if not is_single:
+        if is_single:
+            pointed = list(_keep_pointed_fruit(visit, tag_id, last))
+            if pointed:
+                stated += pointed
+                stated += store_numbers(now.season, tag_id, now.day)
+        else:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
         visit.store.append(*stated)
-        if sizes := sum(bool(each.diameter_mm) for each in scan.caliper_sheet.values()):
-            message += f" Kept {format_count(sizes, 'size')} by hand."
+        sized = [each for each in scan.caliper_sheet.values() if each.diameter_mm]
+        if sized:
+            message += f" Kept {format_count(len(sized), 'size')} by hand."
     if is_single:
         return Outcome(message, reopened=tag_id)
     return Outcome(message, retaken=tag_id)
@@ -114,8 +118,10 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
     # Only a verdict of RETAKE can be due to the tag. The other views keep their sizes.
-    rejected = (e.id for e in captures if e.result is None or e.result.status is Status.RETAKE)
-    return Outcome(message, to_reanalyze=tuple(rejected))
+    to_reanalyze = tuple(
+        each.id for each in captures if each.result is None or each.result.status is Status.RETAKE
+    )
+    return Outcome(message, to_reanalyze=to_reanalyze)
 
 
 def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
@@ -144,15 +150,19 @@ def switch_target(visit: OpenVisit) -> Outcome:
             break
     else:
         raise CommandRefusedError("Only one cluster was found in this scan.")
-    found = sorted(examples)
-    current = next((each.cluster for each in _require_analyzed(visit, key).target), None)
-    index = (found.index(current) + 1) % len(found) if current in found else 0
-    at_px = to_pixel(view.warp.invert(examples[found[index]].center_px))
+    clusters = sorted(examples)
+    target = _require_analyzed(visit, key).target
+    current = target[0].cluster if target else None
+    index = 0
+    if current in clusters:
+        index = (clusters.index(current) + 1) % len(clusters)
+    example = examples[clusters[index]]
+    at_px = to_pixel(view.warp.invert(example.center_px))
     visit.store.append(events.TargetChosen(key, at_px))
     finish_if_done(visit)
     showing = {ref.view for ref in visit.now.load_list(tag_id).numbers}
     blind = tuple(each for each in used if each not in showing)
-    return Outcome(f"The target is cluster {index + 1} of {len(found)}.", to_reanalyze=blind)
+    return Outcome(f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=blind)
 
 
 def write_note(visit: OpenVisit, text: str) -> str:
@@ -179,18 +189,17 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
         raise CommandRefusedError("This photo's tag is not known yet.")
     if capture not in visit.now.season.load_list(photo.tag_id, photo.day).used:
         return _add_without_size(visit, outlined, photo.tag_id, photo.day)
-    same = [
-        each for each in _require_analyzed(visit, capture).target if is_replaced(each, outlined)
-    ]
-    if not is_span and any(each.diameter_mm is not None for each in same):
+    target = _require_analyzed(visit, capture).target
+    replaced = [each for each in target if is_replaced(each, outlined)]
+    if not is_span and any(each.diameter_mm is not None for each in replaced):
         raise CommandRefusedError("That fruitlet is already measured.")
     if found.diameter_mm is None:
         reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
-        if same:
+        if replaced:
             message = f"That fruitlet has no size because {reason}."
             raise CommandRefusedError(message, Alternative.MARK_EDGES)
         message = f"Added a fruitlet without a size, because {reason}."
-    elif is_span and same:
+    elif is_span and replaced:
         size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
         message = f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
     else:
@@ -211,7 +220,8 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
     stated = align_corrections(photo.facts.statements, photo.correction)
     earlier = [each for each in stated if isinstance(each, events.Outlined)]
     place = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
-    if scan.facts.last(events.Added) and any(is_replaced(e.detection, outlined) for e in earlier):
+    is_outlined_again = any(is_replaced(each.detection, outlined) for each in earlier)
+    if is_outlined_again and scan.facts.last(events.Added):
         raise CommandRefusedError("That fruitlet has already been added.")
     number = Pick.of_new(season, tag_id, day, listed).number
     added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=place)
@@ -220,7 +230,9 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
 
 
 def _require_analyzed(visit: OpenVisit, capture: EntryId) -> DisplayedCapture:
+    """Load a capture with its result, or raise CommandRefusedError if it has none."""
     season = visit.now.season
-    if (shown := DisplayedCapture.load(season, season.captures[capture])).view is None:
+    shown = DisplayedCapture.load(season, season.captures[capture])
+    if shown.view is None:
         raise CommandRefusedError("This photo has not been analyzed yet.")
     return shown

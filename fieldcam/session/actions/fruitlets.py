@@ -38,13 +38,15 @@ class Pick:
     @classmethod
     def of(cls, tag_id: int, day: date, row: ListedFruitlet) -> Self:
         """Name a row of a cluster's list on a day."""
-        return cls(tag_id, day, row.number, next(iter((*row.refs, *row.earlier_refs)), None))
+        refs = row.refs or row.earlier_refs
+        return cls(tag_id, day, row.number, refs[0] if refs else None)
 
     @classmethod
     def of_new(cls, season: StoredSeason, tag_id: int, day: date, listed: FruitletList) -> Self:
         """Name a fruitlet that a list lacks, by a number that its cluster has never used."""
         used = list_used_numbers(season.get_cluster(tag_id))
-        return cls(tag_id, day, max([0, *used, *(each.number for each in listed.fruitlets)]) + 1)
+        used.update(row.number for row in listed.fruitlets)
+        return cls(tag_id, day, max(used, default=0) + 1)
 
 
 def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
@@ -69,8 +71,9 @@ def record_statement(
     """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
     season = visit.now.season
     row = find_row(visit, pick)
-    where = visit.get_id_on(pick.day), pick.tag_id
-    event = kind(*where, number=row.number, seen_at=_locate_row(season, row), **values)
+    visit_id = visit.get_id_on(pick.day)
+    seen_at = _locate_row(season, row)
+    event = kind(visit_id, pick.tag_id, number=row.number, seen_at=seen_at, **values)
     if event not in season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent):
         visit.store.append(event, *store_numbers(season, pick.tag_id, pick.day))
     return row
@@ -78,14 +81,20 @@ def record_statement(
 
 def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, events.Pixel] | None:
     """Return a capture and a pixel that show a fruitlet, of the list's day if possible."""
-    ref = next(iter((*row.refs, *row.earlier_refs[-1:])), None)
-    return None if ref is None else locate_detection(season, ref)
+    if row.refs:
+        return locate_detection(season, row.refs[0])
+    if row.earlier_refs:
+        return locate_detection(season, row.earlier_refs[-1])
+    return None
 
 
 def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
-    lists = season.load_lists(pick.tag_id, pick.day).by_day
-    rows = (listed.find(number) for day, listed in lists.items() if day > pick.day)
-    return any(row and row.presence in (Presence.SIZED, Presence.SEEN) for row in rows)
+    """Return whether a visit after the pick's day found a fruitlet on the tree."""
+    for day, listed in season.load_lists(pick.tag_id, pick.day).by_day.items():
+        row = listed.find(number)
+        if day > pick.day and row is not None and row.presence in (Presence.SIZED, Presence.SEEN):
+            return True
+    return False
 
 
 def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
@@ -116,7 +125,9 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
     if not row.refs and row.before is not None:
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
     stated: list[events.Event] = []
-    stated += (events.Struck(*locate_detection(season, ref), row.number) for ref in row.refs)
+    for ref in row.refs:
+        capture, at_px = locate_detection(season, ref)
+        stated.append(events.Struck(capture, at_px, row.number))
     said = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
     if not row.refs or any(each.number == row.number for each in said):
         stated.append(events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number))
@@ -131,7 +142,8 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
     """
     season = visit.now.season
-    tag_id, day = (pick.tag_id, pick.day)
+    tag_id = pick.tag_id
+    day = pick.day
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
     if any(each.number == pick.number for each in scan.facts.all(events.Added)):
@@ -140,8 +152,8 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
-        warning = FRUITLET_DIAMETER_MM.format_warning(diameter_mm)
-        visit.confirm(f"{warning} Continue?" if warning else "")
+        if warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm):
+            visit.confirm(f"{warning} Continue?")
     number = Pick.of_new(season, tag_id, day, listed).number  # A view may have taken the pick's.
     added = events.Added(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
     visit.store.append(added, *store_numbers(season, tag_id, day))
@@ -156,32 +168,41 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     """Say that a fruitlet is the one with a number. Its own confirms the match, and 0 undoes it."""
     season = visit.now.season
     row = find_row(visit, pick)
-    tag_id, day = (pick.tag_id, pick.day)
+    tag_id = pick.tag_id
+    day = pick.day
     listed = season.load_list(tag_id, day)
     other = listed.find(number)
-    if other is not None and other is not row and any(map(_is_only_by_hand, (row, other))):
-        added, kept = (row, other) if _is_only_by_hand(row) else (other, row)
-        return _merge_added(visit, pick, added, kept)
+    if other is not None and other is not row:
+        if _is_only_by_hand(row):
+            return _merge_added(visit, pick, added=row, kept=other)
+        if _is_only_by_hand(other):
+            return _merge_added(visit, pick, added=other, kept=row)
+
     if number == 0 and row.refs and row.before:
+        # Today's detections become a new fruitlet.
         fresh = Pick.of_new(season, tag_id, day, listed).number
         stated = _renumber(season, tag_id, day, row, {row.number: fresh})
     elif other is not None and (pair := _find_ends(row, other)) is not None:
+        # Today's detections take the number of a fruitlet of an earlier visit.
         earlier, today = pair
         swap = {earlier.number: today.number, today.number: earlier.number}
         stated = _renumber(season, tag_id, day, today, swap)
         stated += confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
     elif other is not None and other is not row and _may_be_one(row, other):
+        # Two of today's rows are one fruitlet, which keeps the lower number.
         kept, merged = sorted((row, other), key=lambda each: each.number)
         stated = _renumber(season, tag_id, day, merged, {merged.number: kept.number})
     else:
         raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
-    if not set(stated) <= set(season.get_cluster(tag_id).numbers) or row.number != number:
+    is_already_stored = set(stated) <= set(season.get_cluster(tag_id).numbers)
+    if row.number != number or not is_already_stored:
         visit.store.append(*stated)
     finish_if_done(visit)
     return "Matched by hand." if number else "Unmatched by hand."
 
 
 def _is_only_by_hand(row: ListedFruitlet) -> bool:
+    """Return whether a fruitlet is new today and in no photo, so that the operator added it."""
     return row.before is None and not row.refs
 
 
@@ -204,14 +225,20 @@ def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: List
 def _find_ends(
     one: ListedFruitlet, other: ListedFruitlet
 ) -> tuple[ListedFruitlet, ListedFruitlet] | None:
-    """Return which of two rows has the earlier end of a match and which today's, if they have."""
-    return next(((a, b) for a, b in ((other, one), (one, other)) if a.before and b.refs), None)
+    """Return two rows as the one of an earlier visit and the one in today's views, or None."""
+    if other.before and one.refs:
+        return other, one
+    if one.before and other.refs:
+        return one, other
+    return None
 
 
 def _may_be_one(one: ListedFruitlet, other: ListedFruitlet) -> bool:
     """Return whether both rows are in today's views, but never in the same one."""
-    views = [{ref.view for ref in each.refs} for each in (one, other)]
-    return all(views) and views[0].isdisjoint(views[1])
+    if not one.refs or not other.refs:
+        return False
+    views = {ref.view for ref in one.refs}
+    return views.isdisjoint(ref.view for ref in other.refs)
 
 
 def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | None) -> str:
@@ -223,7 +250,8 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     """
     season = visit.now.season
     row = find_row(visit, pick)
-    tag_id, day = (pick.tag_id, pick.day)
+    tag_id = pick.tag_id
+    day = pick.day
     if not row.refs and number != row.number:
         raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
     if not row.refs and diameter_mm is None:
@@ -258,7 +286,8 @@ def _iter_size_warnings(
     """Yield a question if a number contradicts the operator, or a size contradicts the camera."""
     if number != row.number and row.is_confirmed:
         yield f"This fruitlet already has the number {row.number}. Change it to {number}?"
-    if (other := listed.find(number)) and other is not row and other.is_confirmed:
+    other = listed.find(number)
+    if other is not None and other is not row and other.is_confirmed:
         yield f"Another fruitlet already has the number {number}. Move it to this one?"
     if calipers_mm is None:
         return
@@ -282,26 +311,32 @@ def _renumber(
 
     `row` is of the list on `day`. The changes begin then, or `since` an earlier day.
     """
-    changed = {
-        ref: changes[each.number]
-        for on, listed in season.load_lists(tag_id, day).by_day.items()
-        for each in listed.fruitlets
-        if on >= (since or day) and each.number in changes
-        for ref in each.refs
-    }
+    first_day = since or day
+    changed = {}
+    for listed_on, listed in season.load_lists(tag_id, day).by_day.items():
+        if listed_on < first_day:
+            continue
+        for fruitlet in listed.fruitlets:
+            if fruitlet.number in changes:
+                for ref in fruitlet.refs:
+                    changed[ref] = changes[fruitlet.number]
     confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number])
     places = {(each.capture, each.at_px) for each in confirmed}
-    others = store_numbers(season, tag_id, day, changed)
-    return [*confirmed, *(each for each in others if (each.capture, each.at_px) not in places)]
+    numbered = store_numbers(season, tag_id, day, changed)
+    unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in places]
+    return confirmed + unconfirmed
 
 
 def confirm_last_photos(
     season: StoredSeason, tag_id: int, refs: tuple[DetectionRef, ...], number: int
 ) -> list[events.Numbered]:
     """Return the events that confirm a number for those detections that are of the last visit."""
-    last_day = season.captures[refs[-1].view].day if refs else None
-    return [
-        events.Numbered(*locate_detection(season, ref), tag_id, number, is_confirmed=True)
-        for ref in refs
-        if season.captures[ref.view].day == last_day
-    ]
+    if not refs:
+        return []
+    last_day = season.captures[refs[-1].view].day
+    confirmed = []
+    for ref in refs:
+        if season.captures[ref.view].day == last_day:
+            capture, at_px = locate_detection(season, ref)
+            confirmed.append(events.Numbered(capture, at_px, tag_id, number, is_confirmed=True))
+    return confirmed

@@ -1,7 +1,6 @@
 """Commands that move along the route, and the choice of the next capture."""
 
 from dataclasses import replace
-from itertools import count
 
 from fieldcam.journal import events
 from fieldcam.session.actions.scans import walk_on
@@ -56,25 +55,31 @@ def go_to_next_tree(visit: OpenVisit) -> str:
     walk_on(visit, visit.now.tag_id)
     stops = [stop for stop in visit.now.route.stops if stop.tree == tree]
     due = [stop for stop in stops if stop.state.is_due]
-    visit.store.append(events.Moved(visit.id, next((e.tag_id for e in due or stops), None), tree))
+    candidates = due or stops
+    tag_id = candidates[0].tag_id if candidates else None
+    visit.store.append(events.Moved(visit.id, tag_id, tree))
     if stops:
         return f"Tree {tree}."
     return f"You are at tree {tree}. Each new tag is added to the route."
 
 
 def _choose_next_tree(now: Standpoint) -> str:
+    """Return the label of the tree after the current one, which after the last is a new number."""
     stops = now.route.stops
     trees = now.season.trees
     current = now.location.tree
     if stops and all(stop.tree is None for stop in stops):
         raise CommandRefusedError("These tags are not assigned to trees.", Alternative.ASSIGN_TREES)
     if current not in trees:
-        return next(iter(trees), FIRST_TREE)
+        return trees[0] if trees else FIRST_TREE
     if following := trees[trees.index(current) + 1 :]:
         return following[0]
     if all(stop.tree != current for stop in stops):
         raise CommandRefusedError(f"Tree {current} has no clusters yet.")
-    return next(str(number) for number in count(len(trees) + 1) if str(number) not in trees)
+    number = len(trees) + 1
+    while str(number) in trees:
+        number += 1
+    return str(number)
 
 
 def follow_aim(visit: OpenVisit, tag_id: int) -> None:
@@ -126,9 +131,10 @@ def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
     requested_at = now.season.entries[-1].logical_time
     shot = Shot(now.tag_id, now.tree_for_new_tag, requested_at)
     last = now.last_capture
-    if now.tag_id is None:  # It replaces a capture that showed no tag.
-        is_replaced = last is not None and (last.result or last.failure)
-        return replace(shot, retake_of=last.id) if last and is_replaced else shot
+    if now.tag_id is None:
+        if last is not None and (last.result or last.failure):
+            return replace(shot, retake_of=last.id)  # It replaces a capture that showed no tag.
+        return shot
     kept = now.season.get_scan(now.tag_id, now.day).kept
     own = [each for each in kept if each.entry.device in now.own_devices]
     if role is PhotoRole.STARTS_PASS:
@@ -137,4 +143,5 @@ def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
         shot = replace(shot, pass_id=own[-1].taken.pass_id)
     if last is not None and last.action is Action.RETAKE:
         shot = replace(shot, retake_of=last.id)
-    return replace(shot, view=kept[-1].taken.view + 1 if kept else 1)
+    last_view = kept[-1].taken.view if kept else 0
+    return replace(shot, view=last_view + 1)

@@ -26,30 +26,46 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
     """
     if scan is None:
         visit.check_not_exposing()
-    tag_id, day = scan or (visit.require_tag(), visit.now.day)
+        tag_id = visit.require_tag()
+        day = visit.now.day
+    else:
+        tag_id, day = scan
     season = visit.now.season
     undecided = season.get_scan(tag_id, day).undecided
     used = season.load_list(tag_id, day).used
-    kept = [each.id for each in undecided if each.result is None and not (used and each.failure)]
+    unanalyzed = [each for each in undecided if each.result is None]
+    if used:  # A photo whose analysis failed is worth keeping only if no other one counts.
+        unanalyzed = [each for each in unanalyzed if not each.failure]
+    kept = [each.id for each in unanalyzed]
     if kept:
         visit.confirm("This photo has no verdict. Keep it anyway?")
     elif not used:
         if not undecided:
             raise CommandRefusedError("This cluster has no usable photo yet.")
-        if scan is None and (read := undecided[-1].wrong_tag) is not None:
-            message = f"Found tag {read} but expected {tag_id}."
+        last = undecided[-1]
+        if scan is None and last.wrong_tag is not None:
+            message = f"Found tag {last.wrong_tag} but expected {tag_id}."
             raise CommandRefusedError(message, Alternative.RETAKE_OR_SET_TAG)
         visit.confirm("The verdict is RETAKE. Keep this photo anyway?")
-        kept = [undecided[-1].id]
+        kept = [last.id]
     record_finish(visit, tag_id, day, kept)
-    if is_today := day == visit.now.day:
+    is_today = day == visit.now.day
+    if is_today:
         visit.advance(tag_id)
-    listed = visit.now.season.load_list(tag_id, day)
-    sized = f": {listed.count(Presence.SIZED)} of {format_count(listed.on_tree, 'fruitlet')} sized"
-    message = f"{cluster_name(tag_id).capitalize()} is finished{sized if used else ''}."
-    if visit.now.season.get_scan(tag_id, day).state is ScanState.WAITING:
-        message = f"{cluster_name(tag_id).capitalize()} will count once its photo is analyzed."
+    message = _describe_finish(visit.now.season, tag_id, day, had_views=bool(used))
     return Outcome(message, finished=tag_id if is_today else None)
+
+
+def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bool) -> str:
+    """Return the message for a scan that was just finished, with counts if it had usable views."""
+    name = cluster_name(tag_id).capitalize()
+    if season.get_scan(tag_id, day).state is ScanState.WAITING:
+        return f"{name} will count once its photo is analyzed."
+    if not had_views:
+        return f"{name} is finished."
+    listed = season.load_list(tag_id, day)
+    on_tree = format_count(listed.on_tree, "fruitlet")
+    return f"{name} is finished: {listed.count(Presence.SIZED)} of {on_tree} sized."
 
 
 def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
@@ -107,14 +123,16 @@ def record_finish(
     season = visit.now.season
     accepted = {*season.load_list(tag_id, day).used, *kept}
     unreadable = season.load_lists(tag_id, day).unreadable
-    decisions = [
-        events.Decided(each.id, Action.ACCEPT if each.id in accepted else Action.RETAKE)
-        for each in season.get_scan(tag_id, day).undecided
-        if each.id in accepted or (each.result and each.id not in unreadable)
-    ]
-    if decisions and accepted:
-        visit.store.append(*decisions, *store_numbers(season, tag_id, day), why=why)
-    return bool(decisions and accepted)
+    decisions = []
+    for capture in season.get_scan(tag_id, day).undecided:
+        if capture.id in accepted:
+            decisions.append(events.Decided(capture.id, Action.ACCEPT))
+        elif capture.result and capture.id not in unreadable:
+            decisions.append(events.Decided(capture.id, Action.RETAKE))
+    if not decisions or not accepted:
+        return False
+    visit.store.append(*decisions, *store_numbers(season, tag_id, day), why=why)
+    return True
 
 
 def store_numbers(
@@ -125,13 +143,16 @@ def store_numbers(
     All of a scan's numbers are stored at once, because together they define its cluster.
     """
     scans = season.load_scans(tag_id, day)
-    stored = {ref: n.value for scan in scans for ref, n in scan.numbers.items()}
-    wanted = {**season.load_list(tag_id, day).numbers, **(changed or {})}
-    return [
-        events.Numbered(*locate_detection(season, ref), tag_id, number)
-        for ref, number in wanted.items()
-        if stored.get(ref) != number
-    ]
+    stored = {ref: number.value for scan in scans for ref, number in scan.numbers.items()}
+    wanted = dict(season.load_list(tag_id, day).numbers)
+    if changed:
+        wanted.update(changed)
+    numbered = []
+    for ref, number in wanted.items():
+        if stored.get(ref) != number:
+            capture, at_px = locate_detection(season, ref)
+            numbered.append(events.Numbered(capture, at_px, tag_id, number))
+    return numbered
 
 
 def locate_detection(season: StoredSeason, ref: DetectionRef) -> tuple[EntryId, events.Pixel]:

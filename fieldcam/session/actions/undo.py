@@ -50,21 +50,34 @@ def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
         raise CommandRefusedError(
             f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
         )
-    if own[-1].reason == SCAN_DONE and own[-1].seq == changes[-1].seq + 1:
-        revoke(visit.store, own[-1])
-    return f"Undone: {revoke(visit.store, changes[-1])} on {cluster_name(tag_id)}."
+    last_step = own[-1]
+    last_change = changes[-1]
+    if last_step.reason == SCAN_DONE and last_step.seq == last_change.seq + 1:
+        revoke(visit.store, last_step)
+    label = revoke(visit.store, last_change)
+    return f"Undone: {label} on {cluster_name(tag_id)}."
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
     """Return the entries whose command can be undone in one of these places."""
-    return [e for e in entries if e.events and e.events[0].undo and e.events[0].undo[0] in scopes]
+    undoable = []
+    for entry in entries:
+        undo = entry.events[0].undo if entry.events else None
+        if undo is None:
+            continue
+        scope, _ = undo
+        if scope in scopes:
+            undoable.append(entry)
+    return undoable
 
 
 def revoke(store: Store, entry: Entry) -> str:
     """Undo an entry, and return what its command is called."""
-    assert entry.events[0].undo is not None
+    undo = entry.events[0].undo
+    assert undo is not None
+    _, label = undo
     store.append(events.Undone(entry.id))
-    return entry.events[0].undo[1]
+    return label
 
 
 def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
@@ -81,6 +94,7 @@ def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
 
 
 def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
+    """Return the tag of the cluster that an entry's command is about, or None if there is none."""
     about = visit.now.season.locate(Statement(entry.events[0], entry))
     return None if about is None else about.tag_id
 
