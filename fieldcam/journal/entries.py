@@ -44,7 +44,11 @@ class Moment(msgspec.Struct, frozen=True):
         check_year(self.at)
 
     def seconds_since(self, earlier: "Moment") -> float | None:
-        """Return the time since another moment, or None if only a clock that ran back says."""
+        """Return the seconds since an earlier moment, or None if that time is unknown.
+
+        Within one boot, the monotonic clock is used. Across boots there is only the wall clock, and
+        a negative difference means that it cannot be trusted, as after a reset.
+        """
         if earlier.boot == self.boot:
             return (self.boot_ns - earlier.boot_ns) / 1e9
         seconds = (self.at - earlier.at).total_seconds()
@@ -87,7 +91,11 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
 
     @cached_property
     def by_subject(self) -> dict[Hashable, list["Statement[Event]"]]:
-        """Its events by what they are about. A capture's first event is about that capture."""
+        """The entry's events, grouped by their `subject`, such as a visit, a scan or a capture.
+
+        A `Captured` event is filed under this entry's ID, which is the new capture's ID, so that
+        the fold finds it together with the later events about that capture.
+        """
         found: dict[Hashable, list[Statement[Event]]] = {}
         for event in self.events:
             subject = self.id if isinstance(event, Captured) else event.subject
@@ -96,11 +104,15 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
 
     @property
     def is_by_person(self) -> bool:
-        """Whether it is a step of somebody's walk, and not part of an import or a reprocessing."""
+        """Whether an operator wrote the entry, and not the import or reprocess command."""
         return self.operator not in (IMPORT_OPERATOR, REPROCESS_OPERATOR)
 
     def knew(self, other: "Entry") -> bool:
-        """Return whether this entry's device had another entry when it wrote this one."""
+        """Return whether this entry's device already had `other` when it wrote this entry.
+
+        A device has all of its own earlier entries. For another device, `seen` gives the last
+        sequence number that had arrived. Those start at 1, so 0 means that none had.
+        """
         if self.device == other.device:
             return self.seq > other.seq
         return self.seen.get(other.device, 0) >= other.seq

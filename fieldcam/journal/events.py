@@ -95,19 +95,20 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
 
     @property
     def parent(self) -> str | None:
-        """The ID of the block, visit or capture that the event belongs to."""
+        """The ID of the block, visit or capture that the event belongs to, if any."""
         return None
 
     @property
     def subject(self) -> Hashable:
-        """What the event is about."""
+        """The key by which the fold groups events about one thing. None stands for the folder."""
         return self.parent
 
     @property
     def fact(self) -> str:
-        """What the event states about its subject, or "" if such events add up.
+        """A name for the question that the event answers about its subject, such as "the route".
 
-        Of several events that state one fact, the latest counts.
+        Of several events with the same subject and fact, only the latest counts. "" means that
+        events of this kind never replace each other, as with notes.
         """
         return ""
 
@@ -131,6 +132,7 @@ class Undone(Event, frozen=True):
 
     @property
     def parent(self) -> str:
+        """The ID of the entry that is undone."""
         return self.entry
 
 
@@ -201,6 +203,7 @@ class BlockChange(Event, frozen=True):
 
     @property
     def subject(self) -> Hashable:
+        """A key for the changes to this block's identity, apart from its other events."""
         return BlockChange, self.block
 
 
@@ -214,6 +217,7 @@ class BlockDescribed(BlockChange, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a block's latest details replace the earlier ones."""
         return "the block's details"
 
     def describe(self) -> str:
@@ -231,6 +235,7 @@ class BlockRenamed(BlockChange, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a block's latest renaming replaces the earlier ones."""
         return "the block's name"
 
     def describe(self) -> str:
@@ -246,6 +251,7 @@ class BlockMerged(BlockChange, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a block's latest merge or split replaces the earlier ones."""
         return "merging the block"
 
     def describe(self) -> str:
@@ -266,7 +272,8 @@ class BlockEvent(Event, frozen=True):
 
     @property
     def subject(self) -> Hashable:
-        return BlockEvent  # Merged blocks share their facts.
+        """One constant key for all block events, so that merged blocks share their facts."""
+        return BlockEvent
 
 
 class TreeListed(BlockEvent, frozen=True):
@@ -280,6 +287,7 @@ class TreeListed(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """One name per tree, so that its latest addition or removal counts."""
         return f"tree {self.label}"
 
 
@@ -293,6 +301,7 @@ class TagAssigned(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """One name per tag, so that its latest assignment or removal counts."""
         return f"the tree of tag {self.tag_id}"
 
     def describe(self) -> str:
@@ -307,6 +316,7 @@ class RoutePlanned(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a new route replaces the earlier one."""
         return "the route"
 
 
@@ -321,6 +331,7 @@ class SettingChanged(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """One name per setting of the block or of a tree, so that its latest value counts."""
         if self.tree:
             return f"the setting {self.name} of tree {self.tree}"
         return f"the setting {self.name}"
@@ -344,6 +355,7 @@ class Sprayed(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """One name per product and day, so that a later record corrects or removes the spray."""
         return f"{self.product.strip().lower()} on {self.day}"
 
 
@@ -380,6 +392,7 @@ class VisitRedated(VisitEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a visit's latest date correction counts."""
         return "the date of a visit"
 
     def describe(self) -> str:
@@ -430,6 +443,7 @@ class Captured(VisitEvent, frozen=True):
     """As in `Expectation`."""
 
     def __post_init__(self) -> None:
+        """Reject an impossible date or GPS position, and a phone view without pass or attitude."""
         check_year(self.exposure.taken_at)
         position = self.position
         if position is not None:
@@ -463,6 +477,7 @@ class ScanEvent(VisitEvent, frozen=True):
 
     @property
     def subject(self) -> Hashable:
+        """The key by which the fold groups the events of one scan: its visit and tag."""
         return self.visit, self.tag_id
 
 
@@ -504,6 +519,7 @@ class ClusterConfirmed(ScanEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a scan's latest confirmation replaces the earlier ones."""
         return "the cluster"
 
     def describe(self) -> str:
@@ -529,6 +545,7 @@ class Added(FruitletEvent, frozen=True, kw_only=True):
 
     @property
     def fact(self) -> str:
+        """One name per number, unlike that of a size or an answer, which must not replace it."""
         return f"the added fruitlet {self.number}"
 
     def describe(self) -> str:
@@ -555,11 +572,16 @@ class Missing(FruitletEvent, frozen=True, kw_only=True):
 
     @property
     def is_still_there(self) -> bool:
-        """Whether it is known to be on the tree. Version 0.5.0 said so by naming a photo."""
+        """Whether the operator saw the fruitlet on the tree, although it has no size.
+
+        HIDDEN alone does not say so, because on a caliper sheet it means "not found". Version 0.5.0
+        had no `is_present`, so in its events a `seen_at` stands for it.
+        """
         return self.answer is Answer.HIDDEN and (self.is_present or self.seen_at is not None)
 
     @property
     def fact(self) -> str:
+        """The same name as in `Calipered`, so that an answer and a size replace each other."""
         return f"fruitlet {self.number}"
 
     def describe(self) -> str:
@@ -580,6 +602,7 @@ class Calipered(FruitletEvent, frozen=True, kw_only=True):
 
     @property
     def fact(self) -> str:
+        """The same name as in `Missing`, so that a size and an answer replace each other."""
         return f"fruitlet {self.number}"
 
     def describe(self) -> str:
@@ -594,6 +617,7 @@ class KingChosen(FruitletEvent, frozen=True, kw_only=True):
 
     @property
     def fact(self) -> str:
+        """A name without the number, so that choosing another king replaces the earlier one."""
         return "the king fruit"
 
     def describe(self) -> str:
@@ -668,6 +692,7 @@ class Recalibrated(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a capture's latest calibration correction counts."""
         return "the calibration of a photo"
 
     @property
@@ -686,6 +711,7 @@ class Decided(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that the latest decision on a capture counts."""
         return "the decision on a photo"
 
     def describe(self) -> str:
@@ -707,6 +733,7 @@ class TagCorrected(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A constant name, so that a capture's latest tag correction counts."""
         return "the tag of a photo"
 
     def describe(self) -> str:
@@ -770,6 +797,7 @@ class TargetChosen(DetectionEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """A name without the pixel, so that a capture's latest target choice counts."""
         return "the target cluster of a photo"
 
     def describe(self) -> str:
@@ -803,23 +831,29 @@ class Numbered(DetectionEvent, frozen=True):
 
     @property
     def fact(self) -> str:
+        """One name per pixel for the operator's numbers, so that the latest one counts.
+
+        The tracker's numbers give "", so they replace no event and cause no conflict.
+        """
         if not self.is_confirmed:
             return ""
         return f"the fruitlet at pixel {self.at_px[0]}, {self.at_px[1]}"
 
     def describe(self) -> str:
+        """Return the text for a list of corrections, or "" to leave out a tracker's number."""
         if not self.is_confirmed:
             return ""
         return f"fruitlet {self.number} identified by hand"
 
 
 def check_year(day: date) -> None:
-    """Raise ValueError for a date that no clock gives."""
+    """Raise ValueError if a date is outside `YEARS`, the range that a real clock can give."""
     if day.year not in YEARS:
         raise ValueError(f"the year {day.year} is impossible")
 
 
 def _check_detection(detection: Detection) -> None:
+    """Raise ValueError if a stored detection has invalid arrays or an impossible diameter."""
     check_arrays(detection)
     if detection.diameter_mm and not 0 < detection.diameter_mm <= 10_000:
         raise ValueError("the diameter is impossible")
@@ -831,7 +865,7 @@ def _check_name(name: str) -> None:
 
 
 def list_kinds(base: type[Event] = Event) -> list[type[Event]]:
-    """Return every kind of event. The classes that have subclasses are only bases."""
+    """Return the event classes under `base` that have no subclasses. Only those are stored."""
     subclasses = base.__subclasses__()
     if not subclasses:
         return [base]

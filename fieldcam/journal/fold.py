@@ -65,44 +65,46 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     """
     entries = list(entries)
     catalog = fold_catalog(entries)
-    if (found := catalog.get_block(block)) is None:
+    if (merged_block := catalog.get_block(block)) is None:
         raise KeyError(block)
-    live = _drop_undone(entry for entry in entries if entry.block in found.members)
-    # Each step takes its subjects out of `about`. The rest wait for their visit or capture.
-    about = _group_by_subject(live)
-    setup = _settle(tuple(about.pop(events.BlockEvent, ())))
+    live = _drop_undone(entry for entry in entries if entry.block in merged_block.members)
+    # Each step pops the statements that it uses from `pending`. Any that remain at the end are
+    # about a visit or capture that has not been synced yet.
+    pending = _group_by_subject(live)
+    setup = _settle(tuple(pending.pop(events.BlockEvent, ())))
 
     starts = setup.select(events.VisitStarted)
     visit_facts = {}
     days = {}
     for start in starts:
         visit_id = start.entry.id
-        visit_facts[visit_id] = _settle(tuple(about.pop(visit_id, ())))
+        visit_facts[visit_id] = _settle(tuple(pending.pop(visit_id, ())))
         redated = visit_facts[visit_id].last(events.VisitRedated)
         days[visit_id] = redated.day if redated else start.event.day
 
-    captures, withdrawn = _fold_captures(live, about, days)
-    void = _find_void_entries(live, captures, withdrawn)
-    clusters = _fold_clusters(captures.values(), about, days, void)
-    if void:
-        live = [entry for entry in live if entry.id not in void]
-    emptied = _find_emptied_visits(withdrawn.values(), live, catalog)
-    starts = [each for each in starts if each.entry.id not in emptied]
-    days = {key: day for key, day in days.items() if key not in emptied}
+    captures, withdrawn = _fold_captures(live, pending, days)
+    void_entries = _find_void_entries(live, captures, withdrawn)
+    clusters = _fold_clusters(captures.values(), pending, days, void_entries)
+    if void_entries:
+        live = [entry for entry in live if entry.id not in void_entries]
+    emptied_visits = _find_emptied_visits(withdrawn.values(), live, catalog)
+    starts = [each for each in starts if each.entry.id not in emptied_visits]
+    days = {key: day for key, day in days.items() if key not in emptied_visits}
     visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
 
     trees, successors = _fold_trees(setup)
     tags = _fold_tags(setup, clusters.values())
+    # A removed tree's tags go to its successor. A tag may also name a tree that nobody listed.
     tree_of = {tag_id: successors.get(tree or "", tree) for tag_id, (tree, _) in tags.items()}
-    unlisted = [tree for tree in tree_of.values() if tree and tree not in trees]
+    unlisted_trees = [tree for tree in tree_of.values() if tree and tree not in trees]
 
-    conflicts = [*catalog.conflicts[found.id], *setup.conflicts]
+    conflicts = [*catalog.conflicts[merged_block.id], *setup.conflicts]
     for visit in visits.values():
         conflicts.extend(_iter_visit_conflicts(visit))
     return Season(
-        block=found,
+        block=merged_block,
         catalog=catalog,
-        trees=tuple(dict.fromkeys([*unlisted, *trees])),
+        trees=tuple(dict.fromkeys([*unlisted_trees, *trees])),
         successors=successors,
         tree_of=tree_of,
         route=_fold_route(setup, tags, tree_of),
@@ -117,32 +119,39 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         entries=tuple(live),
         conflicts=tuple(conflicts),
         unknown=sum(entry.unknown for entry in (*catalog.entries, *live)),
-        waiting=sum(len(statements) for statements in about.values()),
+        waiting=sum(len(statements) for statements in pending.values()),
     )
 
 
 def _drop_undone(entries: Iterable[Entry]) -> list[Entry]:
     """Return the distinct entries that were not undone, oldest first, without the undos."""
     distinct = {entry.id: entry for entry in entries}
+    # An entry has no events if all of them are of kinds that only a later version knows.
     undos = [e for e in distinct.values() if e.events and isinstance(e.events[0], events.Undone)]
     for undo in undos:
         distinct.pop(undo.id, None)
         for event in undo.events:
-            distinct.pop(event.parent or "", None)
+            distinct.pop(event.parent or "", None)  # An undo's parent is the undone entry.
     return sorted(distinct.values(), key=attrgetter("order"))
 
 
 def _group_by_subject(entries: Iterable[Entry]) -> dict[Hashable, list[Statement[Event]]]:
-    about: dict[Hashable, list[Statement[Event]]] = defaultdict(list)
+    """Return the entries' statements grouped by `Event.subject`, keeping their order."""
+    by_subject: dict[Hashable, list[Statement[Event]]] = defaultdict(list)
     for entry in entries:
         for subject, statements in entry.by_subject.items():
-            about[subject] += statements
-    return dict(about)
+            by_subject[subject] += statements
+    return dict(by_subject)
 
 
 @lru_cache(maxsize=256)
 def _settle(statements: Statements) -> Facts:
-    """Keep the latest statements of each fact about one subject, and find the conflicts."""
+    """Decide which statements about one subject count, and find the conflicts among them.
+
+    `statements` are oldest first. For each `Event.fact`, the latest statement counts, together with
+    concurrent ones that have the same description. A concurrent one that differs makes a conflict.
+    A statement without a fact always counts.
+    """
     # A statement replaces those that its author knew of, so only concurrent ones remain.
     latest: dict[str, list[Statement[Event]]] = defaultdict(list)
     for each in statements:
@@ -173,16 +182,25 @@ def _iter_visit_conflicts(visit: Visit) -> Iterator[Conflict]:
 
 def _fold_captures(
     entries: Iterable[Entry],
-    about: dict[Hashable, list[Statement[Event]]],
+    pending: dict[Hashable, list[Statement[Event]]],
     days: Mapping[EntryId, date],
 ) -> tuple[dict[EntryId, Capture], dict[EntryId, Capture]]:
-    """Return the remaining and the withdrawn captures, and take their statements out of `about`."""
+    """Build the captures of the known visits.
+
+    Args:
+        entries: The block's entries, oldest first. A capture's entry begins with `Captured`.
+        pending: The statements by subject. Those about the returned captures are removed from it.
+        days: The date of each known visit, by ID.
+
+    Returns:
+        The captures that count and the withdrawn ones, each by ID.
+    """
     captures = {}
     withdrawn = {}
     for entry in entries:
         first = entry.events[0] if entry.events else None
         if isinstance(first, events.Captured) and first.visit in days:
-            capture = _fold_capture(tuple(about.pop(entry.id)), days[first.visit])
+            capture = _fold_capture(tuple(pending.pop(entry.id)), days[first.visit])
             if capture.is_withdrawn:
                 withdrawn[entry.id] = capture
             else:
@@ -192,7 +210,11 @@ def _fold_captures(
 
 @lru_cache(maxsize=CACHED_CAPTURES)
 def _fold_capture(statements: Statements, day: date) -> Capture:
-    """Build a capture from the statements about it, choosing its current result and its tag."""
+    """Build a capture from the statements about it, given the `day` of its visit.
+
+    Its tag is the operator's correction, if there is one. Otherwise it is the expected tag, which
+    the tag that was read replaces if none was expected or the capture was accepted.
+    """
     facts = _settle.__wrapped__(statements)  # This function's own cache is enough.
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
@@ -203,7 +225,8 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
     if recalibrated and result is None and last_analyzed:
-        tag_read = last_analyzed.tag_read  # It stays with its cluster until it is analyzed again.
+        # Until the capture is analyzed again, its old result keeps it with its cluster.
+        tag_read = last_analyzed.tag_read
 
     tag_id = taken.event.tag_expected
     moved_by = None
@@ -231,14 +254,19 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
 def _choose_result(
     facts: Facts, recalibrated: events.Recalibrated | None
 ) -> events.Analyzed | None:
-    """Return a capture's last made or chosen result, of those with its current calibration."""
-    calibration = recalibrated.calibration.name if recalibrated else None
+    """Return a capture's current result: the one that was made or chosen last, if there is any.
+
+    Only results that were made with the current calibration qualify. That is the one in
+    `recalibrated`, or the original one if that is None. A result that was made for comparison
+    counts only once it is chosen.
+    """
+    correction_name = recalibrated.calibration.name if recalibrated else None
     analyses = facts.all(events.Analyzed)
-    by_file = {each.file.name: each for each in analyses if each.correction == calibration}
+    by_file = {each.file.name: each for each in analyses if each.correction == correction_name}
     result = None
     for event in facts.all(events.CaptureEvent):
         if isinstance(event, events.Analyzed):
-            if event.correction == calibration and not event.is_comparison:
+            if event.correction == correction_name and not event.is_comparison:
                 result = event
         elif isinstance(event, events.ResultChosen | events.Recalibrated) and event.result:
             result = by_file.get(event.result, result)
@@ -250,10 +278,11 @@ def _find_void_entries(
     captures: Mapping[EntryId, Capture],
     withdrawn: Mapping[EntryId, Capture],
 ) -> set[EntryId]:
-    """Return the entries whose command was about a withdrawn capture, or a fruit in one.
+    """Return the IDs of the entries that no longer count because a capture was withdrawn.
 
-    Such a fruit's number may go to another fruit. A statement about it therefore counts only if its
-    author also knew that number from a capture that remains.
+    These are the withdrawn captures themselves, the commands about them, and statements about a
+    fruit in one of them. Such a fruit's number may go to another fruit, so a statement about it
+    stays valid only if its author also knew that number from one of the remaining `captures`.
     """
     void = set(withdrawn)
     if not void:
@@ -261,7 +290,8 @@ def _find_void_entries(
     for entry in entries:
         first = entry.events[0] if entry.events else None
         if isinstance(first, events.Withdrawn | events.Recalibrated):
-            continue  # A corrected calibration is about the visit's other captures too.
+            # The withdrawal itself counts, and a recalibration covers other captures too.
+            continue
         if isinstance(first, events.CaptureEvent):
             if first.capture in withdrawn:
                 void.add(entry.id)
@@ -273,11 +303,17 @@ def _find_void_entries(
 
 
 def _knew_number(entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]) -> bool:
-    """Return whether a statement's author had its fruitlet's number on one of these captures."""
+    """Return whether the fruitlet number in `stated` was already stored on one of `captures`.
+
+    `entry` holds the event `stated`. The number must have been stored by that entry, or by one that
+    its author knew of.
+    """
     for capture in captures:
         for stored in capture.facts.select(events.Numbered):
-            is_same = stored.event.tag_id == stated.tag_id and stored.event.number == stated.number
-            if is_same and (stored.entry is entry or entry.knew(stored.entry)):
+            is_same_fruitlet = (
+                stored.event.tag_id == stated.tag_id and stored.event.number == stated.number
+            )
+            if is_same_fruitlet and (stored.entry is entry or entry.knew(stored.entry)):
                 return True
     return False
 
@@ -285,7 +321,11 @@ def _knew_number(entry: Entry, stated: events.FruitletEvent, captures: Iterable[
 def _find_emptied_visits(
     withdrawn: Iterable[Capture], entries: Iterable[Entry], catalog: Catalog
 ) -> set[EntryId]:
-    """Return the visits that had only withdrawn captures, except any that an app may have open."""
+    """Return the IDs of the visits that have nothing left after their captures were withdrawn.
+
+    A visit stays if one of the remaining `entries` has an event about it, other than a date
+    correction. It also stays if an app has opened it, because the app may still have it open.
+    """
     emptied = {each.taken.visit for each in withdrawn}
     if not emptied:
         return emptied
@@ -297,33 +337,44 @@ def _find_emptied_visits(
 
 def _fold_clusters(
     captures: Iterable[Capture],
-    about: dict[Hashable, list[Statement[Event]]],
+    pending: dict[Hashable, list[Statement[Event]]],
     days: Mapping[EntryId, date],
     void: Container[EntryId],
 ) -> dict[int, Cluster]:
-    """Build the clusters from their captures, and take their scans' statements out of `about`."""
-    taken: dict[tuple[int, date], list[Capture]] = defaultdict(list)
+    """Build each tag's cluster, with a scan for each day that has a capture or a statement.
+
+    Args:
+        captures: The captures that count. Those without a tag are ignored.
+        pending: The statements by subject. Those about scans of known visits are removed from it.
+        days: The date of each known visit, by ID.
+        void: The entries to ignore, as from `_find_void_entries`.
+    """
+    captures_of: dict[tuple[int, date], list[Capture]] = defaultdict(list)
     for capture in sorted(captures, key=_get_order_in_scan):
         if capture.tag_id is not None:
-            taken[capture.tag_id, capture.day].append(capture)
+            captures_of[capture.tag_id, capture.day].append(capture)
 
-    stated: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
-    for subject in list(about):
-        event = about[subject][0].event
+    statements_of: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
+    for subject in list(pending):
+        event = pending[subject][0].event
         if isinstance(event, events.ScanEvent) and event.visit in days:
-            counting = [each for each in about.pop(subject) if each.entry.id not in void]
+            counting = [each for each in pending.pop(subject) if each.entry.id not in void]
             if counting:
-                stated[event.tag_id, days[event.visit]] += counting
+                statements_of[event.tag_id, days[event.visit]] += counting
 
     scans: dict[int, list[Scan]] = defaultdict(list)
-    for tag_id, day in sorted({*taken, *stated}):
-        statements = tuple(sorted(stated[tag_id, day], key=_by_order))
-        scans[tag_id].append(_fold_scan(tag_id, day, tuple(taken[tag_id, day]), statements))
-    return {tag_id: _fold_cluster(tuple(own)) for tag_id, own in scans.items()}
+    for tag_id, day in sorted({*captures_of, *statements_of}):
+        statements = tuple(sorted(statements_of[tag_id, day], key=_by_order))
+        scans[tag_id].append(_fold_scan(tag_id, day, tuple(captures_of[tag_id, day]), statements))
+    return {tag_id: _fold_cluster(tuple(tag_scans)) for tag_id, tag_scans in scans.items()}
 
 
 def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
-    """Return a capture's sort key. A pass that was moved to a tag is that scan's latest."""
+    """Return the key that sorts a scan's captures from oldest to newest.
+
+    A capture whose tag was corrected sorts by the time of that correction, so a pass that was just
+    moved to a tag is the latest of that tag's scan.
+    """
     if capture.moved_by is not None:
         return capture.moved_by.order
     return capture.entry.order
@@ -338,13 +389,19 @@ def _fold_scan(
     current = []
     for statement in statements:
         if not any(restart.knew(statement.entry) for restart in restarts):
-            current.append(_follow_fruit(statement, captures))
+            current.append(_renumber_caliper_size(statement, captures))
     facts = _settle.__wrapped__(tuple(current))  # This function's own cache is enough.
     return Scan(tag_id, day, captures, facts)
 
 
-def _follow_fruit(statement: Statement[Event], captures: Iterable[Capture]) -> Statement[Event]:
-    """Give a caliper size the number that was last stored for the fruit that it was entered for."""
+def _renumber_caliper_size(
+    statement: Statement[Event], captures: Iterable[Capture]
+) -> Statement[Event]:
+    """Return a caliper size under the current number of the fruit that it was entered for.
+
+    A size that was entered for a fruit in a photo (`seen_at`) stays with that fruit if its number
+    is corrected later. Any other statement is returned unchanged.
+    """
     size = statement.event
     if not isinstance(size, events.Calipered) or size.seen_at is None:
         return statement
@@ -355,7 +412,7 @@ def _follow_fruit(statement: Statement[Event], captures: Iterable[Capture]) -> S
             continue
         for stored in capture.facts.all(events.Numbered):
             if math.dist(stored.at_px, at_px) < SAME_FRUIT_PX:
-                number = stored.number
+                number = stored.number  # The latest one counts.
     return Statement(msgspec.structs.replace(size, number=number), statement.entry)
 
 
@@ -374,8 +431,8 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
     """Return the stored numbers that count in a tag's scans, oldest first.
 
     Two crews who number a cluster without knowing of each other mean different fruitlets by one
-    number. The tracker's numbers therefore give way to any that are concurrent with them and that
-    an operator has relied on, or that are of an earlier visit. Those detections are tracked again.
+    number. An entry's numbers are therefore dropped if the other crew's take precedence, and those
+    detections are tracked again. A number that an operator confirmed always counts.
     """
     stored: list[Statement[events.Numbered]] = []
     for scan in scans:
@@ -383,15 +440,17 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
             numbered = capture.facts.select(events.Numbered)
             stored += [each for each in numbered if each.event.tag_id == scan.tag_id]
 
-    by_operator = [each.entry for each in stored if each.event.is_confirmed]
+    operator_entries = [each.entry for each in stored if each.event.is_confirmed]
     for scan in scans:
-        by_operator += [each.entry for each in scan.facts.select(events.FruitletEvent)]
+        operator_entries += [each.entry for each in scan.facts.select(events.FruitletEvent)]
 
     chosen: list[Entry] = []
     for entry in dict.fromkeys(each.entry for each in stored):  # These are in date order.
-        is_relied_on = any(other is entry or other.knew(entry) for other in by_operator)
-        if not is_relied_on and any(entry.is_concurrent(other) for other in by_operator):
+        # Numbers that an operator's statement relies on take precedence over those that none does.
+        is_relied_on = any(other is entry or other.knew(entry) for other in operator_entries)
+        if not is_relied_on and any(entry.is_concurrent(other) for other in operator_entries):
             continue
+        # Otherwise, the numbers of the earlier scan or capture do.
         if not any(entry.is_concurrent(earlier) for earlier in chosen):
             chosen.append(entry)
     counting = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
@@ -399,10 +458,18 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
 
 
 def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered]) -> Iterator[Scan]:
-    """Yield the scans, each with the numbers of the last one that was finished with views."""
+    """Yield a cluster's scans, setting `last_numbers` on those that have `Missing` answers.
+
+    `last_numbers` are the fruitlet numbers in the latest earlier scan that was finished with views.
+    A scan needs them to tell whether the operator has answered for every fruitlet.
+
+    Args:
+        scans: The scans in date order.
+        numbers: The cluster's stored numbers, oldest first.
+    """
     last_numbers: frozenset[int] = frozenset()
     for scan in scans:
-        if scan.facts.last(events.Missing):  # Only a scan with answers needs them.
+        if scan.facts.last(events.Missing):
             yield replace(scan, last_numbers=last_numbers)
         else:
             yield scan
@@ -424,10 +491,14 @@ def _separate_added(
 
     The new number is above all that were given out before the crews knew of each other, so it does
     not change later.
+
+    Args:
+        scans: One cluster's scans, which are returned with the renumbered statements.
+        numbered: The cluster's stored numbers that count.
     """
     added_on = {each: scan.day for scan in scans for each in scan.facts.select(events.Added)}
     claims: list[_Claim] = [*numbered, *added_on]
-    new_number = 0
+    new_number = 0  # The last one that was given out here. Numbers start at 1.
     for added in sorted(added_on, key=_by_order):
         rival = _find_rival(added, numbered, added_on)
         if rival is None:
@@ -438,7 +509,7 @@ def _separate_added(
             if not (claim.entry.knew(added.entry) and claim.entry.knew(rival))
         ]
         new_number = max(new_number, *given_out) + 1
-        scans = tuple(_move_statements(scan, added, rival, new_number) for scan in scans)
+        scans = tuple(_renumber_added(scan, added, rival, new_number) for scan in scans)
     return scans
 
 
@@ -447,10 +518,17 @@ def _find_rival(
     numbered: Sequence[Statement[events.Numbered]],
     added_on: Mapping[Statement[events.Added], date],
 ) -> Entry | None:
-    """Return the first entry in which another crew gave out an added fruitlet's number, if any."""
+    """Return the first entry in which another crew gave out an added fruitlet's number, if any.
+
+    Args:
+        added: The statement that added the fruitlet by hand.
+        numbered: The cluster's stored numbers that count.
+        added_on: The day of each fruitlet that was added to the cluster by hand.
+    """
     claims: list[_Claim] = [*numbered]
     for other, day in added_on.items():
-        # Two crews who add the same number on one day state one fact.
+        # Two crews who add the same number on one day mean one fruitlet. On different days, the
+        # earlier addition keeps the number.
         if day != added_on[added] and other.entry.order < added.entry.order:
             claims.append(other)
     for claim in claims:
@@ -459,16 +537,24 @@ def _find_rival(
     return None
 
 
-def _move_statements(scan: Scan, added: Statement[events.Added], rival: Entry, to: int) -> Scan:
-    """Give an added fruitlet's new number to what its crew said before it knew of the `rival`."""
+def _renumber_added(
+    scan: Scan, added: Statement[events.Added], rival: Entry, new_number: int
+) -> Scan:
+    """Return a scan in which the statements about an `added` fruitlet have its `new_number`.
+
+    `rival` is the entry in which another crew gave out the same number. A statement with the old
+    number means the added fruitlet only if its author knew of the addition but not of `rival`.
+    """
     statements = []
     for statement in scan.facts.statements:
         event = statement.event
         entry = statement.entry
-        is_about_it = isinstance(event, events.FruitletEvent) and event.number == added.event.number
+        has_old_number = (
+            isinstance(event, events.FruitletEvent) and event.number == added.event.number
+        )
         knew_added = entry is added.entry or entry.knew(added.entry)
-        if is_about_it and knew_added and not entry.knew(rival):
-            statements.append(Statement(msgspec.structs.replace(event, number=to), entry))
+        if has_old_number and knew_added and not entry.knew(rival):
+            statements.append(Statement(msgspec.structs.replace(event, number=new_number), entry))
         else:
             statements.append(statement)
     return replace(scan, facts=replace(scan.facts, statements=tuple(statements)))
@@ -494,10 +580,18 @@ def _fold_visits(
     captures: Iterable[Capture],
     clusters: Collection[Cluster],
 ) -> dict[date, Visit]:
-    """Build one visit for each day, which joins all that the crews started for that day."""
-    taken: dict[date, list[Capture]] = defaultdict(list)
+    """Build one visit for each day, joining the visits that several crews started for that day.
+
+    Args:
+        starts: The statements that started a visit. Each entry's ID is a visit ID.
+        facts: The statements about each visit ID.
+        days: The date of each visit ID, after any correction.
+        captures: The block's captures, oldest first.
+        clusters: The block's clusters, which hold the scans.
+    """
+    captures_on: dict[date, list[Capture]] = defaultdict(list)
     for capture in captures:
-        taken[capture.day].append(capture)
+        captures_on[capture.day].append(capture)
     visits = {}
     for day in sorted(set(days.values())):
         own_starts = [start for start in starts if days[start.entry.id] == day]
@@ -511,12 +605,15 @@ def _fold_visits(
         scans = tuple(cluster.scans[day] for cluster in clusters if day in cluster.scans)
         original_days = [start.event.day for start in own_starts if start.event.day != day]
         started_on = original_days[0] if original_days else day
-        visits[day] = Visit(day, ids, scans, tuple(taken[day]), joined, started_on)
+        visits[day] = Visit(day, ids, scans, tuple(captures_on[day]), joined, started_on)
     return visits
 
 
 def _fold_trees(setup: Facts) -> tuple[list[str], dict[str, str | None]]:
-    """Return the trees' labels, and the tree that stands for each removed one, if any does."""
+    """Return the labels of the block's current trees, and the successor of each removed tree.
+
+    A successor is the current tree that takes over the tags and settings, or None if none does.
+    """
     listed = {each.label: each for each in setup.all(events.TreeListed)}
     labels = []
     successors: dict[str, str | None] = {}
@@ -534,10 +631,10 @@ def _fold_trees(setup: Facts) -> tuple[list[str], dict[str, str | None]]:
 
 
 def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str | None, Entry]]:
-    """Return each tag's tree and the entry that added the tag, oldest first.
+    """Return the block's tags, oldest first, each with its tree and the entry that added it.
 
-    A tag that nobody assigned joins with its first usable photo, so that a glance at another
-    trial's tag adds nothing.
+    The tree is None if it is unknown. A tag that nobody assigned joins with its first usable photo,
+    so that a glance at another trial's tag adds nothing.
     """
     assigned = {each.event.tag_id: each for each in setup.select(events.TagAssigned)}
     trees: dict[int, str | None] = {}
@@ -559,26 +656,41 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
 
 
 def _adds_tag(capture: Capture) -> bool:
-    """Return whether a capture is evidence enough that its tag belongs to the block."""
+    """Return whether a capture is evidence enough that its tag belongs to the block.
+
+    It is if a person accepted the photo or named its tag. Otherwise, the tag must have been read in
+    the photo, and the photo must not be rejected, nor be a flawed photo of an expected tag.
+    """
     if capture.action is Action.ACCEPT or capture.facts.last(events.TagCorrected):
         return True
-    if capture.taken.source is not None and capture.taken.frame is None:
+    is_imported_pair = capture.taken.source is not None and capture.taken.frame is None
+    if is_imported_pair:
         return True  # Somebody named its files after the tag.
-    is_read = capture.result is not None and capture.result.tag_read == capture.tag_id
-    is_aimed = capture.taken.tag_expected is not None
-    return is_read and capture.action is None and not (is_aimed and capture.is_flawed)
+    is_tag_read = capture.result is not None and capture.result.tag_read == capture.tag_id
+    is_rejected = capture.action is not None  # An accepted capture has returned above.
+    was_tag_expected = capture.taken.tag_expected is not None
+    return is_tag_read and not is_rejected and not (was_tag_expected and capture.is_flawed)
 
 
 def _fold_route(
     setup: Facts, tags: Mapping[int, tuple[str | None, Entry]], tree_of: Mapping[int, str | None]
 ) -> tuple[int, ...]:
-    """Return the planned tags, with each tag that no plan knew after the others of its tree."""
+    """Return the tags in walking order: the planned route, with the tags that were added since.
+
+    Plans that two crews made at the same time are joined. A new tag goes after the last tag of its
+    tree, or else at the end.
+
+    Args:
+        setup: The statements about the block, which include the plans.
+        tags: As from `_fold_tags`.
+        tree_of: The current tree of each tag.
+    """
     plans = setup.select(events.RoutePlanned)
     planned = sorted(plan.event.tag_ids for plan in plans)
     route = list(dict.fromkeys(chain.from_iterable(planned)))
     for tag_id, (_, added_by) in tags.items():
         if tag_id in route or any(plan.entry.knew(added_by) for plan in plans):
-            continue
+            continue  # The planner knew of this tag, and either included it or left it out.
         position = len(route)
         for index, other in enumerate(route):
             if tree_of.get(other) == tree_of[tag_id]:
@@ -590,7 +702,11 @@ def _fold_route(
 def _fold_settings(
     setup: Facts, successors: Mapping[str, str | None]
 ) -> dict[str | None, dict[Setting, float]]:
-    """Return the settings by tree, with the block's under None. A successor inherits its tree's."""
+    """Return the latest settings by tree label, with those of the whole block under None.
+
+    `successors` maps a removed tree to the tree that inherits its settings, if any does. A change
+    to the value None clears the setting.
+    """
     settings: dict[str | None, dict[Setting, float]] = {}
     for change in setup.all(events.SettingChanged):
         successor = successors.get(change.tree or "")
@@ -611,7 +727,10 @@ def _fold_sprays(setup: Facts) -> tuple[SprayRecord, ...]:
 
 
 def fold_catalog(entries: Iterable[Entry]) -> Catalog:
-    """Compute the list of blocks, and all else that is about the folder, from any entries."""
+    """Compute the list of blocks and the other facts about the whole data folder.
+
+    Entries that belong to a block are ignored.
+    """
     live = _drop_undone(entry for entry in entries if entry.block is None)
     return _fold_catalog(tuple(live))
 
@@ -619,25 +738,25 @@ def fold_catalog(entries: Iterable[Entry]) -> Catalog:
 @lru_cache(maxsize=4)
 def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
     """Build the catalog from the entries about the folder that were not undone."""
-    about = _group_by_subject(live)
-    facts = _settle(tuple(about.get(None, ())))
+    by_subject = _group_by_subject(live)
+    facts = _settle(tuple(by_subject.get(None, ())))  # The subject None is the folder itself.
     blocks = {}
     changes: dict[EntryId, Facts] = {}
     merges: dict[EntryId, EntryId | None] = {}
     for created in facts.select(events.BlockCreated):
-        key = created.entry.id
-        changes[key] = _settle(tuple(about.get((events.BlockChange, key), ())))
-        named = changes[key].last(events.BlockRenamed) or created.event
-        details = changes[key].last(events.BlockDescribed) or created.event
-        blocks[key] = Block(
-            key,
+        block_id = created.entry.id
+        changes[block_id] = _settle(tuple(by_subject.get((events.BlockChange, block_id), ())))
+        named = changes[block_id].last(events.BlockRenamed) or created.event
+        details = changes[block_id].last(events.BlockDescribed) or created.event
+        blocks[block_id] = Block(
+            block_id,
             normalize_name(named.name),
             normalize_name(details.orchard),
             normalize_name(details.variety),
             details.season,
         )
-        if merge := changes[key].last(events.BlockMerged):
-            merges[key] = merge.into
+        if merge := changes[block_id].last(events.BlockMerged):
+            merges[block_id] = merge.into  # None means that the block was split off.
 
     merged = sorted(_merge_blocks(blocks, merges), key=attrgetter("name"))
     conflicts = {}
@@ -649,21 +768,31 @@ def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
         facts=facts,
         entries=live,
         conflicts=conflicts,
-        split=frozenset(key for key, into in merges.items() if into is None),
+        split=frozenset(block_id for block_id, into in merges.items() if into is None),
     )
 
 
 def _merge_blocks(
     blocks: Mapping[EntryId, Block], merges: Mapping[EntryId, EntryId | None]
 ) -> Iterator[Block]:
-    """Yield one block for each group. Equal blocks are one, unless somebody has split them."""
+    """Yield one block for each group of blocks that count as one, with the group as `members`.
+
+    Blocks are grouped if somebody merged them, or if they have the same name and details, as when
+    two crews each create the block.
+
+    Args:
+        blocks: All blocks by ID, oldest first.
+        merges: By a block's ID, the block that it was merged into, or None if somebody split it off
+            to keep it apart from equal blocks.
+    """
     groups = {key: {key} for key in blocks}
     oldest_by_details: dict[Block, EntryId] = {}
     for key, block in blocks.items():
         is_split = key in merges and merges[key] is None
         if is_split:
             continue
-        oldest_equal = oldest_by_details.setdefault(replace(block, id=""), key)
+        without_id = replace(block, id="")
+        oldest_equal = oldest_by_details.setdefault(without_id, key)
         partner = merges.get(key) or oldest_equal
         joined = groups[key] | groups.get(partner, set())
         for member in joined:
@@ -677,7 +806,11 @@ def _merge_blocks(
 
 
 def _label_block(block: Block, blocks: Sequence[Block]) -> str:
-    """Return a block's name with the details in which its namesakes differ, or else its ID."""
+    """Return a label that tells a block from the other `blocks` with the same name.
+
+    It is the name followed by each detail in which they differ. The ID is added if another block
+    has the same details too.
+    """
     namesakes = [other.details for other in blocks if other.name == block.name]
     parts = [block.name]
     for index, detail in enumerate(block.details):

@@ -56,11 +56,11 @@ def compute_lists(
 
     Args:
         cluster: The cluster.
-        views: Those scans' views by capture, without any whose result is unreadable.
+        views: The loaded views of those scans by capture ID, without any unreadable ones.
         open_day: The day whose scan is listed even if it is not finished.
         method: How to match fruitlets.
         size_rule: Which of a day's sizes counts; by default, the method's own rule.
-        after: The day of the upcoming scan.
+        after: The day for which the `upcoming` list is made. The default is after all scans.
     """
     if not (scans := select_scans(cluster, open_day)):
         return ClusterLists({}, FruitletList())
@@ -79,7 +79,11 @@ def compute_lists(
 
 
 def select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
-    """Return the finished scans, and that of `open_day` if it has anything to list."""
+    """Return the scans that get a fruitlet list: the finished ones, and that of `open_day`.
+
+    The unfinished scan of `open_day` is included only if it has a view or a statement about a
+    fruitlet, and was not skipped. With None, only finished scans are returned.
+    """
     selected = []
     for scan in cluster.scans.values():
         has_content = scan.views or scan.facts.last(events.FruitletEvent)
@@ -90,7 +94,7 @@ def select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
 
 
 def list_used_numbers(cluster: Cluster) -> set[int]:
-    """Return the numbers that a cluster has given out, of which some may be retired.
+    """Return the fruitlet numbers that a cluster has given out, which no new fruitlet may get.
 
     The numbers of a discarded pass are free again, unless the operator has referred to them.
     """
@@ -99,7 +103,8 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
         kept = {each.id for each in scan.kept}
         used.update(each.number for each in cluster.numbers if each.capture in kept)
         for each in scan.facts.all(events.FruitletEvent):
-            if each.seen_at or isinstance(each, events.Added | events.Retracted):
+            is_about_photographed_fruit = each.seen_at is not None
+            if is_about_photographed_fruit or isinstance(each, events.Added | events.Retracted):
                 used.add(each.number)
     return used
 
@@ -107,9 +112,13 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
 def align_corrections(
     statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
 ) -> list[ViewCorrection]:
-    """Return a capture's outlines, strikes and target choices in the pixels of its calibration.
+    """Return a capture's outlines, strikes and target choices in its current result's pixels.
 
     A fruit that was outlined under another calibration has no size until it is measured again.
+
+    Args:
+        statements: The statements about the capture, oldest first.
+        correction: Its latest calibration correction, or None if it has its original calibration.
     """
     warp = correction.warp if correction else PixelWarp()
     measured = _find_measured(statements, correction)
@@ -128,7 +137,10 @@ def align_corrections(
 def list_stale_outlines(
     statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
 ) -> list[Statement[events.Outlined]]:
-    """Return a capture's outlines that have not been measured with its calibration."""
+    """Return the operator's outlines that have not been measured with the current calibration.
+
+    The arguments are as for `align_corrections`.
+    """
     measured = _find_measured(statements, correction)
     outlines = Facts(tuple(statements)).select(events.Outlined)
     return [each for each in outlines if each.entry.id not in measured]
@@ -137,20 +149,29 @@ def list_stale_outlines(
 def _find_measured(
     statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
 ) -> dict[EntryId, Detection]:
-    """Return the outlined fruit that was measured with a calibration, by its outline's entry."""
-    calibration = correction.calibration.name if correction else None
+    """Return the outlined fruit that was measured with a capture's current calibration.
+
+    The key is the ID of the entry with the `Outlined` event. The arguments are as for
+    `align_corrections`. An event's `correction` names the calibration that it was measured with,
+    and is None for the original one.
+    """
+    correction_name = correction.calibration.name if correction else None
     measured = {}
     for each in statements:
         event = each.event
-        if isinstance(event, events.Outlined) and event.correction == calibration:
+        if isinstance(event, events.Outlined) and event.correction == correction_name:
             measured[each.entry.id] = event.detection
-        elif isinstance(event, events.Remeasured) and event.correction == calibration:
+        elif isinstance(event, events.Remeasured) and event.correction == correction_name:
             measured[event.outline] = event.detection
     return measured
 
 
 def _move_without_size(outlined: events.Outlined, warp: PixelWarp) -> Detection:
-    """Return an outlined fruit at its current pixels, without all that its old depth gave."""
+    """Return a fruit that was outlined under another calibration, moved to its current pixels.
+
+    Its size and depth came from that calibration, so they are removed. `outlined.warp` is inverted
+    to get the original pixel, and `warp` leads from there to the current one.
+    """
     old = outlined.detection
     x, y = warp.apply(outlined.warp.invert(old.center_px))
     dx, dy = round(x - old.center_px[0]), round(y - old.center_px[1])
@@ -167,10 +188,14 @@ def _move_without_size(outlined: events.Outlined, warp: PixelWarp) -> Detection:
 
 
 def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
-    """Return a view with the outlines, strikes and target choices that `align_corrections` gave."""
+    """Return a view with the operator's outlines, strikes and target choices applied in order.
+
+    `stated` comes from `align_corrections`. A strike or a target choice is ignored if the current
+    result has no detection at its pixel.
+    """
     detections = list(view.result.fruitlets)
     struck_out: set[int] = set()
-    cluster = None
+    target_cluster = None
     for index, event in enumerate(stated):
         if isinstance(event, events.Outlined):
             detections = [each for each in detections if not is_replaced(each, event)]
@@ -180,16 +205,20 @@ def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
         elif isinstance(event, events.Struck):
             struck_out.add(found.id)
         else:
-            cluster = found.cluster
+            target_cluster = found.cluster
     result = replace(view.result, fruitlets=tuple(detections))
-    return replace(view, result=result, struck_out=frozenset(struck_out), cluster=cluster)
+    return replace(view, result=result, struck_out=frozenset(struck_out), cluster=target_cluster)
 
 
 def is_replaced(detection: Detection, outlined: events.Outlined) -> bool:
-    """Return whether the operator's outline takes the place of a detection."""
-    center_px = outlined.detection.center_px
-    is_same = find_detection([outlined.detection], detection.center_px) is not None
-    return is_same or (outlined.is_span and detection.mask.covers(center_px))
+    """Return whether the operator's outline takes the place of a detection.
+
+    It does if both show the same fruit, judging by their centers. An outline whose edges the
+    operator marked (a span) also replaces any detection whose mask covers its center.
+    """
+    outline_center_px = outlined.detection.center_px
+    is_same_fruit = find_detection([outlined.detection], detection.center_px) is not None
+    return is_same_fruit or (outlined.is_span and detection.mask.covers(outline_center_px))
 
 
 def build_scan_input(
@@ -197,7 +226,14 @@ def build_scan_input(
     views: Mapping[EntryId, View],
     stored: Iterable[events.Numbered],
 ) -> ScanInput:
-    """Return a scan as the tracker takes it, given the cluster's views and stored numbers."""
+    """Convert a scan to the tracker's input, resolving the pixels in its events to detections.
+
+    Args:
+        scan: The scan.
+        views: The loaded views of all of the cluster's scans, by capture ID. A statement may
+            identify its fruitlet by a view of an earlier visit.
+        stored: The cluster's stored numbers, oldest first.
+    """
     own_views = {each.id: views[each.id] for each in scan.views if each.id in views}
     numbers = {}
     for numbered in stored:
@@ -212,8 +248,9 @@ def build_scan_input(
     added = {each.number for each in scan.facts.all(events.Added)}
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
     sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
-    # A fruitlet that was measured is listed, also if the view that showed it was discarded. Until
-    # numbers are stored, though, a size that was typed beside views means the tracker's number.
+    # A fruitlet with a caliper size is listed even if no remaining view shows it. The exception is
+    # a size that was typed while views were on the screen and no numbers are stored: its number
+    # refers to a fruitlet that the tracker lists anyway.
     for size in sizes:
         means_tracked_number = bool(size.known_views) and not numbers
         if size.detection is None and not means_tracked_number:
@@ -232,13 +269,18 @@ def build_scan_input(
 
 
 def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSize, ...]:
-    """Return each fruitlet's last size by hand. It wins unless it is only a check of the camera."""
+    """Return each fruitlet's latest caliper size, unless it was marked as missing afterward.
+
+    A size replaces the camera's (`wins`) if the fruitlet was added by hand, or if it was entered to
+    override the camera. A size on a finished caliper sheet is only a check of the camera.
+    """
     sizes: dict[int, HandSize] = {}
     for statement in scan.facts.select(events.FruitletEvent):
         event = statement.event
         if isinstance(event, events.Missing):
             sizes.pop(event.number, None)
         elif isinstance(event, events.Added | events.Calipered) and event.diameter_mm:
+            # A size that was entered on a caliper sheet names no photo in `seen_at`.
             is_on_whole_sheet = scan.is_calipered and event.seen_at is None
             wins = isinstance(event, events.Added) or (event.overrides and not is_on_whole_sheet)
             known = frozenset(view.id for view in scan.views if _knew_result(statement.entry, view))
@@ -255,7 +297,11 @@ def _knew_result(entry: Entry, view: Capture) -> bool:
 def _find_ref(
     views: Mapping[EntryId, View], place: tuple[EntryId, events.Pixel] | None
 ) -> DetectionRef | None:
-    """Return the detection at a capture's pixel, if that capture is a view and has one there."""
+    """Return the detection at `place`, which is a capture ID and a pixel as events store them.
+
+    Returns None if there is no place, if the capture is not among `views`, or if its current result
+    has no detection there.
+    """
     if place is None:
         return None
     capture_id, at_px = place
@@ -266,7 +312,11 @@ def _find_ref(
 
 
 def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:
-    """Add the `mark` of each statement about a fruitlet to that fruitlet's row."""
+    """Return a list whose rows have the marks, such as "king", that the operator gave in a scan.
+
+    A mark goes to the row that now has the detection that was marked, because its number may have
+    changed. Without such a detection, the number in the event is used.
+    """
     marks: dict[int, list[str]] = {}
     for event in scan.facts.all(events.FruitletEvent):
         if not event.mark:

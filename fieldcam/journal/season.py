@@ -109,7 +109,10 @@ class Catalog:
     """The blocks that somebody has declared to be separate."""
 
     def get_block(self, key: EntryId) -> Block | None:
-        """Return the block that now stands for an ID, which a pull can change at any time."""
+        """Return the block with the ID `key`, or the one that it was merged into, or else None.
+
+        A pull can merge blocks at any time, so an ID is looked up among each block's `members`.
+        """
         return next((block for block in self.blocks if key in block.members), None)
 
     def find_block(self, name: str) -> Block | None:
@@ -133,7 +136,7 @@ class Catalog:
         return tuple(sorted({each.entry.operator for each in self.facts.select(events.SignedIn)}))
 
     def find_accuracy_check(self, calibration: str) -> events.AccuracyChecked | None:
-        """Return the latest accuracy check of a calibration file, if there is one."""
+        """Return the latest accuracy check of the calibration with this file name, if any."""
         for check in reversed(self.facts.all(events.AccuracyChecked)):
             if check.calibration == calibration:
                 return check
@@ -141,7 +144,11 @@ class Catalog:
 
 
 def _list_qualified_names(block: Block) -> set[str]:
-    """Return the block's name followed by each selection of its details, as in "Hollow, 2026"."""
+    """Return the longer names by which a user can tell a block from others of its name.
+
+    Each is the name followed by any of the orchard, variety, season and ID, in that order, as in
+    "Hollow, 2026".
+    """
     details = (*block.details, block.id)
     names = set()
     for count in range(1, len(details) + 1):
@@ -184,17 +191,24 @@ class Capture:
 
     @property
     def calibration(self) -> events.StoredFile | None:
-        """The calibration that counts. None means the one that is current at its analysis."""
+        """The calibration to analyze with: the corrected one, or else that stored with the photo.
+
+        None means that neither exists, and that the one current at the analysis is used.
+        """
         return self.correction.calibration if self.correction else self.taken.calibration
 
     @property
     def correction_name(self) -> str | None:
-        """The name of its corrected calibration, or None if it has its own."""
+        """The file name of its corrected calibration, or None if it was never corrected."""
         return self.correction.calibration.name if self.correction else None
 
     @property
     def warp(self) -> PixelWarp:
-        """The map from the pixels that events name to those of its current result."""
+        """The map from pixels in stored events to pixels in the capture's current result.
+
+        A corrected calibration rectifies the image differently, but events keep the original
+        pixels. Without a correction, the map is the identity.
+        """
         return self.correction.warp if self.correction else PixelWarp()
 
     @property
@@ -216,7 +230,11 @@ class Capture:
         return decisions[-1].entry if decisions else None
 
     def precedes(self, entry: Entry) -> bool:
-        """Return whether an entry's author had this photo, or had already pressed the shutter."""
+        """Return whether this photo came before `entry`, as the author of that entry saw it.
+
+        A photo is saved a moment after it is requested, and a key can be pressed in between. On the
+        same device, the time of the request therefore decides, if it was recorded.
+        """
         if entry.device == self.entry.device and self.taken.requested_at is not None:
             return self.taken.requested_at < entry.logical_time
         return entry.knew(self.entry)
@@ -230,7 +248,10 @@ class Capture:
 
     @property
     def wrong_tag(self) -> int | None:
-        """The tag that was read, if it is not the capture's and nobody has corrected that."""
+        """The tag that was read in the photo, if it differs from the capture's `tag_id`.
+
+        None if the two agree, if no tag was read, or if the operator has set the tag by hand.
+        """
         if self.result is None or self.result.tag_read == self.tag_id:
             return None
         if self.facts.last(events.TagCorrected):
@@ -252,12 +273,17 @@ class Scan:
 
     @cached_property
     def state(self) -> ScanState:
-        """The scan's state. Nothing else decides whether it counts."""
+        """The scan's state, which alone decides whether the scan counts.
+
+        The first case that applies wins: accepted photos, usable photos that are not accepted yet,
+        a caliper sheet or answers for all fruitlets, photos without a result, and a skip.
+        """
         new_results = [each.result for each in self.undecided if each.result]
-        has_new_view = any(result.status is not Status.RETAKE for result in new_results)
+        has_usable_new_view = any(result.status is not Status.RETAKE for result in new_results)
         if any(each.action is Action.ACCEPT and each.result for each in self.kept):
-            return ScanState.EXTENDED if self.is_analyzing or has_new_view else ScanState.BY_CAMERA
-        if has_new_view:
+            has_more_photos = self.is_analyzing or has_usable_new_view
+            return ScanState.EXTENDED if has_more_photos else ScanState.BY_CAMERA
+        if has_usable_new_view:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
         if self.is_calipered or self._is_all_answered():
             return ScanState.BY_CALIPERS
@@ -268,9 +294,11 @@ class Scan:
         return ScanState.DISCARDED if self.captures else ScanState.TODO
 
     def _is_all_answered(self) -> bool:
-        """Return whether the operator accounted for each fruitlet instead of taking a photo.
+        """Return whether the operator marked every fruitlet as missing instead of taking a photo.
 
-        Version 0.5.0 recorded no end for such a scan.
+        Version 0.5.0 recorded no end for such a scan, so it is recognized by having a `Missing`
+        answer for each fruitlet that was last photographed. Answers on a caliper sheet have no
+        `seen_at`, and do not count here.
         """
         if self.kept or self.facts.last(events.Skipped) or not self.last_numbers:
             return False
@@ -278,9 +306,9 @@ class Scan:
         return self.last_numbers <= answered
 
     def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
-        """Return whether every photo since a skip was undone."""
-        later = (each.decision for each in self.captures if not each.precedes(skip.entry))
-        return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later)
+        """Return whether a skip still holds: no photo followed it, or all that did were undone."""
+        later_decisions = (each.decision for each in self.captures if not each.precedes(skip.entry))
+        return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later_decisions)
 
     @cached_property
     def retaken(self) -> frozenset[EntryId]:
@@ -296,7 +324,9 @@ class Scan:
     def kept(self) -> list[Capture]:
         """The captures that were not retaken, and not set aside by a skip or a caliper sheet.
 
-        A skip sets aside all that its author knew of. A sheet does so only for an open scan.
+        A skip sets aside the captures that came before it, unless they were accepted afterward. A
+        finished caliper sheet sets aside earlier captures only if none is accepted and analyzed.
+        Otherwise, the sheet is a check of the camera.
         """
         skips = [each.entry for each in self.facts.select(events.Skipped)]
         kept = []
@@ -326,17 +356,23 @@ class Scan:
         return [each for each in self.kept if each.action is None]
 
     def list_pass(self, capture: Capture) -> list[Capture]:
-        """Return the captures of one's pass and its extra looks, or only a single photo itself."""
+        """Return the scan's captures that are from the same pass around the cluster as `capture`.
+
+        This includes the pass's extra looks. A photo that is not part of a pass is returned alone.
+        """
         if capture.taken.pass_id is None:
             return [capture]
-        key = capture.entry.device, capture.taken.pass_id
+        key = capture.entry.device, capture.taken.pass_id  # Two devices may use one pass ID.
         return [each for each in self.captures if (each.entry.device, each.taken.pass_id) == key]
 
     @property
     def is_confirmed(self) -> bool:
-        """Whether the operator said of views that still count that they show the tag's cluster."""
-        answers = self.facts.select(events.ClusterConfirmed)
-        return any(view.precedes(each.entry) for each in answers for view in self.views)
+        """Whether the operator confirmed that the views show the tag's cluster.
+
+        A confirmation lapses once all of the views that came before it are discarded.
+        """
+        confirmations = self.facts.select(events.ClusterConfirmed)
+        return any(view.precedes(each.entry) for each in confirmations for view in self.views)
 
     @property
     def is_analyzing(self) -> bool:
@@ -345,7 +381,10 @@ class Scan:
 
     @property
     def is_calipered(self) -> bool:
-        """Whether it has a whole caliper sheet, as its sizes or as a check of the camera."""
+        """Whether the scan has a finished caliper sheet that no later skip has canceled.
+
+        The sheet may give the scan's sizes, or be only a check of the camera.
+        """
         skips = self.facts.select(events.Skipped)
         for sheet in self.facts.select(events.CalipersFinished):
             was_skipped_since = any(skip.entry.knew(sheet.entry) for skip in skips)
@@ -399,7 +438,7 @@ class Visit:
 
     @property
     def finished(self) -> int:
-        """The number of scans that count."""
+        """The number of finished scans."""
         return sum(scan.state.is_finished for scan in self.scans)
 
     @property
@@ -409,11 +448,16 @@ class Visit:
 
     @property
     def retaken(self) -> frozenset[EntryId]:
-        """The captures that were rejected or replaced, also those that showed no tag."""
+        """The IDs of the visit's captures that were rejected or replaced by another photo.
+
+        A capture without a tag belongs to no scan, so it is checked here. It is included if any
+        decision was made on it, or if another photo replaced it.
+        """
         replaced = {each.taken.retake_of for each in self.captures}
         retaken: set[EntryId] = set()
         for capture in self.captures:
-            if capture.tag_id is None and (capture.action or capture.id in replaced):
+            is_decided_or_replaced = capture.action is not None or capture.id in replaced
+            if capture.tag_id is None and is_decided_or_replaced:
                 retaken.add(capture.id)
         for scan in self.scans:
             retaken.update(scan.retaken)
@@ -421,31 +465,45 @@ class Visit:
 
     @property
     def is_partly_recalibrated(self) -> bool:
-        """Whether a view still has a calibration that was corrected for others of its camera."""
+        """Whether a calibration correction reached only some of the views that it applies to.
+
+        Views that one camera took with one calibration should all still share a calibration,
+        whether the original or a corrected one. If they do not, the forecast warns of it.
+        """
         views = [each for scan in self.scans for each in scan.views]
-        calibrations: dict[object, set[events.StoredFile | None]] = {}
-        for each in views:
-            camera = each.taken.calibration, each.taken.exposure.left_serial
-            calibrations.setdefault(camera, set()).add(each.calibration)
-        return any(len(used) > 1 for used in calibrations.values())
+        # The calibrations now in use, by the camera's serial number and original calibration.
+        in_use: dict[tuple[str, events.StoredFile | None], set[events.StoredFile | None]] = {}
+        for view in views:
+            camera_serial = view.taken.exposure.left_serial
+            original_calibration = view.taken.calibration
+            current_calibration = view.calibration
+            in_use.setdefault((camera_serial, original_calibration), set()).add(current_calibration)
+        return any(len(calibrations) > 1 for calibrations in in_use.values())
 
     def compute_times(self) -> VisitTimes:
-        """Compute the time per cluster, from its first shutter to its first acceptance."""
+        """Compute how long each accepted cluster took, and the visit's duration without pauses.
+
+        A cluster has two times, which both end at its first acceptance: since its first photo, and
+        since the previous cluster was accepted. The duration runs from the visit's first photo to
+        the last cluster's acceptance. A time is None if it is unknown.
+        """
         accepted_by: dict[Scan, Entry] = {}
         for scan in self.scans:
             if (entry := _find_first_acceptance(scan)) is not None:
                 accepted_by[scan] = entry
         clusters = []
-        previous: Moment | None = None
+        last_accepted_at: Moment | None = None
         for scan in sorted(accepted_by, key=lambda each: accepted_by[each].order):
-            accepted = accepted_by[scan].moment
-            at_cluster_s = accepted.seconds_since(scan.captures[0].entry.moment)
-            since_last_s = None if previous is None else accepted.seconds_since(previous)
+            accepted_at = accepted_by[scan].moment
+            at_cluster_s = accepted_at.seconds_since(scan.captures[0].entry.moment)
+            since_last_s = (
+                None if last_accepted_at is None else accepted_at.seconds_since(last_accepted_at)
+            )
             clusters.append(ClusterTime(scan.tag_id, at_cluster_s, since_last_s))
-            previous = accepted
+            last_accepted_at = accepted_at
         duration_s = None
-        if previous is not None:
-            duration_s = previous.seconds_since(self.captures[0].entry.moment)
+        if last_accepted_at is not None:
+            duration_s = last_accepted_at.seconds_since(self.captures[0].entry.moment)
         if duration_s is not None:
             gaps_s = [each.since_last_s or 0.0 for each in clusters]
             duration_s -= sum(gap_s for gap_s in gaps_s if is_pause(gap_s))
@@ -536,7 +594,11 @@ class Season:
         return WalkRoute(tuple(stops), self.is_planned)
 
     def locate(self, statement: Statement[Event]) -> Correction | None:
-        """Return a statement with its day, tag and capture, or None if it is not about a visit."""
+        """Return a statement together with the day, tag and capture that it is about.
+
+        Returns None if it is not about one of the season's visits or captures. Of the statements
+        about a withdrawn capture, only the withdrawal itself is located.
+        """
         event = statement.event
         captures = self.withdrawn if isinstance(event, events.Withdrawn) else self.captures
         if isinstance(event, events.CaptureEvent) and (capture := captures.get(event.capture)):
@@ -551,7 +613,7 @@ class Season:
         for entry in self.entries:
             for event in entry.events:
                 if not event.describe():
-                    continue
+                    continue  # Routine events, such as a saved photo, have no description.
                 correction = self.locate(Statement(event, entry))
                 if correction is not None:
                     yield correction
