@@ -94,7 +94,10 @@ class Pose:
         return (points_mm - self.center_mm) @ self.rotation / self.scale + self.origin_mm
 
     def compute_error_mm2(self, point_mm: F64) -> F64:
-        """Return the (3, 3) covariance that the pose adds to a (3,) point of the first frame."""
+        """Return the (3, 3) covariance that the pose's own uncertainty gives to a mapped point.
+
+        `point_mm` is (3,) in the first frame, and the covariance is in the second.
+        """
         if self.covariance is None:
             return np.zeros((3, 3))
         jacobian = _compute_jacobians(self.apply(point_mm) - self.center_mm)
@@ -144,9 +147,10 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
         motion: The prior on the pose.
     """
     origin_mm = first.focus_mm
-    if origin_mm is None:
+    if origin_mm is None:  # The pose then pivots on the precision-weighted mean of the points.
         weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
         origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
+    # The beam is the set of surviving hypotheses. Each step decides one point of the second set.
     beam = _make_priors(first, second, origin_mm, motion)
     likeliest_first = np.argsort(-log_odds.max(axis=0), kind="stable")
     for index in likeliest_first:
@@ -155,7 +159,7 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
     posterior = np.exp(beam.log_weight - log_evidence)
     is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
     probabilities = np.tensordot(posterior, is_match, axes=1)
-    # Hypotheses that differ only in their prior rotation support each other.
+    # Choose the best matches by the summed posterior of all hypotheses that have those matches.
     has_same_partners = (beam.partners[:, None] == beam.partners).all(axis=2)  # (H, H)
     support = has_same_partners @ posterior
     best = int(np.lexsort((posterior, support.round(9)))[-1])  # The posterior breaks ties.
@@ -165,7 +169,17 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
 
 
 def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Motion) -> _Hypotheses:
-    """Return one hypothesis for each likely rotation, with the cluster placed by its tag."""
+    """Return the starting hypotheses: one pose for each likely rotation, with no matches yet.
+
+    If both sets have a tag, a pose keeps the cluster's offset from the tag. Otherwise, it puts the
+    cluster at the second set's focus or median, with a larger uncertainty.
+
+    Args:
+        first: The points that the poses map from.
+        second: The points that they map to.
+        origin_mm: The (3,) pivot of the poses in the first frame.
+        motion: The likely rotations, and the uncertainty of each part of a pose.
+    """
     rotations = _list_orbits(motion.orbits_deg)
     weights = np.full(len(rotations), 1 / len(rotations))
     rotation_sds_rad = np.full(len(rotations), motion.rotation_sd_rad)
@@ -173,30 +187,34 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
     new_tag = second.tag
     if old_tag and new_tag and old_tag.rotation and new_tag.rotation:
         # One more hypothesis says that the cluster has turned with its tag.
-        with_tag = np.array(new_tag.rotation) @ np.array(old_tag.rotation).T
-        rotations = np.concatenate([_find_grip(with_tag) @ rotations, with_tag[None]])
+        tag_rotation = np.array(new_tag.rotation) @ np.array(old_tag.rotation).T
+        rotations = np.concatenate(
+            [_find_camera_roll(tag_rotation) @ rotations, tag_rotation[None]]
+        )
         weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
         rotation_sds_rad = np.append(rotation_sds_rad, motion.tag_rotation_sd_rad)
     count = len(rotations)
 
     if old_tag and new_tag and old_tag.translation_mm and new_tag.translation_mm:
-        arms_mm = rotations @ (origin_mm - old_tag.translation_mm)
-        centers_mm = arms_mm + new_tag.translation_mm
+        from_tag_mm = rotations @ (origin_mm - old_tag.translation_mm)
+        centers_mm = from_tag_mm + new_tag.translation_mm
         sd_mm = motion.swing_sd_mm
     else:
-        arms_mm = np.zeros((count, 3))
+        from_tag_mm = np.zeros((count, 3))
         sd_mm = NO_TAG_SD_MM
-        seen_mm = second.focus_mm
-        if seen_mm is None:
-            seen_mm = np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
-        centers_mm = arms_mm + seen_mm
+        second_center_mm = second.focus_mm
+        if second_center_mm is None:
+            second_center_mm = (
+                np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
+            )
+        centers_mm = from_tag_mm + second_center_mm
 
     # A pose has seven parameters: the rotation vector, the center and the log scale.
     variances = np.tile([0, 0, 0, sd_mm, sd_mm, sd_mm, motion.log_scale_sd], (count, 1)) ** 2
     variances[:, :3] = rotation_sds_rad[:, None] ** 2
     # An error in the rotation swings the cluster around its tag.
     lever = np.tile(np.eye(7), (count, 1, 1))
-    lever[:, 3:6, :3] = _compute_jacobians(arms_mm)[..., :3]
+    lever[:, 3:6, :3] = _compute_jacobians(from_tag_mm)[..., :3]
     return _Hypotheses(
         log_weight=np.log(weights),
         partners=np.full((count, len(second.centers_mm)), UNMATCHED),
@@ -207,19 +225,25 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
     )
 
 
-def _find_grip(with_tag: F64) -> F64:
-    """Return the (3, 3) quarter turns about the optical axis that a tag's rotation contains.
+def _find_camera_roll(tag_rotation: F64) -> F64:
+    """Return the (3, 3) roll about the optical axis in a rotation, rounded to quarter turns.
 
-    A card swings, but it does not turn on its side, so the camera was held another way.
+    `tag_rotation` is the tag's (3, 3) rotation between two views. A tag's card swings, but does not
+    turn on its side, so a quarter turn means that the camera was held on its side.
     """
-    roll_rad = math.atan2(with_tag[1, 0] - with_tag[0, 1], with_tag[0, 0] + with_tag[1, 1])
+    roll_rad = math.atan2(
+        tag_rotation[1, 0] - tag_rotation[0, 1], tag_rotation[0, 0] + tag_rotation[1, 1]
+    )
     quarters = round(roll_rad / (math.pi / 2))
     return np.asarray(Rotation.from_euler("z", 90 * quarters, degrees=True).as_matrix())
 
 
 @cache
 def _list_orbits(angles_deg: tuple[float, ...]) -> F64:
-    """Return (K, 3, 3) rotations that tilt the optical axis by each angle, in all directions."""
+    """Return (K, 3, 3) rotations that tilt the optical axis by each angle, in all directions.
+
+    A larger angle gets more directions, so that neighbors are about `ORBIT_STEP_DEG` apart.
+    """
     vectors_deg = []
     for angle_deg in angles_deg:
         count = max(round(2 * math.pi * angle_deg / ORBIT_STEP_DEG), 1)
@@ -232,7 +256,19 @@ def _list_orbits(angles_deg: tuple[float, ...]) -> F64:
 def _extend(
     beam: _Hypotheses, first: PointSet, origin_mm: F64, second: PointSet, index: int, log_odds: F64
 ) -> _Hypotheses:
-    """Branch on the match of one point of the second set, and keep the best branches."""
+    """Branch each hypothesis on the match of one point of the second set, and keep the best.
+
+    Args:
+        beam: The hypotheses so far.
+        first: The N points that may be the match.
+        origin_mm: The (3,) pivot of the poses in the first frame.
+        second: The set that has the point.
+        index: The point's index in `second`.
+        log_odds: The (N,) log odds of each match, apart from position.
+
+    Returns:
+        The surviving branches, each with its pose updated by its match.
+    """
     # Predict each point of the first set under each hypothesis. The leading axes are (H, N).
     count = len(first.centers_mm)
     arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
@@ -260,7 +296,7 @@ def _extend(
 
     # Update the poses. A branch without a match reads point 0, but has a Kalman gain of 0.
     branch = parent, partner % count
-    # A gross error must not drag the pose along.
+    # Student's t gives a distant match less weight, so that a gross error cannot drag the pose.
     trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + mahalanobis_squared[branch]), 1)
     trust *= is_match
     kalman_gain = cross_covariance[branch].mT @ precision[branch] * trust[:, None, None]
@@ -276,7 +312,10 @@ def _extend(
 
 
 def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
-    """Return the inverses and determinants of (..., 3, 3) matrices, much faster than LAPACK."""
+    """Return the inverses and determinants of symmetric (..., 3, 3) matrices.
+
+    The adjugate formula is much faster than LAPACK for many small matrices.
+    """
     (a, b, c), (_, d, e), (_, _, f) = np.moveaxis(matrices, (-2, -1), (0, 1))
     xx = d * f - e * e
     xy = c * e - b * f
@@ -290,7 +329,11 @@ def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
 
 
 def _compute_jacobians(arms_mm: F64) -> F64:
-    """Return the (..., 3, 7) derivatives of (..., 3) points by rotation, center and log scale."""
+    """Return the (..., 3, 7) derivatives of mapped points by a pose's seven parameters.
+
+    `arms_mm` are the points' (..., 3) offsets from the pivot, in the second frame. The parameters
+    are the rotation vector (3), the center (3) and the log scale (1).
+    """
     by_rotation = (arms_mm @ _CROSS).reshape(*arms_mm.shape, 3)
     by_center = np.broadcast_to(np.eye(3), by_rotation.shape)
     by_log_scale = arms_mm[..., None]
@@ -298,9 +341,12 @@ def _compute_jacobians(arms_mm: F64) -> F64:
 
 
 def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F64:
-    """Return the log density of Student's t, given squared Mahalanobis distances.
+    """Return the log density of Student's t with `TAIL_DEGREES` degrees of freedom.
 
-    `determinant` is that of the scale matrix, which in one dimension is the variance.
+    Args:
+        squared: The squared Mahalanobis distances from the mean.
+        determinant: The determinant of each scale matrix, which in one dimension is the variance.
+        dimensions: The number of dimensions, such as 1 for a size or 3 for a position.
     """
     half = (TAIL_DEGREES + dimensions) / 2
     constant = (

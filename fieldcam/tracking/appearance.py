@@ -24,7 +24,11 @@ SHRINKAGE = 2.0
 
 
 def compare_views(first: Sequence[Looks], second: Sequence[Looks]) -> F64:
-    """Return the (N, M) log odds of a match within a visit, which are 0 where a look is missing."""
+    """Return the (N, M) log odds, by appearance, that fruitlets in views of one visit match.
+
+    `first` and `second` hold the feature vectors of N and M fruitlets. The log odds are 0, which is
+    no evidence, for a fruitlet without features, or if a side has fewer than two with features.
+    """
     first_traits = _find_traits(first, first)
     second_traits = _find_traits(second, second)
     if not (first_traits.size and second_traits.size):
@@ -36,16 +40,16 @@ def compare_views(first: Sequence[Looks], second: Sequence[Looks]) -> F64:
 def compare_visits(
     before: Sequence[Looks], now: Sequence[Looks], cluster_now: Sequence[Looks]
 ) -> F64:
-    """Return the (N, M) log odds of a match between visits, which are 0 where a look is missing.
+    """Return the (N, M) log odds, by appearance, of a match between visits; 0 without features.
 
     The views of one fruitlet show which features depend on the angle and the light, so those count
     less (within-class covariance normalization, Hatch et al. 2006). The mean of several views is
     also less noisy than one view.
 
     Args:
-        before: The N fruitlets of the cluster.
-        now: The M fruitlets that may be theirs.
-        cluster_now: Those of `now` that seem to be the cluster's.
+        before: The feature vectors of the cluster's N fruitlets on earlier visits.
+        now: The feature vectors of today's M candidates, which may include neighbors.
+        cluster_now: The candidates that seem to be in the cluster. Their mean is today's baseline.
     """
     traits_before = _find_traits(before, before)
     traits_now = _find_traits(now, cluster_now)
@@ -60,7 +64,11 @@ def compare_visits(
 
 
 def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
-    """Return each fruitlet's (N, C) offset from a cluster's mean, or (N, 0) if there is no mean."""
+    """Return the (N, C) differences between each fruitlet's features and the mean of `cluster`.
+
+    A fruitlet without features gets zeros. If fewer than two of `cluster` have features, the
+    differences would say nothing, and an empty (N, 0) array is returned.
+    """
     known = [np.mean(each, axis=0) for each in cluster if each]
     if len(known) < 2:
         return np.zeros((len(fruitlets), 0))
@@ -73,7 +81,16 @@ def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
 
 
 def _measure_similarity(one: F64, other: F64, noise: F64) -> F64:
-    """Return the (N, M) cosines less the neutral one, after whitening by (K, C) noise samples."""
+    """Return the (N, M) cosine similarities of two sets of traits, minus `NEUTRAL_COSINE`.
+
+    A pair in which either row is all zeros, as for a fruitlet without features, gets 0.
+
+    Args:
+        one: (N, C) traits, as from `_find_traits`.
+        other: (M, C) traits.
+        noise: (K, C) samples of how one fruitlet's features vary between views. The traits are
+            whitened by them, so that such variation counts less. K may be 0.
+    """
     traits = np.vstack([one, other])
     products = traits @ traits.T
     if noise.any():

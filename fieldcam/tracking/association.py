@@ -75,7 +75,8 @@ def match_visit(
         tag: The tag in the frame of their positions.
         survey: Today's survey.
         days: The time since the survey in which they were placed.
-        confirmed: The operator's matches: by a spot's index, its prediction's, or None for none.
+        confirmed: The operator's matches, from a spot's index to a prediction's index. None means
+            that the spot is a new fruitlet, which must not be matched.
     """
     spots = survey.spots
     before = PointSet(
@@ -88,11 +89,15 @@ def match_visit(
         np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
         survey.tag,
     )
+    # The prior odds of a match weigh the chance that a known fruitlet is detected today against the
+    # density of unknown ones. The floor lets a fruitlet that seemed to have fallen be found again.
     missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
     seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
-    seen = np.array([seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted])
+    detection_probability = np.array(
+        [seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted]
+    )
     densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
-    prior_odds = np.outer(seen / (1 - seen), 1 / densities)
+    prior_odds = np.outer(detection_probability / (1 - detection_probability), 1 / densities)
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(prior_odds)
     log_odds += compare_visits(
         [each.looks for each in predicted],
@@ -104,37 +109,54 @@ def match_visit(
         if row is not None:
             log_odds[row] = -np.inf
             log_odds[row, column] = MANUAL_LOG_ODDS
-    # The limit keeps a mistyped year from overflowing the scale.
+    # The fruitlets move apart as they grow. The limit keeps a mistyped year from overflowing
+    # the scale.
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     return match_points(before, now, log_odds, motion)
 
 
 def is_same_cluster(matching: Matching, expected: int, survey: Survey) -> bool:
-    """Return whether a survey fits the `expected` fruitlets better than another cluster would.
+    """Return whether a survey fits the earlier fruitlets better than another cluster would.
 
-    All clusters look much alike, so this is asked only if at least two fruitlets have no match.
+    All clusters look much alike, so the survey is presumed to fit unless both visits have at least
+    two fruitlets, and at least two of one visit have no match.
+
+    Args:
+        matching: The match of the earlier fruitlets to the survey's spots.
+        expected: The number of fruitlets that the previous visit saw on the tree.
+        survey: Today's survey.
     """
     matched = int((matching.partners != UNMATCHED).sum())
     counts = expected, len(survey.chosen)
-    if min(counts) < 2 or max(counts) - matched < 2:
+    unmatched = max(counts) - matched
+    if min(counts) < 2 or unmatched < 2:
         return True
     # One view cannot show that the missing ones have fallen, so they count against it.
     compared = max(matched, expected) if len(survey.poses) == 1 else matched
-    by_chance = compared * math.log(CHANCE_PER_MM3 / NEW_PER_MM3)
-    return matching.log_evidence - by_chance >= MIN_FIT_LOG_ODDS
+    chance_log_evidence = compared * math.log(CHANCE_PER_MM3 / NEW_PER_MM3)
+    return matching.log_evidence - chance_log_evidence >= MIN_FIT_LOG_ODDS
 
 
 def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
-    """Return the density of unknown fruitlets at a spot, against which a match must compete."""
+    """Return the density of unknown fruitlets at a spot, against which a match must compete.
+
+    A lower density makes a match likelier. It is lowest where the operator pointed. Elsewhere, it
+    is the harmonic mean of the densities inside and around the cluster, weighted by the probability
+    that the spot belongs to the cluster.
+    """
     if spot.is_manual:
         return POINTED_PER_MM3
-    own = survey.membership.get(spot, 0.0)
-    return 1 / (own / NEW_PER_MM3 + (1 - own) / NEIGHBOR_PER_MM3)
+    membership = survey.membership.get(spot, 0.0)
+    return 1 / (membership / NEW_PER_MM3 + (1 - membership) / NEIGHBOR_PER_MM3)
 
 
 def _compute_growth_log_odds(predicted: Sequence[Prediction], spots: Sequence[Spot]) -> F64:
-    """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
+    """Return the (N, M) log odds, by size, that each predicted fruitlet has grown into each spot.
+
+    The density of that growth, under a mixture of stalled and growing fruitlets, is compared with
+    that of an unrelated size, 1 / `SIZE_SPREAD_MM`. A missing size gives 0, which is no evidence.
+    """
     before_mm, before_sd = list_sizes_mm([each.size for each in predicted])
     now_mm, now_sd = list_sizes_mm([spot.sighting for spot in spots])
     grown_mm = now_mm - before_mm[:, None]

@@ -38,7 +38,19 @@ MIN_POINTS = 3
 def track_by_baseline(
     visits: Sequence[ScanInput], method: Association, rule: SizeRule
 ) -> tuple[Track, ...]:
-    """Track a cluster with the paper's method or by size rank. Absences get no entries."""
+    """Track a cluster with one of the methods that the default one is compared with.
+
+    Each visit's fullest view, which shows the most fruitlets, is matched to that of the visit
+    before. The visit's other views are then matched to its fullest view.
+
+    Args:
+        visits: The cluster's scans in date order.
+        method: PAPER for the paper's method. Any other value matches by size rank.
+        rule: How to combine a fruitlet's sizes in the views of one visit.
+
+    Returns:
+        The tracks. A track has no entry for a visit that did not find its fruitlet.
+    """
     match = match_by_paper if method is Association.PAPER else match_by_size_order
     tracks: list[dict[date, list[tuple[View, Detection]]]] = []
     # The index of the track of each detection in the latest visit's fullest view.
@@ -78,12 +90,17 @@ def _combine(found: Sequence[tuple[View, Detection]], rule: SizeRule) -> Tracked
 def match_by_paper(
     first: Sequence[Detection], second: Sequence[Detection]
 ) -> list[tuple[int, int]]:
-    """Return the index pairs of the fruitlets that match after aligning their point clouds."""
+    """Match two views' fruitlets as the paper does, and return (first, second) index pairs.
+
+    The point clouds are centered and aligned by ICP. The fruitlets' centers are then paired by the
+    Hungarian algorithm, and pairs that are `GATE_MM` or more apart are dropped.
+    """
     if not first or not second:
         return []
     first_clouds = [np.asarray(each.cloud_mm, np.float64) for each in first]
     second_clouds = [np.asarray(each.cloud_mm, np.float64) for each in second]
     if any(len(cloud) == 0 for cloud in (*first_clouds, *second_clouds)):
+        # If any fruitlet has no point cloud, all are represented by their centroids.
         first_clouds = [np.asarray([each.centroid_mm]) for each in first]
         second_clouds = [np.asarray([each.centroid_mm]) for each in second]
     source = np.concatenate(first_clouds)
@@ -115,10 +132,12 @@ def _icp(source: F64, target: F64) -> tuple[F64, F64]:
             near = np.asarray(distance < reach_mm)
             if near.sum() < MIN_POINTS:
                 break
-            turned, step = fit_rigid_transform(source[near], target[np.asarray(nearest)[near]])
-            change = max(np.abs(turned - rotation).max(), np.abs(step - shift).max())
-            rotation = turned
-            shift = step
+            new_rotation, new_shift = fit_rigid_transform(
+                source[near], target[np.asarray(nearest)[near]]
+            )
+            change = max(np.abs(new_rotation - rotation).max(), np.abs(new_shift - shift).max())
+            rotation = new_rotation
+            shift = new_shift
             if change < ICP_TOLERANCE:
                 break
     return rotation, shift
@@ -129,6 +148,7 @@ def fit_rigid_transform(source: F64, target: F64) -> tuple[F64, F64]:
     source_mean = source.mean(axis=0)
     target_mean = target.mean(axis=0)
     u, _, vt = np.linalg.svd((source - source_mean).T @ (target - target_mean))
+    # Flip the last axis if the best orthogonal fit is a reflection.
     sign = np.diag([1.0, 1.0, np.sign(np.linalg.det(vt.T @ u.T))])
     rotation = vt.T @ sign @ u.T
     return rotation, target_mean - rotation @ source_mean

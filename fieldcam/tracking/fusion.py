@@ -7,7 +7,7 @@ Views that were fitted jointly, as a phone's are, already have their poses and m
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
@@ -76,7 +76,11 @@ MAX_DUPLICATE_SD = 2.8
 
 
 def is_sound(view: View) -> bool:
-    """Return whether the sizes that a view has can be trusted, despite any RETAKE verdict."""
+    """Return whether a view's sizes can be trusted.
+
+    They can if the view belongs to a finished scan, or if its verdict is not RETAKE. Despite a
+    RETAKE, they can if the tag is not far outside the working range and no flaw biases the sizes.
+    """
     result = view.result
     if view.is_kept or result.verdict.status is not Status.RETAKE:
         return True
@@ -90,34 +94,40 @@ def is_sound(view: View) -> bool:
 def list_distinct(views: Sequence[View]) -> list[View]:
     """Return the views without those that repeat an earlier one's pair of images.
 
-    No two photos have the same subpixel tag corners. The detections of one pair can differ, because
-    later views are searched only around the cluster.
+    A repeat is recognized by its tag, because no two photos have the same subpixel tag corners. The
+    detector's fruit centers are compared only if there is no tag. They can differ for one pair,
+    because later views are searched only around the cluster.
     """
     distinct: dict[object, View] = {}
     for view in views:
         result = view.result
-        found = tuple(f.center_px for f in result.fruitlets if Flag.MANUAL not in f.flags)
-        distinct.setdefault(result.tag or found, view)
+        centers_px = tuple(f.center_px for f in result.fruitlets if Flag.MANUAL not in f.flags)
+        distinct.setdefault(result.tag or centers_px, view)
     return list(distinct.values())
 
 
 def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
-    Their order changes no spot. If they show two clusters, the one that was seen first counts,
-    unless it has only one view and the other has more, or the other has four times as many.
+    Their order changes the spots only if they show two clusters. Then the cluster that was seen
+    first counts, unless it has only one view and the other has more, or the other has four times as
+    many.
     """
     sound = [view for view in views if is_sound(view)]
-    return _fuse_first_group(tuple(list_distinct(sound)))
+    return _fuse_one_cluster(tuple(list_distinct(sound)))
 
 
 @lru_cache(maxsize=32)
-def _fuse_first_group(views: tuple[View, ...]) -> Survey:
-    """Fuse the views of one cluster as `fuse_views` says, and put them in their original order."""
+def _fuse_one_cluster(views: tuple[View, ...]) -> Survey:
+    """Fuse the views that show one cluster, and put the survey's views in the order taken.
+
+    If a view that does not fit shows the tag, the left-out views may be of a second cluster. They
+    are fused too, and `_choose_survey` decides between the two.
+    """
     survey = _fuse(views)
-    rest = [view for view in views if view not in dict(survey.poses)]
-    if any(view.result.tag for view in rest):
-        survey = _choose_survey(survey, _fuse(rest), views)
+    left_out = [view for view in views if view not in dict(survey.poses)]
+    if any(view.result.tag for view in left_out):
+        survey = _choose_survey(survey, _fuse(left_out), views)
     poses = dict(survey.poses)
     spots = []
     for spot in survey.spots:
@@ -130,7 +140,11 @@ def _fuse_first_group(views: tuple[View, ...]) -> Survey:
 
 
 def _choose_survey(one: Survey, other: Survey, views: Sequence[View]) -> Survey:
-    """Return the survey that counts if `views`, in the order taken, show two clusters."""
+    """Return the survey that counts when the views of one scan show two different clusters.
+
+    The survey with more views wins if it has `VIEWS_PER_MISFIT` times as many, or if the other has
+    only one. Otherwise, the survey whose first view is earlier in `views` wins.
+    """
     smaller, larger = sorted((one, other), key=lambda each: len(each.poses))
     if len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses):
         return larger
@@ -149,20 +163,25 @@ def _fuse(views: Sequence[View]) -> Survey:
     for view in unplaced:
         survey = _add_view(survey, view)
     if len(ordered) > 2:
+        # The early views were matched with only a few others, so their matches may be wrong.
         for view in unplaced:
             survey = _add_view(_remove_view(survey, view), view)
     return _center_frame(Survey(survey.poses, _join_duplicates(survey)))
 
 
 def _adopt_joint_fit(views: Sequence[View]) -> Survey:
-    """Return the survey of the most views that were fitted together, which keeps their links."""
+    """Return a survey of the views that already have poses from a joint fit, as a phone's do.
+
+    The detections that the fit linked become one spot. Of several fits, the one with the most views
+    is used. Without any, the survey is empty.
+    """
     fits: dict[str, dict[View, Pose]] = {}
     for view in views:
         if (fit := view.result.joint_fit) is not None:
             pose = Pose(np.zeros(3), np.array(fit.rotation), np.array(fit.translation_mm))
             fits.setdefault(fit.id, {})[view] = pose
     poses = max(fits.values(), key=len, default={})
-    linked: dict[object, list[PlacedDetection]] = {}
+    linked: dict[Hashable, list[PlacedDetection]] = {}
     for view in poses:
         for each in locate_detections(view):
             linked.setdefault(each.link, []).append(each)
@@ -170,19 +189,23 @@ def _adopt_joint_fit(views: Sequence[View]) -> Survey:
 
 
 def _sort_from_center(views: Sequence[View]) -> list[View]:
-    """Sort views by their angle from the others around the tag. Those without one come last."""
-    sights = {}
+    """Sort views from the middle of the pass outward, by the direction in which they see the tag.
+
+    The middle view is the one whose direction is nearest to all the others. Views without a tag
+    pose come after those with one, and views without fruit come last.
+    """
+    directions = {}
     for view in views:
         tag = view.result.tag
         if tag is not None and tag.rotation is not None:
             sight_mm = np.array(tag.translation_mm) @ np.array(tag.rotation)
-            sights[view] = sight_mm / np.linalg.norm(sight_mm)
+            directions[view] = sight_mm / np.linalg.norm(sight_mm)
 
     def rank(view: View) -> tuple[bool, float, int, list[tuple[float, float]]]:
-        """Put empty views last, and break ties by content so that the given order has no effect."""
-        distance = math.inf
-        if view in sights:
-            distance = sum(math.dist(sights[view], other) for other in sights.values())
+        """Return a sort key that breaks ties by content, so that the given order has no effect."""
+        distance = math.inf  # This puts a view without a tag pose after the others.
+        if view in directions:
+            distance = sum(math.dist(directions[view], other) for other in directions.values())
         centers_px = sorted(each.center_px for each in view.fruitlets)
         is_empty = not centers_px
         return is_empty, round(distance, 6), -len(centers_px), centers_px
@@ -191,33 +214,43 @@ def _sort_from_center(views: Sequence[View]) -> list[View]:
 
 
 def _add_view(survey: Survey, view: View) -> Survey:
-    """Return a survey with one more view, or unchanged if the view shows another cluster."""
-    found = locate_detections(view)
+    """Return a survey with one more view, or unchanged if the view may show another cluster.
+
+    The view's fruit must fit the survey's spots. A weak fit is enough if the tag or the preview
+    identifies the cluster, and otherwise a strong one is required.
+    """
+    detections = locate_detections(view)
+    # The tag identifies the cluster. While the survey has no tag, the view's own target does.
     is_identified = view.result.tag is not None or (bool(view.target) and survey.tag is None)
-    if not survey.spots:
+    if not survey.spots:  # There is nothing to match, so each detection starts a spot.
         if not (is_identified or view.is_followed):
             return survey
         poses = dict(survey.poses)
         poses[view] = _align_tags(survey.tag, view.result.tag)
-        spots = tuple(make_spot([each], poses) for each in found)
+        spots = tuple(make_spot([each], poses) for each in detections)
         return Survey(tuple(poses.items()), spots)
     matching = _match_view(survey, view)
-    clear_detections = sum(each.support >= 1 for each in found)
+    clear_detections = sum(each.support >= 1 for each in detections)
     clear_spots = sum(spot.support >= 1 for spot in survey.spots)
-    comparable = min(clear_detections, clear_spots)
-    # Each fruitlet more doubles the chance of a fit by coincidence.
-    fit = matching.log_evidence - comparable * math.log(2)
+    comparable_count = min(clear_detections, clear_spots)
+    # Each additional fruitlet doubles the chance of a fit by coincidence.
+    fit_log_odds = matching.log_evidence - comparable_count * math.log(2)
     if is_identified:
-        is_taken = fit >= 0 or comparable < MIN_COMPARABLE
+        is_accepted = fit_log_odds >= 0 or comparable_count < MIN_COMPARABLE
     elif view.is_followed:
-        is_taken = fit > 0  # It is of this cluster, but only its fruit can say where it was taken.
+        # The preview followed the cluster since it read the tag, but only fruit can give the pose.
+        is_accepted = fit_log_odds > 0
     else:
-        is_taken = fit >= MIN_FIT_LOG_ODDS * (1 + 0.5 / len(survey.poses))
-    return _add_matches(survey, view, matching) if is_taken else survey
+        is_accepted = fit_log_odds >= MIN_FIT_LOG_ODDS * (1 + 0.5 / len(survey.poses))
+    return _add_matches(survey, view, matching) if is_accepted else survey
 
 
 def _add_matches(survey: Survey, view: View, matching: Matching) -> Survey:
-    """Add a view's detections, leaving out any that might be put with the wrong fruitlet."""
+    """Return a survey with a view added, given the `matching` of its detections to the spots.
+
+    A detection without a match starts a new spot, and a matched one joins its spot. If the match is
+    uncertain, the detection is left out, unless the operator outlined it.
+    """
     spots = list(survey.spots)
     poses = {**dict(survey.poses), view: matching.pose}
     for column, detection in enumerate(locate_detections(view)):
@@ -232,19 +265,20 @@ def _add_matches(survey: Survey, view: View, matching: Matching) -> Survey:
 
 
 def _remove_view(survey: Survey, view: View) -> Survey:
+    """Return a survey without a view's detections, and without the spots that only it showed."""
     poses = {other: pose for other, pose in survey.poses if other is not view}
     spots = []
     for spot in survey.spots:
         rest = [each for each in spot.detections if each.view is not view]
         if len(rest) == len(spot.detections):
-            spots.append(spot)  # It keeps what it has cached.
+            spots.append(spot)  # Reusing the object keeps its cached properties.
         elif rest:
             spots.append(make_spot(rest, poses))
     return Survey(tuple(poses.items()), tuple(spots))
 
 
 def _center_frame(survey: Survey) -> Survey:
-    """Turn a survey's frame to the mean of its cameras' orientations."""
+    """Return a survey whose frame is rotated to the mean of its cameras' orientations."""
     if len(survey.poses) < 2:
         return survey
     rotations = Rotation.from_matrix([pose.rotation for _, pose in survey.poses])
@@ -261,41 +295,47 @@ def _center_frame(survey: Survey) -> Survey:
 
 
 def _match_view(survey: Survey, view: View) -> Matching:
-    """Match a view's detections to a survey's spots, by arrangement, size and look."""
+    """Match a view's detections to a survey's spots, by arrangement, size and appearance."""
     spots = survey.spots
-    found = locate_detections(view)
+    detections = locate_detections(view)
     centers_mm = np.array([spot.center_mm for spot in spots])
     focuses_mm = []
     for other, pose in survey.poses:
         if (in_view_mm := _find_focus(other)) is not None:
             focuses_mm.append(pose.invert(in_view_mm))
     focus_mm = np.median(focuses_mm, axis=0)
+    # The farther a spot is from the cluster's center, the more it may have swayed between views.
     sway_mm2 = SWAY_MM**2 + SWAY_RAD**2 * ((centers_mm - focus_mm) ** 2).sum(axis=1)
-    known = PointSet(
+    survey_points = PointSet(
         centers_mm,
         np.array([spot.covariance_mm2 for spot in spots]) + sway_mm2[:, None, None] * np.eye(3),
         survey.tag,
         focus_mm,
     )
-    seen = PointSet(
-        np.reshape([each.center_mm for each in found], (-1, 3)),
-        np.reshape([each.covariance_mm2 for each in found], (-1, 3, 3)),
+    view_points = PointSet(
+        np.reshape([each.center_mm for each in detections], (-1, 3)),
+        np.reshape([each.covariance_mm2 for each in detections], (-1, 3, 3)),
         view.result.tag,
         _find_focus(view),
     )
-    log_odds = _compute_size_log_odds(spots, found)
+    log_odds = _compute_size_log_odds(spots, detections)
     # A spot that few views showed is hard to see or is no fruit, so it attracts matches less.
     support = np.array([spot.support for spot in spots])
     seen_again = SEEN_AGAIN * 2 * support / (support + len(survey.poses))
     log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
-    log_odds += compare_views([spot.looks for spot in spots], [each.looks for each in found])
-    return match_points(known, seen, log_odds, BETWEEN_VIEWS)
+    log_odds += compare_views([spot.looks for spot in spots], [each.looks for each in detections])
+    return match_points(survey_points, view_points, log_odds, BETWEEN_VIEWS)
 
 
-def _compute_size_log_odds(spots: Sequence[Spot], found: Sequence[PlacedDetection]) -> F64:
-    """Return the (N, M) log odds of a match by size, which are 0 where a size is missing."""
+def _compute_size_log_odds(spots: Sequence[Spot], detections: Sequence[PlacedDetection]) -> F64:
+    """Return the (N, M) log odds, by size, that each spot and each detection are one fruitlet.
+
+    The density of their size difference is compared with that of an unrelated size, 1 /
+    `SIZE_SPREAD_MM`. `WRONG_SIZES` keeps one bad size from ruling out a match. A missing size gives
+    0, which is no evidence.
+    """
     known_mm, known_sd = list_sizes_mm([spot.sighting for spot in spots])
-    seen_mm, seen_sd = list_sizes_mm([each.fruitlet for each in found])
+    seen_mm, seen_sd = list_sizes_mm([each.fruitlet for each in detections])
     variance = np.add.outer(known_sd**2, seen_sd**2)
     squared = np.subtract.outer(known_mm, seen_mm) ** 2 / variance
     density = np.exp(compute_t_log_density(squared, variance, 1))
@@ -304,25 +344,31 @@ def _compute_size_log_odds(spots: Sequence[Spot], found: Sequence[PlacedDetectio
 
 @lru_cache(maxsize=64)
 def _find_focus(view: View) -> F64 | None:
-    """Return the (3,) place of the cluster in a view's frame, or None if it shows no fruit."""
-    found = locate_detections(view)
-    if own_mm := [each.center_mm for each in found if each.fruitlet.in_target]:
-        return np.asarray(np.mean(own_mm, axis=0))
-    if not found:
+    """Return the cluster's (3,) center in a view's camera frame, or None if it shows no fruit.
+
+    It is the mean position of the detections in the view's target cluster, if there are any.
+    """
+    detections = locate_detections(view)
+    if target_mm := [each.center_mm for each in detections if each.fruitlet.in_target]:
+        return np.asarray(np.mean(target_mm, axis=0))
+    if not detections:
         return None
-    # Without a tag, the cluster is where the camera points, at the range of the fruit there.
+    # Without a target, take the image center, at the range of the three detections nearest to it.
     camera = view.result.calibration
-    middle_px = np.array(camera.size_px) / 2
-    central = sorted(found, key=lambda each: math.dist(each.fruitlet.center_px, middle_px))[:3]
+    image_center_px = np.array(camera.size_px) / 2
+    central = sorted(
+        detections, key=lambda each: math.dist(each.fruitlet.center_px, image_center_px)
+    )[:3]
     range_mm = np.array(np.median([each.center_mm[2] for each in central]))
-    return np.asarray(camera.back_project(middle_px, range_mm), np.float64)
+    return np.asarray(camera.back_project(image_center_px, range_mm), np.float64)
 
 
 def _join_duplicates(survey: Survey) -> tuple[Spot, ...]:
-    """Merge each spot into a stronger one that may be the same fruitlet, and that no view shares.
+    """Return a survey's spots, with those that are probably one fruitlet merged.
 
-    Stereo matching sometimes gives a fruitlet the depth of the leaf beside it, which would split
-    its track. If that is far off, the size is wrong by the same factor, and is dropped.
+    Stereo matching sometimes gives a fruitlet the depth of the leaf beside it, which makes a second
+    spot and would split its track. A spot is merged into the nearest one with more support, unless
+    a view shows both, they are too far apart, or the operator pointed at it.
     """
     poses = dict(survey.poses)
     kept: list[Spot] = []
@@ -332,24 +378,35 @@ def _join_duplicates(survey: Survey) -> tuple[Spot, ...]:
         for stronger in kept:
             if views.isdisjoint(each.view for each in stronger.detections):
                 gaps_sd[stronger] = _measure_gap_sd(spot, stronger, poses)
-        best = min(gaps_sd, key=lambda each: gaps_sd[each], default=None)
-        if best is None or gaps_sd[best] > MAX_DUPLICATE_SD or spot.is_manual:
+        nearest = min(gaps_sd, key=lambda each: gaps_sd[each], default=None)
+        if nearest is None or gaps_sd[nearest] > MAX_DUPLICATE_SD or spot.is_manual:
             kept.append(spot)
             continue
         joining = spot.detections
-        if math.dist(spot.center_mm, best.center_mm) > 2 * DEPTH_ERROR_SD_MM:
+        if math.dist(spot.center_mm, nearest.center_mm) > 2 * DEPTH_ERROR_SD_MM:
+            # The depth is far off, so the size is wrong by the same factor and is dropped.
             joining = tuple(
                 replace(each, fruitlet=replace(each.fruitlet, diameter_mm=None, sd_mm=None))
                 for each in joining
             )
-        kept[kept.index(best)] = replace(best, detections=best.detections + joining)
+        kept[kept.index(nearest)] = replace(nearest, detections=nearest.detections + joining)
     return tuple(kept)
 
 
 def _measure_gap_sd(weak: Spot, strong: Spot, poses: Mapping[View, Pose]) -> float:
-    """Return the distance between two spots in standard deviations, allowing for wrong depths.
+    """Return the Mahalanobis distance between two spots, allowing for wrong depths.
 
-    Only the depth of a spot that one view shows can be wrong. Spots that overlap have no gap.
+    A spot that only one view shows may have a wrong depth, so it gets more variance along that
+    view's line of sight.
+
+    Args:
+        weak: The spot that may be a duplicate.
+        strong: The spot with more support, into which it would be merged.
+        poses: The transform from the survey's frame to each view's.
+
+    Returns:
+        The distance in standard deviations. It is 0 if the spots overlap, and infinite if `weak` is
+        too wide in its image to be the same fruitlet.
     """
     gap_mm = weak.center_mm - strong.center_mm
     if np.linalg.norm(gap_mm) < TOUCHING * (weak.diameter_mm + strong.diameter_mm) / 2:
@@ -358,20 +415,25 @@ def _measure_gap_sd(weak: Spot, strong: Spot, poses: Mapping[View, Pose]) -> flo
     if len(strong.detections) == 1:
         covariance += DEPTH_ERROR_SD_MM**2 * _project_on_sight(strong, poses)
     if len(weak.detections) == 1:
-        (seen,) = weak.detections
-        ratio = 1.0
-        if seen.fruitlet.diameter_mm and strong.sighting.diameter_mm:
-            scale = poses[seen.view].apply(strong.center_mm)[2] / seen.center_mm[2]
-            ratio = scale * seen.fruitlet.diameter_mm / strong.sighting.diameter_mm
-        if ratio > 1 + SAME_WIDTH:
+        (detection,) = weak.detections
+        # Compare the sizes as if both were at the strong spot's depth. Without sizes, they agree.
+        size_ratio = 1.0
+        if detection.fruitlet.diameter_mm and strong.sighting.diameter_mm:
+            scale = poses[detection.view].apply(strong.center_mm)[2] / detection.center_mm[2]
+            size_ratio = scale * detection.fruitlet.diameter_mm / strong.sighting.diameter_mm
+        if size_ratio > 1 + SAME_WIDTH:
             return math.inf  # A leaf can make a fruitlet look smaller, but not larger.
-        sd_mm = GROSS_DEPTH_ERROR_SD_MM if ratio > 1 - SAME_WIDTH else DEPTH_ERROR_SD_MM
+        # A gross depth error is allowed only if the sizes then agree.
+        sd_mm = GROSS_DEPTH_ERROR_SD_MM if size_ratio > 1 - SAME_WIDTH else DEPTH_ERROR_SD_MM
         covariance += sd_mm**2 * _project_on_sight(weak, poses)
     return math.sqrt(gap_mm @ np.linalg.solve(covariance, gap_mm))
 
 
 def _project_on_sight(spot: Spot, poses: Mapping[View, Pose]) -> F64:
-    """Return the (3, 3) projection on the line of sight of a spot's first detection."""
+    """Return the (3, 3) matrix that projects onto the line of sight of a spot's first detection.
+
+    It is in the survey's frame. Multiplied by a variance, it is the covariance of a depth error.
+    """
     seen = spot.detections[0]
     sight_mm = seen.center_mm @ poses[seen.view].rotation
     return np.asarray(np.outer(sight_mm, sight_mm) / (sight_mm @ sight_mm))

@@ -51,8 +51,16 @@ class Cues:
     """The (V, 3) unit vector through the center of each view's image."""
 
     def compute_log_density(self, centers_mm: F64, variances_mm2: F64) -> F64:
-        """Return the (K,) log density per mm³ of (K, 3) cluster centers, each with a variance."""
-        # The lines of sight meet where the camera was aimed. One view leaves its range open.
+        """Return the (K,) log density per mm³ that the tagged cluster is at each of some centers.
+
+        The cluster is expected near the tag, and near the point at which the cameras were aimed.
+
+        Args:
+            centers_mm: (K, 3) candidate centers in the survey's frame.
+            variances_mm2: The (K,) variance of each candidate along every axis.
+        """
+        # Find the aim point as the least-squares intersection of the lines of sight. A weak prior
+        # supplies its range if there is only one line.
         across = np.eye(3) - self.sights[:, :, None] * self.sights[:, None]
         precision = across.sum(axis=0) / VIEW_AIM_SD_MM**2 + np.eye(3) / OPEN_RANGE_MM**2
         pull = np.einsum("vij,vj->i", across, self.cameras_mm) / VIEW_AIM_SD_MM**2
@@ -61,15 +69,17 @@ class Cues:
         covariance = np.linalg.inv(precision) + AIM_SD_MM**2 * np.eye(3)
         if self.tag_mm is None:
             return _compute_log_density(centers_mm - mean_mm, covariance, variances_mm2)
-        by_tag = TAG_SD_MM**2 * np.eye(3)
+        tag_covariance = TAG_SD_MM**2 * np.eye(3)
         # The aim and the tag are two estimates of the center, which a Kalman gain combines.
-        gain = by_tag @ np.linalg.inv(covariance + by_tag)
+        gain = tag_covariance @ np.linalg.inv(covariance + tag_covariance)
         mean_mm = self.tag_mm + gain @ (mean_mm - self.tag_mm)
         aimed = _compute_log_density(centers_mm - mean_mm, gain @ covariance, variances_mm2)
-        unaimed = _compute_log_density(centers_mm - self.tag_mm, by_tag, variances_mm2)
-        # Nobody circles a cluster by accident.
-        chance = UNAIMED ** math.sqrt(len(self.sights))
-        return np.logaddexp(aimed + math.log(1 - chance), unaimed + math.log(chance))
+        unaimed = _compute_log_density(centers_mm - self.tag_mm, tag_covariance, variances_mm2)
+        # Mix in the case that the camera was not aimed at the cluster. More views make it rarer.
+        unaimed_probability = UNAIMED ** math.sqrt(len(self.sights))
+        return np.logaddexp(
+            aimed + math.log(1 - unaimed_probability), unaimed + math.log(unaimed_probability)
+        )
 
 
 def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F64) -> F64:
@@ -106,9 +116,10 @@ def weigh_membership(
         stray_log_odds: (N,) The evidence, apart from its position, that each is no fruitlet.
     """
     variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
-    alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
-    promise = alone + log_odds - np.logaddexp(0, stray_log_odds)
-    candidates = np.argsort(-promise, kind="stable")[:MAX_CANDIDATES]
+    # Only the fruitlets that are likeliest on their own are candidates, to limit the work.
+    log_density_alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
+    score_alone = log_density_alone + log_odds - np.logaddexp(0, stray_log_odds)
+    candidates = np.argsort(-score_alone, kind="stable")[:MAX_CANDIDATES]
 
     # Weigh each set of candidates as the tagged cluster and as a neighbor. Set 0 is the empty one.
     members = _list_members(len(candidates))[1:]
@@ -117,24 +128,29 @@ def weigh_membership(
     as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[candidates])
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
 
-    # A single spot is a stray, or all that the views show of a neighbor.
+    # Weigh the candidates that each set leaves out. They form neighboring clusters, or are single.
+    # A single one is a stray, or is all that the views show of a neighbor.
     as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[candidates])
     in_groups = _sum_divisions(as_neighbor)
     # The sets are in order, so the reverse order has the complement of each.
-    others = _add_singles(in_groups, as_stray + NEIGHBORS_PER_MM3)[::-1]
+    complement_weights = _add_singles(in_groups, as_stray + NEIGHBORS_PER_MM3)[::-1]
     tiny = np.finfo(float).tiny
-    log_weights = as_tagged + np.log(others.clip(min=tiny))
+    log_weights = as_tagged + np.log(complement_weights.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
     probabilities = np.zeros(len(centers_mm))
     probabilities[candidates] = weights[1:] @ members / weights.sum()
 
-    # The single likeliest set can be a small one, so the likeliest fruitlet's companions are taken.
+    # The single likeliest set can be too small. The members are instead the fruitlets that share
+    # the cluster with the likeliest fruitlet in more than half of the weight.
     best = probabilities[candidates].argmax()
     with_best = weights[1:] * members[:, best]
-    # If nothing else is the tagged cluster, a single fruitlet may as well be all that shows of it.
-    without_any = weights[0] * _add_singles(in_groups, as_stray)[-1] / max(others[0], tiny)
+    # They must also outweigh half of the case that no candidate is in the tagged cluster. There, a
+    # single one gets no weight as a partly seen neighbor, because it may as well be the tagged one.
+    weight_of_none = (
+        weights[0] * _add_singles(in_groups, as_stray)[-1] / max(complement_weights[0], tiny)
+    )
     is_member = np.zeros(len(centers_mm), np.bool_)
-    is_member[candidates] = with_best @ members > max(with_best.sum(), without_any) / 2
+    is_member[candidates] = with_best @ members > max(with_best.sum(), weight_of_none) / 2
     return Membership(probabilities.clip(max=1), is_member)
 
 
@@ -153,7 +169,11 @@ def _weigh_groups(members: Ints, points_mm: F64, variance_mm2: float) -> tuple[F
 
 
 def _sum_divisions(as_group: F64) -> F64:
-    """Return for each set the sum, over its divisions into groups, of their weights' product."""
+    """Return, for each set, the total weight of all ways to divide it into groups.
+
+    `as_group` is the (2^N,) weight of each set as one group, indexed by the set's bit mask. A
+    division has at most `MAX_NEIGHBORS` groups, and its weight is the product of theirs.
+    """
     member_count = len(as_group).bit_length() - 1
     part, rest = _list_splits(member_count)
     # Each round allows one more group. Only the empty set can be divided into none.
@@ -169,24 +189,37 @@ def _sum_divisions(as_group: F64) -> F64:
 
 
 def _add_singles(in_groups: F64, as_single: F64) -> F64:
-    """Return (2^N,) sums over divisions, if each member may also be alone with an (N,) weight."""
+    """Return each set's total weight of divisions, if any member may also be in no group.
+
+    Args:
+        in_groups: The (2^N,) totals if every member is in a group, as from `_sum_divisions`.
+        as_single: The (N,) weight of each member when it is alone.
+    """
     total = in_groups.copy()
     for k, weight in enumerate(as_single):
         by_bit = total.reshape(-1, 2, 2**k)  # This is a view, whose middle axis is bit k.
+        # A set with member k gains the divisions of the same set without k, with k alone.
         by_bit[:, 1] += weight * by_bit[:, 0]
     return total
 
 
 @cache
 def _list_members(count: int) -> Ints:
-    """Return (2^count, count) whether each set has each member."""
+    """Return a (2^count, count) table of all subsets of `count` items, with 1 for each member.
+
+    Row i holds the bits of the integer i, so row 0 is the empty set.
+    """
     sets = np.arange(2**count)[:, None]
     return (sets >> np.arange(count)) & 1
 
 
 @cache
 def _list_splits(count: int) -> tuple[Ints, Ints]:
-    """Return all pairs of disjoint sets in which the first has the highest member of the two."""
+    """Return every way to split one group off a subset of `count` items, as two bit mask arrays.
+
+    The first array holds the group, and the second the rest. The group always has the subset's
+    highest member, so that repeated splitting reaches each division into groups exactly once.
+    """
     part = np.zeros(1, np.intp)
     rest = np.zeros(1, np.intp)
     for bit in 2 ** np.arange(count):

@@ -37,20 +37,28 @@ class Whereabouts:
 
 
 def estimate_hiding_probability(where: Whereabouts, survey: Survey) -> float:
-    """Return the probability that all views of a survey would miss a fruitlet that is there."""
+    """Return the probability that all views would miss a fruitlet that is still on the tree.
+
+    The result is averaged over positions that are sampled from `where`, with a fixed seed so that
+    it is repeatable.
+    """
     normal = np.random.default_rng(0).normal(size=(POSITION_SAMPLES, 3))
     centers_mm = where.center_mm + normal @ np.linalg.cholesky(where.covariance_mm2).T
     for spot in survey.spots:  # It cannot be inside another fruitlet.
         apart_mm = TOUCHING * (where.diameter_mm + (spot.sighting.diameter_mm or 0)) / 2
         centers_mm = centers_mm[np.linalg.norm(centers_mm - spot.center_mm, axis=1) > apart_mm]
     if not len(centers_mm):
-        return 1.0
+        return 1.0  # Other spots cover all of its positions, so no view shows the place empty.
     missed = estimate_miss_probability(survey.poses, centers_mm, where.diameter_mm, 0.0)
     return max(float(missed.mean()), ALWAYS_MISSED)
 
 
 def estimate_open_side(where: Whereabouts, survey: Survey, direction: F64) -> float:
-    """Return how much more open a place is in a (3,) unit direction than opposite, from -1 to 1."""
+    """Return on which side of a fruitlet's position the views show less occlusion, from -1 to 1.
+
+    The places one diameter to each side of `where` are compared. A positive value means that the
+    side in the (3,) unit `direction` is more open than the opposite side.
+    """
     beside_mm = where.center_mm + np.outer((1, -1), where.diameter_mm * direction)
     sides = []
     for view, pose in survey.poses:
@@ -62,9 +70,16 @@ def estimate_open_side(where: Whereabouts, survey: Survey, direction: F64) -> fl
 
 
 def update_fall_probability(before: float, miss_probability: float) -> float:
-    """Return the probability that a fruitlet has fallen, after another visit failed to find it."""
-    fallen = before + (1 - before) * FALL_PER_VISIT
-    return fallen / (fallen + (1 - fallen) * miss_probability)
+    """Return the probability that a fruitlet has fallen, after another visit failed to find it.
+
+    This is Bayes' rule. A fallen fruitlet is always missed, and one on the tree only sometimes.
+
+    Args:
+        before: The probability that it had fallen by the previous visit.
+        miss_probability: The probability that this visit would miss it if it were on the tree.
+    """
+    prior = before + (1 - before) * FALL_PER_VISIT
+    return prior / (prior + (1 - prior) * miss_probability)
 
 
 def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tuple[Track, ...]:
@@ -77,7 +92,7 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
     for scan in scans:
         for answered in scan.answers:
             number = answered.number
-            if answered.detection is not None:
+            if answered.detection is not None:  # Its number may have changed since the answer.
                 number = numbers.get(answered.detection, number)
             answers[scan.day, number] = answered
     settled = []
@@ -91,7 +106,11 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
 
 
 def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:
-    """Return a fruitlet's visits, marked as fallen from its fall on if no later one found it."""
+    """Return a fruitlet's visits, with its absences marked as fallen from the day of its fall.
+
+    It cannot have fallen before it was last seen. After that, the operator's answer decides, or
+    else a high fall probability. It then stays fallen until an answer says otherwise.
+    """
     last_seen = max((day for day, visit in visits.items() if visit.is_present), default=None)
     marked = dict(visits)
     has_fallen = False
@@ -108,13 +127,18 @@ def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]
 
 
 def _apply_answer(visit: TrackedVisit, answered: Answered | None) -> TrackedVisit:
-    """Return a visit with the operator's answer, which a photo or a size outranks."""
+    """Return a fruitlet's visit with the operator's answer about it, if there is one.
+
+    The answer changes the sighting only if no view shows the fruitlet and it has no size. Falls are
+    marked afterward, by `_mark_falls`.
+    """
     if answered is None:
         return visit
     sighting = visit.sighting
     if not visit.refs and sighting.diameter_mm is None:
         if answered.is_present:
             sighting = Sighting(Presence.SEEN)
-        elif answered.answer is Answer.FALLEN and visit.is_present:  # It was added by hand.
+        elif answered.answer is Answer.FALLEN and visit.is_present:
+            # It counted as seen only because it was added by hand, which would rule out a fall.
             sighting = Sighting(Presence.NOT_SEEN)
     return replace(visit, sighting=sighting, answer=answered.answer)

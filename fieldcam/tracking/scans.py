@@ -58,30 +58,31 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     rows = []
     for track in tracking.tracks:
         if min(track.visits) > day:
-            continue
+            continue  # This fruitlet first appears on a later visit.
         where = whereabouts.get(track.number)
-        row = _list_fruitlet(track, scan, _project(where, survey, scan.views))
-        place_mm = _place_by_tag(where, survey)
+        row = _list_fruitlet(track, scan, _predict_outline(where, survey, scan.views))
+        place_mm = _locate_fruitlet_by_tag(where, survey)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
     places = list(whereabouts.values())
-    used = [view for view in scan.views if view in dict(survey.poses)]
+    used_views = [view for view in scan.views if view in dict(survey.poses)]
     ambiguity = tracking.ambiguities.get(day)
     final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)
     step = _choose_step(rows, scan.views, survey, places, final_step)
     turn_deg = 0
-    if step is None:
+    if step is None:  # The scan needs a view from another angle.
         unsettled = [row.number for row in rows if not row.is_settled]
-        wanted = [whereabouts[number] for number in unsettled if number in whereabouts]
-        step, turn_deg = _choose_move(survey, used[-1], places, wanted)
+        unsettled_places = [whereabouts[number] for number in unsettled if number in whereabouts]
+        step, turn_deg = _choose_move(survey, used_views[-1], places, unsettled_places)
 
-    is_next_view_wide = ambiguity is not None or len(used) + 1 == WIDE_VIEW
+    # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
+    is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
     return FruitletList(
         fruitlets=tuple(rows),
         next_step=step,
         turn_deg=turn_deg,
-        used=tuple(view.id for view in used),
-        cluster_mm=None if is_next_view_wide else _locate_by_tag(survey, places),
+        used=tuple(view.id for view in used_views),
+        cluster_mm=None if is_next_view_wide else _locate_cluster_by_tag(survey, places),
         final_step=final_step,
         source=scan.source,
         ambiguity=ambiguity,
@@ -89,28 +90,34 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
-    """Return by its number, for each fruitlet that was lost for good, one that was new that day.
+    """Map the number of each lost fruitlet to that of a fruitlet that was new on the same day.
 
-    They may be the same one, and counting both would inflate the crop load. An open scan is still
-    looking for the fruitlet, and any word of the operator's about either one keeps them apart.
+    The two may be one fruitlet, and counting both would inflate the crop load. Only finished scans
+    up to the day `until` give pairs, because an open scan is still looking for the lost one. There
+    is no pair if the operator answered for the lost fruitlet or confirmed the new one's number.
     """
-    lost: dict[date, list[int]] = {}
+    lost_by_day: dict[date, list[int]] = {}
     for track in tracking.tracks:
         if (lost_on := _find_day_lost(track)) is not None:
-            lost.setdefault(lost_on, []).append(track.number)
+            lost_by_day.setdefault(lost_on, []).append(track.number)
     pairs = {}
     for track in tracking.tracks:
-        day = min(track.visits)
-        first = track.visits[day]
-        is_candidate = day <= until and tracking.scans[day].is_finished and not first.by_hand
-        if is_candidate and first.refs and lost.get(day):
-            lost_number = lost[day].pop(0)
+        first_day = min(track.visits)
+        first_visit = track.visits[first_day]
+        is_in_finished_scan = first_day <= until and tracking.scans[first_day].is_finished
+        is_unconfirmed_detection = bool(first_visit.refs) and not first_visit.by_hand
+        if is_in_finished_scan and is_unconfirmed_detection and lost_by_day.get(first_day):
+            lost_number = lost_by_day[first_day].pop(0)
             pairs[lost_number] = track.number
     return pairs
 
 
 def _find_day_lost(track: Track) -> date | None:
-    """Return the day since which a fruitlet is missing without a fall or an answer, if it is."""
+    """Return the first day of a fruitlet's unexplained absence, which lasts to the latest visit.
+
+    Returns None if the latest visit saw it, or if a fall or an operator's answer explains why it is
+    missing.
+    """
     lost_on = None
     for day, visit in reversed(track.visits.items()):
         if visit.is_present:
@@ -124,7 +131,15 @@ def _find_day_lost(track: Track) -> date | None:
 def _list_fruitlet(
     track: Track, scan: ScanInput, expected: tuple[str, Ellipse] | None
 ) -> ListedFruitlet:
-    """Build a track's row, given its predicted outline in the last view and that view's ID."""
+    """Build a fruitlet's row in the list of a scan.
+
+    Args:
+        track: The fruitlet's track.
+        scan: The scan. If it has not begun, the track has no entry for its day, and the fruitlet is
+            listed as not seen, or as fallen if it had already fallen.
+        expected: The last view's ID and the fruitlet's predicted outline in it, if known. The row
+            gets the outline only if that view does not show the fruitlet and it had not fallen.
+    """
     earlier = [visit for day, visit in track.visits.items() if day < scan.day]
     before = earlier[-1].sighting.presence if earlier else None
     had_fallen = before is Presence.FALLEN
@@ -162,9 +177,12 @@ def _list_fruitlet(
 def _measure_growth(
     track: Track, scan: ScanInput, today: Sighting
 ) -> tuple[float | None, float | None, bool]:
-    """Return the last earlier size in mm, the growth since then in mm/day, and if it is uncertain.
+    """Compare a fruitlet's sighting `today`, in `scan`, with its latest earlier size.
 
-    There is no rate if a size is missing, or if the two sizes may not be of one fruitlet.
+    Returns:
+        The earlier size in mm, the growth rate in mm/day, and whether the match is uncertain. It is
+        uncertain if the growth is implausible, or if any match since the earlier size has low
+        confidence. The rate is then None, as it is if either size is missing.
     """
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
     sized_days = [day for day, each in sightings.items() if day < scan.day and each.diameter_mm]
@@ -182,10 +200,13 @@ def _measure_growth(
     return last.diameter_mm, growth.rate_mm_per_day, False
 
 
-def _project(
+def _predict_outline(
     where: Whereabouts | None, survey: Survey, views: Sequence[View]
 ) -> tuple[str, Ellipse] | None:
-    """Return the last view's ID and a fruitlet's outline in it, if both are known."""
+    """Return the ID of the last of `views`, and the circle where a fruitlet should appear in it.
+
+    Returns None if the fruitlet's position `where` is unknown, or if the survey left that view out.
+    """
     if where is None:
         return None
     view = views[-1]
@@ -198,8 +219,14 @@ def _project(
     return view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
-def _place_by_tag(where: Whereabouts | None, survey: Survey) -> tuple[float, float, float] | None:
-    """Return a fruitlet's center in the frame of the last tag that was read, if both are known."""
+def _locate_fruitlet_by_tag(
+    where: Whereabouts | None, survey: Survey
+) -> tuple[float, float, float] | None:
+    """Return a fruitlet's center in mm, in the tag's frame as the latest view with a tag saw it.
+
+    The live preview marks the fruitlet by it. Returns None if the fruitlet's position `where` is
+    unknown, or if no view has the tag's pose.
+    """
     if where is None:
         return None
     for view, pose in reversed(survey.poses):
@@ -214,15 +241,24 @@ def _place_by_tag(where: Whereabouts | None, survey: Survey) -> tuple[float, flo
 def _choose_final_step(
     rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
 ) -> NextStep:
-    """Return the step of a scan that gets no more views."""
-    is_complete = bool(rows) and all(row.is_settled for row in rows)
-    if not survey.poses:
-        is_answered = is_complete and any(row.answer for row in rows)
-        return NextStep.DONE if is_answered else NextStep.RETAKE
-    # On a later visit, a fruitlet that was overlooked before suggests that others were too.
-    is_open = any(row.before is None for row in rows)
-    is_covered = not is_open or _count_angles(survey, places) >= FIRST_VISIT_VIEWS
-    return NextStep.DONE if is_complete and is_covered else NextStep.CONFIRM
+    """Return how a scan ends if it gets no more views: DONE, CONFIRM or RETAKE.
+
+    Args:
+        rows: The scan's fruitlet list.
+        survey: Its usable views, fused.
+        places: The known positions of its fruitlets in the survey.
+    """
+    is_all_settled = bool(rows) and all(row.is_settled for row in rows)
+    has_usable_view = bool(survey.poses)
+    if not has_usable_view:
+        # The operator's answers can finish a scan without a photo, as when all fruitlets fell.
+        is_settled_by_answers = is_all_settled and any(row.answer for row in rows)
+        return NextStep.DONE if is_settled_by_answers else NextStep.RETAKE
+    # If any fruitlet is new, as all are on a first visit, others may still be hidden. The cluster
+    # must then have been seen from several angles.
+    has_new_fruitlet = any(row.before is None for row in rows)
+    has_enough_angles = not has_new_fruitlet or _count_angles(survey, places) >= FIRST_VISIT_VIEWS
+    return NextStep.DONE if is_all_settled and has_enough_angles else NextStep.CONFIRM
 
 
 def _choose_step(
@@ -232,52 +268,75 @@ def _choose_step(
     places: Sequence[Whereabouts],
     final_step: NextStep,
 ) -> NextStep | None:
-    """Return the next step, or None if it is to move to another angle."""
-    used = len(survey.poses)
-    if not used or used >= MAX_VIEWS or len(list_distinct(views)) - used >= MAX_UNUSED_VIEWS:
-        return final_step
-    # An uncertainty is worth one view more than a first visit takes, but leads to no question.
-    is_uncertain = used <= FIRST_VISIT_VIEWS and _has_uncertainty(rows, survey, places)
+    """Return a scan's next step, or None if it needs a view from another angle.
+
+    Args:
+        rows: The scan's fruitlet list.
+        views: All of its views, oldest first, including those that the survey left out.
+        survey: Its usable views, fused.
+        places: The known positions of its fruitlets in the survey.
+        final_step: The step if no more views are taken.
+    """
+    usable_count = len(survey.poses)
+    if not usable_count:
+        return final_step  # There is no view to move away from.
+    if usable_count >= MAX_VIEWS or len(list_distinct(views)) - usable_count >= MAX_UNUSED_VIEWS:
+        return final_step  # There were so many usable or unusable views that more will not help.
+    # A scan that could end takes a few more views if something is uncertain or a size is imprecise.
+    is_uncertain = usable_count <= FIRST_VISIT_VIEWS and _has_uncertainty(rows, survey, places)
     sds_mm = [row.sd_mm for row in rows if row.sd_mm is not None]
-    is_rough = used < FIRST_VISIT_VIEWS and any(sd_mm > ROUGH_SD_MM for sd_mm in sds_mm)
-    if final_step is NextStep.DONE and not (is_uncertain or is_rough):
+    is_imprecise = usable_count < FIRST_VISIT_VIEWS and any(sd_mm > ROUGH_SD_MM for sd_mm in sds_mm)
+    if final_step is NextStep.DONE and not (is_uncertain or is_imprecise):
         return NextStep.DONE
-    # After a pass, the best new direction is worth more than the one that happened to fail.
-    is_worth_repeating = views[-1] not in dict(survey.poses) and used <= FIRST_VISIT_VIEWS
+    # An unusable view is repeated only early in a scan. After a pass, a new direction helps more.
+    is_last_view_unusable = views[-1] not in dict(survey.poses)
+    is_worth_repeating = is_last_view_unusable and usable_count <= FIRST_VISIT_VIEWS
     return NextStep.RETAKE if is_worth_repeating else None
 
 
 def _has_uncertainty(
     rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
 ) -> bool:
-    """Return whether another view could settle a match, or reveal a fruitlet."""
+    """Return whether another view could settle a match, or reveal a fruitlet.
+
+    That is so if a row's match is uncertain, or if the survey has an unlisted spot near the center
+    of the fruitlets' `places`. If some fruitlet is new, a faint detection there counts too.
+    """
     if any(row.is_uncertain for row in rows):
         return True
-    listed = {ref for row in rows for ref in row.refs}
+    listed_refs = {ref for row in rows for ref in row.refs}
     center_mm = _find_center_mm(survey, places)
     for spot in survey.spots:
-        if listed.isdisjoint(spot.refs) and math.dist(spot.center_mm, center_mm) < REACH_MM:
+        if listed_refs.isdisjoint(spot.refs) and math.dist(spot.center_mm, center_mm) < REACH_MM:
             return True
-    return any(row.before is None for row in rows) and _has_glimpse(survey, center_mm)
+    has_new_fruitlet = any(row.before is None for row in rows)
+    return has_new_fruitlet and _has_unexplained_faint_detection(survey, center_mm)
 
 
-def _has_glimpse(survey: Survey, center_mm: F64) -> bool:
-    """Return whether a view has a faint detection in the cluster that no spot accounts for."""
+def _has_unexplained_faint_detection(survey: Survey, center_mm: F64) -> bool:
+    """Return whether a view has a faint detection near the cluster's center, away from all spots.
+
+    A faint detection scored below the detector's threshold and has no depth. Its distances are
+    therefore measured in the image, and converted to mm at the depth of `center_mm`.
+    """
     points_mm = np.array([center_mm, *(spot.center_mm for spot in survey.spots)])
     for view, pose in survey.poses:
         camera = view.result.calibration
-        seen_mm = pose.apply(points_mm)
+        in_view_mm = pose.apply(points_mm)
         for faint_px in view.result.faint_px:
-            apart_px = np.linalg.norm(camera.project(seen_mm) - faint_px, axis=1)
-            from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(seen_mm[0, 2]))
-            is_apart = all(each > TYPICAL_DIAMETER_MM for each in from_spots_mm)
-            if from_center_mm < REACH_MM and is_apart:
+            apart_px = np.linalg.norm(camera.project(in_view_mm) - faint_px, axis=1)
+            from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(in_view_mm[0, 2]))
+            is_away_from_spots = all(each > TYPICAL_DIAMETER_MM for each in from_spots_mm)
+            if from_center_mm < REACH_MM and is_away_from_spots:
                 return True
     return False
 
 
 def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:
-    """Return the (3,) center of the cluster, or of its tag if no fruitlet is known."""
+    """Return the cluster's (3,) center in the survey's frame.
+
+    It is the center of the bounding box of the fruitlets' `places`, or else the tag's position.
+    """
     if places:
         centers_mm = np.array([each.center_mm for each in places])
         return np.asarray((centers_mm.min(axis=0) + centers_mm.max(axis=0)) / 2)
@@ -287,14 +346,14 @@ def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:
 
 
 def _compute_bearings(survey: Survey, places: Sequence[Whereabouts]) -> dict[View, F64]:
-    """Return the (3,) unit vector from the cluster to the camera of each view."""
+    """Return each view's (3,) unit vector from the center of the `places` to its camera."""
     center_mm = _find_center_mm(survey, places)
     offsets_mm = {view: pose.invert(np.zeros(3)) - center_mm for view, pose in survey.poses}
     return {view: offset_mm / np.linalg.norm(offset_mm) for view, offset_mm in offsets_mm.items()}
 
 
 def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
-    """Count the views that see the cluster from directions at least `SEPARATE_DEG` apart."""
+    """Count the views whose directions to the fruitlets' `places` are `SEPARATE_DEG` apart."""
     separate: list[F64] = []
     for bearing in _compute_bearings(survey, places).values():
         if all(bearing @ other < math.cos(math.radians(SEPARATE_DEG)) for other in separate):
@@ -305,34 +364,41 @@ def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
 def _choose_move(
     survey: Survey, last: View, places: Sequence[Whereabouts], wanted: Sequence[Whereabouts]
 ) -> tuple[NextStep, int]:
-    """Return the direction and the angle by which to move from the last view.
+    """Return the direction and the angle in degrees by which to move the camera for another view.
 
-    The best place is far from the views that were taken, within reach, and on the open side of the
-    `wanted` fruitlets.
+    Each possible move is scored in degrees. It gains by its distance from the nearest view that was
+    taken, loses by how far it is beyond the usual reach, and gains on the unoccluded side of the
+    missing fruitlets.
+
+    Args:
+        survey: The scan's usable views, fused.
+        last: The latest of those views, from which the move starts.
+        places: The positions of all fruitlets, whose center the camera circles.
+        wanted: The positions of the fruitlets that the scan still looks for.
     """
     bearings = _compute_bearings(survey, places)
     to_last = dict(survey.poses)[last].rotation
     scores_deg = {}
     for step, (right, up) in MOVES.items():
         direction = np.array((right, -up, 0.0)) @ to_last  # A camera's y axis points down.
-        sides = [estimate_open_side(each, survey, direction) for each in wanted]
-        preference_deg = SEPARATE_DEG * float(np.mean(sides)) if sides else 0.0
+        openness = [estimate_open_side(each, survey, direction) for each in wanted]
+        open_side_bonus_deg = SEPARATE_DEG * float(np.mean(openness)) if openness else 0.0
         for turn_deg in TURNS_DEG:
             turn_rad = math.radians(turn_deg)
             bearing = math.cos(turn_rad) * bearings[last] + math.sin(turn_rad) * direction
             bearing /= np.linalg.norm(bearing)
             gap_deg = min(measure_angle_deg(bearing, each) for each in bearings.values())
             # The survey's frame is that of the average camera, which looks along z.
-            off_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
-            beyond_deg = np.linalg.norm(np.maximum(np.abs(off_deg) - REACH_DEG, 0))
-            scores_deg[step, turn_deg] = gap_deg - beyond_deg + preference_deg
+            off_axis_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
+            beyond_reach_deg = np.linalg.norm(np.maximum(np.abs(off_axis_deg) - REACH_DEG, 0))
+            scores_deg[step, turn_deg] = gap_deg - beyond_reach_deg + open_side_bonus_deg
     return max(scores_deg, key=lambda move: scores_deg[move])
 
 
-def _locate_by_tag(
+def _locate_cluster_by_tag(
     survey: Survey, places: Sequence[Whereabouts]
 ) -> tuple[float, float, float] | None:
-    """Return the cluster's center in its tag's frame, or None if either is unknown."""
+    """Return the center of the fruitlets' `places` in the tag's frame, or None without either."""
     if not places or survey.tag is None or survey.tag.rotation is None:
         return None
     offset_mm = _find_center_mm(survey, places) - np.array(survey.tag.translation_mm)

@@ -5,7 +5,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from statistics import median
@@ -66,8 +66,11 @@ class PlacedDetection:
         return DetectionRef(self.view.id, self.fruitlet.id)
 
     @property
-    def link(self) -> object:
-        """What it shares with the same fruit in the views that were fitted jointly with its own."""
+    def link(self) -> DetectionRef | tuple[str, int]:
+        """A key that is equal for the detections that a joint fit linked as one fruit.
+
+        A phone's views are fitted jointly. Any other detection has its own `ref` as a unique key.
+        """
         fit = self.view.result.joint_fit
         if fit is None or self.fruitlet.link is None:
             return self.ref
@@ -75,13 +78,17 @@ class PlacedDetection:
 
     @property
     def support(self) -> float:
-        """The worth of this detection as evidence of a fruitlet, which is 1 for a clear one."""
+        """The weight of this detection as evidence of a fruitlet.
+
+        It is 1 if the analysis put the detection in a cluster, and less if it was too faint or
+        lacked the depth for that.
+        """
         is_clear = self.fruitlet.cluster is not None or self.fruitlet.in_target
         return 1.0 if is_clear else FAINT_SUPPORT
 
     @property
     def looks(self) -> Looks:
-        """The backbone's features, unless the result has none."""
+        """The detector's appearance features as a tuple of one (C,) vector, or () without any."""
         if not self.fruitlet.appearance:
             return ()
         return (np.frombuffer(self.fruitlet.appearance, "<f2").astype(np.float64),)
@@ -107,8 +114,11 @@ class Spot:
 
     @property
     def measurements(self) -> list[Detection]:
-        """Its detections that have a size, with only one of those that were sized together."""
-        distinct: dict[object, Detection] = {}
+        """The detections that give independent sizes of this spot.
+
+        Detections that a joint fit linked share one size, so only the first of them is included.
+        """
+        distinct: dict[Hashable, Detection] = {}
         for each in self.detections:
             if each.fruitlet.diameter_mm is not None:
                 distinct.setdefault(each.link, each.fruitlet)
@@ -121,12 +131,12 @@ class Spot:
 
     @cached_property
     def looks(self) -> Looks:
-        """The backbone's features in each view."""
+        """The detector's (C,) appearance features from each view that has them."""
         return tuple(look for each in self.detections for look in each.looks)
 
     @cached_property
     def support(self) -> float:
-        """The worth of its detections, in clear detections."""
+        """The evidence that the spot is a fruitlet: 1 per clear detection, less per faint one."""
         return sum(each.support for each in self.detections)
 
     @property
@@ -182,30 +192,42 @@ class Survey:
         return members
 
     def complete(self, core: Collection[Spot], log_odds: float = 0.0) -> list[Spot]:
-        """Return the likeliest cluster that some spots are part of.
+        """Return the spots of the likeliest cluster, given that the `core` spots belong to it.
 
-        `log_odds` is what else is known about whether any other spot is the cluster's.
+        `log_odds` is extra evidence that each of the other spots belongs to it too. 0 is no
+        evidence, and a negative value makes the cluster less likely to gain spots.
         """
         _, members = self._weigh(core, log_odds)
         return members
 
     @cached_property
     def _stray_log_odds(self) -> F64:
-        """The (N,) odds that each spot is no fruitlet, by the views that show it and miss it."""
+        """The (N,) log odds that each spot is a stray, such as a round leaf, and not a fruitlet.
+
+        Each detection lowers them. Each view that had a clear line to the spot, but detected
+        nothing there, raises them.
+        """
         log_odds = []
         for spot in self.spots:
             showing = {each.view for each in spot.detections}
-            missing = ((view, pose) for view, pose in self.poses if view not in showing)
+            other_poses = ((view, pose) for view, pose in self.poses if view not in showing)
             size_mm = spot.diameter_mm
-            (missed,) = estimate_miss_probability(
-                missing, spot.center_mm[None], size_mm, 0.75 * size_mm
+            # The clearance exceeds the radius, so that the object does not occlude itself.
+            (miss_probability,) = estimate_miss_probability(
+                other_poses, spot.center_mm[None], size_mm, 0.75 * size_mm
             )
-            log_odds.append(STRAY_LOG_ODDS - LOG_ODDS_PER_SUPPORT * spot.support - math.log(missed))
+            log_odds.append(
+                STRAY_LOG_ODDS - LOG_ODDS_PER_SUPPORT * spot.support - math.log(miss_probability)
+            )
         return np.array(log_odds)
 
     @cached_property
     def _weighed(self) -> tuple[dict[Spot, float], list[Spot]]:
-        """The result of `_weigh`, given the operator's latest choice of the cluster, if any."""
+        """Each spot's probability of belonging to the cluster, and the spots that are members.
+
+        If the operator chose the cluster in any view, the latest such view's targets are taken as
+        known members.
+        """
         target_refs: set[DetectionRef] = set()
         for view, _ in reversed(self.poses):
             if view.cluster is not None:
@@ -273,10 +295,14 @@ def _place_in_survey(detection: PlacedDetection, pose: Pose) -> tuple[F64, F64]:
 
 
 def remove_struck(survey: Survey, stored: Collection[DetectionRef]) -> Survey:
-    """Return a survey without the objects that the operator struck out in any view.
+    """Return a survey without the spots that the operator struck out in any view.
 
-    A strike leaves the stored numbers of the other rows. If one of those, or the operator's own
-    outline, is in the same spot, then a duplicate was struck, and only that is removed.
+    A spot survives if another of its detections has a stored number or is the operator's own
+    outline. The strike then meant a duplicate, and only the struck detection is removed.
+
+    Args:
+        survey: The survey of all detections, including the struck ones.
+        stored: The detections that have a stored number.
     """
     spots = []
     for spot in survey.spots:
@@ -286,17 +312,21 @@ def remove_struck(survey: Survey, stored: Collection[DetectionRef]) -> Survey:
         elif any(each.ref in stored or Flag.MANUAL in each.fruitlet.flags for each in rest):
             spots.append(make_spot(rest, dict(survey.poses)))
     if spots == list(survey.spots):
-        return survey  # It keeps what it has cached.
+        return survey  # Reusing the object keeps its cached properties.
     return replace(survey, spots=tuple(spots))
 
 
 def apply_numbers(
     survey: Survey, stored: Mapping[DetectionRef, StoredNumber]
 ) -> tuple[Survey, dict[Spot, StoredNumber]]:
-    """Return a survey in which spots with one stored number are joined, and each spot's number.
+    """Give a survey's spots the numbers that are `stored` for their detections.
 
-    A spot whose detections differ takes the operator's number, or else the most frequent one. Two
-    spots that one view shows side by side are never joined, and the second gets no number.
+    If a spot's detections have different numbers, it takes the operator's, or else the most
+    frequent one. Spots with the same number are joined, unless one view shows both. In that case,
+    the spot with the weaker claim gets no number.
+
+    Returns:
+        The survey with the joined spots, and the number of each spot that has one.
     """
     claims = {}
     for spot in survey.spots:
@@ -320,31 +350,34 @@ def apply_numbers(
             spots[spots.index(owner)] = joined
             spots.remove(spot)
             owners[value] = (joined, number)
-    if len(spots) != len(survey.spots):  # An unchanged survey keeps what it has cached.
+    if len(spots) != len(survey.spots):  # An unchanged survey keeps its cached properties.
         survey = replace(survey, spots=tuple(spots))
     return survey, dict(owners.values())
 
 
 @lru_cache(maxsize=64)
 def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
-    """Place a view's detections in 3D. One without depth is put at the depth of the target.
+    """Return a view's detections with their 3D centers and covariances in the camera frame.
 
-    Those that were struck out are included, so that the same object is recognized in other views.
+    A detection without depth is put at the median range of the target, or else of all fruit, or
+    else at the tag's range. Without any of these, it is left out. Detections that were struck out
+    are included, so that the same object is recognized in other views.
     """
     camera = view.result.calibration
     tag = view.result.tag
     target = view.target or view.fruitlets
     ranges_mm = [each.range_mm for each in target if each.range_mm]
-    usual_mm = None
+    fallback_range_mm = None
     if ranges_mm:
-        usual_mm = float(np.median(ranges_mm))
+        fallback_range_mm = float(np.median(ranges_mm))
     elif tag is not None:
-        usual_mm = tag.range_mm
+        fallback_range_mm = tag.range_mm
     found = []
     for each in view.result.fruitlets:
-        if (range_mm := each.range_mm or usual_mm) is None:
+        if (range_mm := each.range_mm or fallback_range_mm) is None:
             continue
         radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        # The range is that of the visible surface, and the center lies behind it.
         depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
         center_mm = camera.back_project(np.array(each.center_px), depth_mm)
         if not each.range_mm:
@@ -360,7 +393,10 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
 
 
 def list_sizes_mm(sizes: Sequence[Sized]) -> tuple[F64, F64]:
-    """Return (N,) diameters, with NaN if unknown, and the (N,) standard deviations to match by."""
+    """Return the (N,) diameters and (N,) standard deviations of some sizes, for matching.
+
+    An unknown diameter is NaN. A small or unknown standard deviation becomes `MIN_SIZE_SD_MM`.
+    """
     diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
     sds_mm = np.array([max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64)
     return diameters_mm, sds_mm

@@ -85,8 +85,8 @@ def track_fruitlets(
 
     Args:
         scans: The cluster's scans in date order.
-        method: The baseline methods are for comparison, and ignore stored numbers.
-        size_rule: By default, that of the method.
+        method: How to match fruitlets. All but GEOMETRY are baselines that ignore stored numbers.
+        size_rule: How to combine a fruitlet's sizes in one visit; by default, the method's rule.
         used: The numbers that were ever given out, which no new fruitlet gets.
     """
     rule = size_rule or method.size_rule
@@ -107,7 +107,7 @@ def track_fruitlets(
         if tracker.survey.poses:
             places[scan.day] = {track: track.where for track in tracker.tracks if track.where}
 
-    tracker.number_tracks()  # No track's number is None after this.
+    tracker.number_tracks()  # No number is None after this, so `or 0` is only for typing.
     whereabouts = {}
     for day, by_track in places.items():
         whereabouts[day] = {track.number or 0: where for track, where in by_track.items()}
@@ -168,14 +168,20 @@ class _OpenTrack:
         return False
 
     def find_last_size(self, today: date) -> tuple[date, Sighting]:
-        """Return its latest size with that day, or else `today` and a sighting without a size."""
+        """Return the day and the sighting of the fruitlet's latest size.
+
+        If it never had a size, return `today` and a sighting without one, which matching ignores.
+        """
         for day, visit in reversed(self.visits.items()):
             if visit.sighting.diameter_mm:
                 return day, visit.sighting
         return today, Sighting(Presence.SEEN)
 
     def predict(self, today: date) -> Prediction:
-        """Return what today's survey should show of it. A view must have shown it before."""
+        """Return the fruitlet's last position, size and appearance, for matching it `today`.
+
+        A view must have shown it before, so that it has a position.
+        """
         assert self.where is not None
         sized_on, size = self.find_last_size(today)
         return Prediction(
@@ -203,46 +209,58 @@ class _Tracker:
     """Whether the operator chose or confirmed today's cluster."""
 
     def add(self, scan: ScanInput) -> Ambiguity | None:
-        """Extend the tracks by one scan, and return why it may be of the wrong cluster."""
+        """Extend the tracks by one scan, which must be later than those added before.
+
+        Returns:
+            The reason why the scan may be of the wrong cluster, or None if there is none.
+        """
         survey = remove_struck(fuse_views(scan.views), scan.numbers)
         self.survey, self.numbers = apply_numbers(survey, scan.numbers)
         self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
-        if self.survey.is_corrected:
+        if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
             chosen = self.survey.chosen
             self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
         for number in sorted(scan.added):
-            self._get_track(number).visits[scan.day] = TrackedVisit(Sighting(Presence.SEEN))
+            self._find_or_start_track(number).visits[scan.day] = TrackedVisit(
+                Sighting(Presence.SEEN)
+            )
         if scan.calipers is not None:
             self._add_calipers(scan.day, scan.calipers)
-        fits = True
+        fits_earlier_visits = True
         if self.survey.poses:
-            fits = self._add_survey(scan.day, scan.sizes)
+            fits_earlier_visits = self._add_survey(scan.day, scan.sizes)
             self.placed = scan.day, self.survey
         for track in self.tracks:
             track.visits.setdefault(scan.day, _NOT_SEEN)
         for answered in scan.answers:
-            named = self._find_track(answered.number, answered.detection)
-            if named is not None and answered.is_present:
-                named.fall_probability = 0.0
-            elif named is not None and answered.answer is Answer.FALLEN:
-                named.fall_probability = 1.0
+            answered_track = self._find_track(answered.number, answered.detection)
+            if answered_track is not None and answered.is_present:
+                answered_track.fall_probability = 0.0
+            elif answered_track is not None and answered.answer is Answer.FALLEN:
+                answered_track.fall_probability = 1.0
         for size in scan.sizes:
-            # Filling its gaps from a check would end an open scan after one view.
+            # A size that only checks the camera fills in for a missing one once the scan is
+            # finished. Before that, it would settle its fruitlet and end the scan after one view.
             if size.wins or scan.is_finished:
                 self._add_hand_size(scan.day, size)
-        return self._find_ambiguity(scan.day) if fits else Ambiguity.UNLIKE_LAST_VISIT
+        return (
+            self._find_ambiguity(scan.day) if fits_earlier_visits else Ambiguity.UNLIKE_LAST_VISIT
+        )
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
-        """Return why a survey that fits the earlier visits may yet be of the wrong cluster."""
+        """Return why a day's survey may be of the wrong cluster, though it fits earlier ones.
+
+        Returns None if the operator confirmed the cluster, or if there is no such reason.
+        """
         if self.is_confirmed:
             return None
-        shown = [track.membership for track in self.tracks if track.visits[day].refs]
-        if shown and np.mean(shown) < MIN_MATCH_CONFIDENCE:
+        memberships = [track.membership for track in self.tracks if track.visits[day].refs]
+        if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
         return Ambiguity.MIXED_VIEWS if self.survey.has_misfit else None
 
     def number_tracks(self) -> None:
-        """Give a number to each track that has none."""
+        """Give each track without a number the lowest one that was never used."""
         taken = self.used | {track.number for track in self.tracks}
         number = 1
         for track in self.tracks:
@@ -252,7 +270,7 @@ class _Tracker:
                 track.number = number
                 number += 1
 
-    def _get_track(self, number: int) -> _OpenTrack:
+    def _find_or_start_track(self, number: int) -> _OpenTrack:
         """Return the track with a number, starting one if there is none."""
         for track in self.tracks:
             if track.number == number:
@@ -262,7 +280,11 @@ class _Tracker:
         return track
 
     def _find_track(self, number: int, detection: DetectionRef | None) -> _OpenTrack | None:
-        """Return the track that a statement means: that of its detection, or else its number."""
+        """Return the track that an operator's statement is about, or None if there is none.
+
+        The track with the statement's `detection` comes first, because its `number` may have
+        changed since the statement.
+        """
         for track in self.tracks:
             if detection in track.refs:
                 return track
@@ -272,7 +294,7 @@ class _Tracker:
         return None
 
     def _add_hand_size(self, day: date, size: HandSize) -> None:
-        """Give a fruitlet its caliper size, if that size wins or the camera has none."""
+        """Give a fruitlet its caliper size, if that overrides the camera or the camera has none."""
         self.number_tracks()  # The operator read its number from the screen.
         if (track := self._find_track(size.number, size.detection)) is None:
             return  # The operator has since chosen another cluster.
@@ -286,9 +308,10 @@ class _Tracker:
             track.fall_probability = 0.0
 
     def _add_calipers(self, day: date, sheet: Mapping[int, Sighting]) -> None:
+        """Extend the tracks by a day's caliper sheet, which has a sighting for each number."""
         self.number_tracks()  # The operator read these numbers from the screen.
         for number, sighting in sheet.items():
-            track = self._get_track(number)
+            track = self._find_or_start_track(number)
             track.visits[day] = TrackedVisit(sighting)
             if sighting.presence is Presence.FALLEN:
                 track.fall_probability = 1.0
@@ -296,39 +319,61 @@ class _Tracker:
                 track.fall_probability = 0.0
 
     def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
-        """Extend the tracks by today's survey, and return whether it fits the earlier ones."""
+        """Extend the tracks by today's survey: match the known fruitlets, then add the new ones.
+
+        Args:
+            day: Today.
+            sizes: Today's caliper sizes, by which a new spot may be paired with a hand-sized track.
+
+        Returns:
+            Whether the survey fits the earlier visits. It does if there is none to compare with.
+        """
         survey = self.survey
         located = [track for track in self.tracks if track.where]
         matched: list[Spot] = []
         fits = True
-        overlooked = 0.0
+        overlooked_log_odds = 0.0
         if located and self.placed:
-            since, last = self.placed
-            matched, fits = self._follow(located, day, since, last)
-            overlooked = OVERLOOKED_LOG_ODDS * len(last.poses)
+            last_day, last_survey = self.placed
+            matched, fits = self._match_tracks(located, day, last_day, last_survey)
+            overlooked_log_odds = OVERLOOKED_LOG_ODDS * len(last_survey.poses)
+        # Spots that are matched or numbered are known members, and show which others belong.
         core = [*matched, *self.numbers]
         cluster = survey.chosen
         if core and not survey.is_corrected:
-            cluster = survey.complete(core, overlooked)
-        new = sorted((spot for spot in cluster if spot not in matched), key=self._rank)
+            cluster = survey.complete(core, overlooked_log_odds)
+        new = sorted(
+            (spot for spot in cluster if spot not in matched), key=self._get_numbering_order
+        )
         if new or not fits:
             self._limit_falls(located, day)
+        # A survey that may be of another cluster adds only numbered or hand-outlined fruit.
         placeable = [spot for spot in new if fits or spot in self.numbers or spot.is_manual]
         self._place_new(placeable, day, sizes)
         return fits
 
-    def _follow(
-        self, tracks: Sequence[_OpenTrack], day: date, since: date, last: Survey
+    def _match_tracks(
+        self, tracks: Sequence[_OpenTrack], day: date, last_day: date, last_survey: Survey
     ) -> tuple[list[Spot], bool]:
-        """Extend each track with its spot or its absence, given the `last` survey and its day.
+        """Match tracks to today's spots, and extend each with its spot or with an absence.
 
-        Returns the matched spots, and whether today's survey fits the tracks.
+        Stored numbers decide first, and geometry matches the rest.
+
+        Args:
+            tracks: The tracks that have a position.
+            day: Today.
+            last_day: The day of `last_survey`.
+            last_survey: The survey in whose frame those positions are.
+
+        Returns:
+            The matched spots, and whether today's survey fits the tracks.
         """
         spots = self.survey.spots
         # In the matching, each track is a row and each spot is a column.
         rows = {track.number: row for row, track in enumerate(tracks)}
-        partners: dict[int, int] = {}
-        confirmed: dict[int, int | None] = {}
+        is_every_track_numbered = None not in rows
+        partners: dict[int, int] = {}  # The column of each matched row.
+        confirmed: dict[int, int | None] = {}  # The operator's row for a column, or None if new.
         for spot, number in self.numbers.items():
             column = spots.index(spot)
             if number.value in rows:
@@ -337,21 +382,23 @@ class _Tracker:
                 # A match is the operator's if the operator has checked both of its ends.
                 if number.is_confirmed and tracks[row].is_confirmed:
                     confirmed[column] = row
-            elif number.is_confirmed and None not in rows:
-                # A number that no track has is a new fruitlet's, unless some tracks have none yet.
+            elif number.is_confirmed and is_every_track_numbered:
+                # No track has this number or could still get it, so the spot is a new fruitlet.
                 confirmed[column] = None
 
         predicted = [track.predict(day) for track in tracks]
-        matching = match_visit(predicted, last.tag, self.survey, (day - since).days, confirmed)
-        expected = sum(track.was_present(day) for track in tracks)
-        is_checked = self.is_confirmed or bool(confirmed)
-        fits = is_checked or is_same_cluster(matching, expected, self.survey)
+        matching = match_visit(
+            predicted, last_survey.tag, self.survey, (day - last_day).days, confirmed
+        )
+        expected_count = sum(track.was_present(day) for track in tracks)
+        is_checked_by_operator = self.is_confirmed or bool(confirmed)
+        fits = is_checked_by_operator or is_same_cluster(matching, expected_count, self.survey)
         probabilities = matching.probabilities
         partners |= self._assign_by_geometry(tracks, probabilities, partners)
 
         for row, track in enumerate(tracks):
             if row not in partners:
-                self._miss(track, day, matching.pose, probabilities[row].sum())
+                self._record_absence(track, day, matching.pose, probabilities[row].sum())
                 continue
             column = partners[row]
             if not fits:
@@ -360,46 +407,59 @@ class _Tracker:
                 confidence = 1.0
             else:
                 confidence = min(float(probabilities[row, column]), 1.0)
-            self._see(track, day, spots[column], confidence)
+            self._record_spot(track, day, spots[column], confidence)
         return [spots[column] for column in partners.values()], fits
 
     def _assign_by_geometry(
         self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
     ) -> dict[int, int]:
-        """Return the spot's index by the track's, for those that stored numbers leave free."""
-        taken = {track.number for track in self.tracks}
+        """Match the tracks and spots that stored numbers leave free, by the Hungarian algorithm.
+
+        Args:
+            tracks: The N tracks.
+            probabilities: The (N, M) probability that each track is each of today's spots.
+            partners: The matches by stored number, from a track's index to a spot's index.
+
+        Returns:
+            The additional matches, in the same form as `partners`.
+        """
+        track_numbers = {track.number for track in self.tracks}
         has_number = [track.number is not None for track in tracks]
         # A pair whose score is not positive is never matched.
         scores = probabilities - MIN_MATCH_PROBABILITY
         scores[list(partners)] = 0
         for column, spot in enumerate(self.survey.spots):
             number = self.numbers.get(spot)
-            is_taken = number is not None and number.value in taken
-            is_excluded = self.survey.is_corrected and spot not in self.survey.chosen
-            if is_taken or is_excluded:
+            is_matched_by_number = number is not None and number.value in track_numbers
+            is_outside_chosen_cluster = self.survey.is_corrected and spot not in self.survey.chosen
+            if is_matched_by_number or is_outside_chosen_cluster:
                 scores[:, column] = 0
-            elif number is not None:  # An earlier day that was imported late has no numbers yet.
+            elif number is not None:
+                # No track has this spot's number, so only a track without one can take it. Such
+                # tracks come from an earlier day that was imported late.
                 scores[has_number, column] = 0
         rows, columns = linear_sum_assignment(scores.clip(min=0), maximize=True)
         pairs = zip(rows, columns, strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
     def _place_new(self, new: Sequence[Spot], day: date, sizes: Sequence[HandSize]) -> None:
-        """Give each new spot a track that no view has shown so far, or else a new one.
+        """Give each `new` spot a track that no view has shown so far, or else a new track.
 
-        Such a track comes from calipers or from the operator. It is matched by today's size if it
-        has one, and otherwise by size rank.
+        A track that no view has shown comes from calipers, or was added by the operator. It is
+        paired with a spot by its size among today's caliper `sizes`, or else by size rank. A spot
+        with a stored number always goes to the track with that number.
         """
-        claimed = {number.value for number in self.numbers.values()}
+        spot_numbers = {number.value for number in self.numbers.values()}
+        # The tracks without a position, except any that have fallen or whose number a spot has.
         unplaced = {
             track.number: track
             for track in self.tracks
-            if not (track.where or track.fall_probability or track.number in claimed)
+            if not (track.where or track.fall_probability or track.number in spot_numbers)
         }
         unnumbered = [spot for spot in new if spot not in self.numbers]
         by_size = _pair_by_size(unnumbered, [each for each in sizes if each.number in unplaced])
-        sized = {each.number for each in sizes}
-        by_rank = [track for number, track in unplaced.items() if number not in sized]
+        sized_today = {each.number for each in sizes}
+        by_rank = [track for number, track in unplaced.items() if number not in sized_today]
         last_mm = {}
         for track in by_rank:
             _, last_size = track.find_last_size(day)
@@ -408,7 +468,7 @@ class _Tracker:
 
         for spot in new:
             if (number := self.numbers.get(spot)) is not None:
-                track = self._get_track(number.value)
+                track = self._find_or_start_track(number.value)
             elif spot in by_size:
                 track = unplaced[by_size[spot]]
             elif by_rank:
@@ -418,11 +478,15 @@ class _Tracker:
                 self.tracks.append(track)
             has_history = any(earlier < day for earlier in track.visits)
             is_confirmed = number is not None and number.is_confirmed
+            # Geometry did not check this link to earlier visits, so only the operator is trusted.
             is_guess = has_history and not is_confirmed
-            self._see(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
+            self._record_spot(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
-    def _see(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
-        """Extend a track with today's spot, given the probability that the match is right."""
+    def _record_spot(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
+        """Extend a track with the spot that shows it on `day`, and update its position.
+
+        `confidence` is the probability that the spot is this track's fruitlet.
+        """
         sighting = combine_views(spot.measurements, self.rule)
         size_mm = sighting.diameter_mm
         if not size_mm and track.where is not None:
@@ -433,7 +497,9 @@ class _Tracker:
         track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))
         if by_hand or self.is_confirmed:
             track.membership = 1.0
-        if track.refs:  # The rate of a neighbor's fruitlet would be wrong, however well it matches.
+        if track.refs:
+            # It was photographed before, so it gets a growth rate. That must not count if it is a
+            # neighboring cluster's fruitlet, however well it matches.
             confidence *= track.membership
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
@@ -447,23 +513,33 @@ class _Tracker:
         track.fall_probability = 0.0
         track.looks = spot.looks
 
-    def _miss(self, track: _OpenTrack, day: date, pose: Pose, match_probability: float) -> None:
-        """Move an unmatched track into today's frame, and judge whether it has fallen."""
+    def _record_absence(
+        self, track: _OpenTrack, day: date, pose: Pose, match_probability: float
+    ) -> None:
+        """Move an unmatched track into today's frame, and judge whether its fruitlet has fallen.
+
+        Args:
+            track: A track with a position, which no spot of today's survey was matched to.
+            day: Today.
+            pose: The transform from the last survey's frame to today's.
+            match_probability: The probability that one of today's spots is the fruitlet after all.
+        """
         assert track.where is not None
         center_mm = track.where.center_mm
         covariance = track.where.covariance_mm2
         covariance = pose.rotation @ covariance @ pose.rotation.T + BENT_SD_MM**2 * np.eye(3)
         covariance += pose.compute_error_mm2(center_mm)
         track.where = Whereabouts(pose.apply(center_mm), covariance, track.where.diameter_mm)
-        missed = estimate_hiding_probability(track.where, self.survey)
-        fallen = update_fall_probability(track.fall_probability, missed)
-        track.fall_probability = fallen * max(1 - float(match_probability), 0.0)
+        miss_probability = estimate_hiding_probability(track.where, self.survey)
+        fall_probability = update_fall_probability(track.fall_probability, miss_probability)
+        track.fall_probability = fall_probability * max(1 - float(match_probability), 0.0)
         track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
 
     def _limit_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
-        """Keep today's missing fruitlets from counting as fallen, because a new one has appeared.
+        """Cap the fall probability of the `tracks` that went missing on `day`.
 
-        That may be one of them, or a sign that the whole cluster was matched in a wrong pose.
+        This is for a survey that has a new fruitlet, or that does not fit the earlier visits. The
+        new fruitlet may be a missing one, or the whole cluster may have been matched wrongly.
         """
         for track in tracks:
             today = track.visits[day]
@@ -471,8 +547,12 @@ class _Tracker:
                 track.fall_probability = min(track.fall_probability, UNCERTAIN_FALL)
                 track.visits[day] = replace(today, fall_probability=track.fall_probability)
 
-    def _rank(self, spot: Spot) -> tuple[int, bool, float]:
-        """Order new spots by the view that first showed them, and then by decreasing size."""
+    def _get_numbering_order(self, spot: Spot) -> tuple[int, bool, float]:
+        """Return the sort key that gives new spots their order of numbering.
+
+        They are ordered by the view that first showed them. Within a view, its target fruitlets
+        come first, and then the larger ones.
+        """
         first = spot.detections[0]
         views = [view for view, _ in self.survey.poses]
         if spot.is_manual and first.fruitlet.cluster is None:
@@ -484,17 +564,22 @@ class _Tracker:
 
 
 def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot, int]:
-    """Return the number of the hand-sized fruitlet that each spot may be, the most alike first."""
+    """Pair new spots one to one with fruitlets that were sized by hand, closest sizes first.
+
+    Returns:
+        The fruitlet's number for each spot that was paired.
+    """
     candidates = []
     for spot, size in product(spots, sizes):
         if size.wins and size.known_views.issuperset(ref.view for ref in spot.refs):
             continue  # The operator saw this spot, and measured another fruitlet.
         camera_mm = spot.sighting.diameter_mm
-        difference = SAME_SIZE_FRACTION
+        difference = SAME_SIZE_FRACTION  # A spot without a size qualifies, but only just.
         if camera_mm is not None:
             difference = abs(camera_mm / size.diameter_mm - 1)
-        # A size that does not win is from a whole sheet, beside which there are no other fruitlets.
-        if difference <= SAME_SIZE_FRACTION or not size.wins:
+        # A whole caliper sheet lists every fruitlet, so the spot is one of them whatever its size.
+        is_from_whole_sheet = not size.wins
+        if difference <= SAME_SIZE_FRACTION or is_from_whole_sheet:
             candidates.append((difference, spot, size.number))
     pairs: dict[Spot, int] = {}
     for _, spot, number in sorted(candidates, key=lambda each: each[0]):

@@ -69,10 +69,11 @@ class SizeRule(StrEnum):
 
 
 def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sighting:
-    """Combine a fruitlet's sizes in one visit's views. Without any, it counts as seen.
+    """Combine a fruitlet's sizes in one visit's views into one sighting.
 
-    The mean's standard deviation allows for the error that the views share, and grows if they
-    disagree by more than their own standard deviations explain.
+    If no view has a size, the fruitlet counts as seen. `rule` chooses the largest size, or the
+    inverse-variance weighted mean without outliers. The mean's standard deviation allows for the
+    error that the views share, and grows if they disagree by more than their own errors explain.
     """
     sized = [each for each in views if each.diameter_mm is not None]
     if not sized:
@@ -88,7 +89,7 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     weights = precisions / precisions.sum()
     mean_mm = float(weights @ sizes)
 
-    # Sizes that were dropped without a majority against them may yet be the right ones.
+    # Unless most sizes are credible, the outliers may be the right ones, so they add to the error.
     has_majority = 2 * is_credible.sum() > len(sizes)
     is_counted = is_credible if has_majority else np.ones_like(is_credible)
     residuals = (sizes - mean_mm) / sds
@@ -99,7 +100,11 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
 
 
 def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
-    """Return which of (N,) sizes agree with the one that has the most support."""
+    """Return an (N,) mask of the sizes of one fruitlet that are not outliers.
+
+    If most sizes are close to the median, only those far from it are outliers. Otherwise, the sizes
+    vote for each other, and those that agree with the winner, within their `sds_mm`, are credible.
+    """
     deviations = np.abs(sizes_mm / np.median(sizes_mm) - 1)
     has_majority = 2 * (deviations <= AGREEMENT).sum() > len(sizes_mm)
     if has_majority:
@@ -108,6 +113,7 @@ def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
     excess_sd = np.subtract.outer(sizes_mm, sizes_mm) / np.hypot.outer(sds_mm, sds_mm)
     agrees = np.abs(excess_sd) <= AGREEING_SD
     is_larger = excess_sd > AGREEING_SD
+    # A smaller size partly supports a larger one, because occlusion makes a fruitlet look smaller.
     support = agrees.sum(axis=1) + SMALLER_VOTE * is_larger.sum(axis=1)
     # A tie goes to the larger size, and then to the more precise one.
     best = np.lexsort((-sds_mm, sizes_mm, support))[-1]
@@ -145,7 +151,7 @@ class View:
 
     @property
     def is_followed(self) -> bool:
-        """Whether a pass had followed the cluster without a break since it read the tag."""
+        """Whether the preview kept this cluster in sight from reading its tag until this view."""
         return self.result.expectation.is_followed
 
     @property
@@ -155,7 +161,10 @@ class View:
 
     @property
     def target(self) -> list[Detection]:
-        """The detections that this view alone would assign to the cluster."""
+        """The detections that this view alone would assign to the tagged cluster.
+
+        If the operator chose the cluster, they are its detections and any outlined by hand.
+        """
         if self.cluster is None:
             return [each for each in self.fruitlets if each.in_target]
         return [f for f in self.fruitlets if f.cluster == self.cluster or Flag.MANUAL in f.flags]
@@ -283,9 +292,10 @@ def build_block_record(
 
 
 def _collect_sightings(lists: Mapping[date, FruitletList]) -> dict[int, dict[date, Sighting]]:
-    """Return a cluster's sightings by number and day.
+    """Return a cluster's sightings by fruitlet number and day.
 
-    A lost fruitlet is joined with the new one that it was found as, by a match of zero confidence.
+    If a lost fruitlet is taken to be a new one (`found_as`), their sightings are joined under the
+    new number, so that it counts once. The match gets zero confidence, so it gives no growth rate.
     """
     if not lists:
         return {}

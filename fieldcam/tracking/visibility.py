@@ -32,19 +32,22 @@ def estimate_miss_probability(
         poses: The views, each with the transform from the places' frame to its own.
         centers_mm: The (K, 3) places.
         diameter_mm: The fruitlet's diameter.
-        clear_to_mm: As for `measure_open_fraction`.
+        clear_to_mm: A surface occludes the fruitlet only if it is more than this far in front of
+            the fruitlet's center.
     """
     missed = np.ones(len(centers_mm))
     for view, pose in poses:
-        is_open = measure_open_fraction(view, pose.apply(centers_mm), diameter_mm, clear_to_mm)
-        missed *= 1 - DETECTION_RATE * is_open
+        open_fraction = measure_open_fraction(
+            view, pose.apply(centers_mm), diameter_mm, clear_to_mm
+        )
+        missed *= 1 - DETECTION_RATE * open_fraction
     return missed
 
 
 def measure_open_fraction(
     view: View, centers_mm: F64, diameter_mm: float, clear_to_mm: float
 ) -> F64:
-    """Return the (K,) fraction of a fruitlet at each place to which a view has a clear line.
+    """Return the (K,) fraction of a fruitlet that a view would see unoccluded at each place.
 
     A pixel without a disparity counts as distant background. Nothing is open outside the depth map,
     or near a faint detection, which may be the fruitlet.
@@ -53,17 +56,19 @@ def measure_open_fraction(
         view: Any view. One without a depth map shows nothing to be open.
         centers_mm: The (K, 3) places in its camera frame.
         diameter_mm: The fruitlet's diameter.
-        clear_to_mm: How near to the fruitlet's center the line must be clear. With 0, the view
-            shows the place to be empty. Beyond the radius, it shows whatever is there.
+        clear_to_mm: A surface occludes the fruitlet only if it is more than this far in front of
+            the fruitlet's center. Use 0 to ask whether the place is visibly empty, and more than
+            the radius to keep a fruitlet that is there from occluding itself.
     """
     result = view.result
     camera = result.calibration
     if result.window is None or (centers_mm[:, 2] <= diameter_mm + clear_to_mm).any():
-        return np.zeros(len(centers_mm))
+        return np.zeros(len(centers_mm))  # No depth map, or a place is too near or behind.
     points_mm = centers_mm[:, None] + _DISK * diameter_mm / 2
     points_px = camera.project(points_mm)
-    seen_px = _sample_disparity(result.window, points_px)
-    is_open = ~(seen_px > camera.disparity_px(points_mm[..., 2] - clear_to_mm))
+    disparities_px = _sample_disparity(result.window, points_px)
+    # A larger disparity is nearer. The negation makes a pixel without a disparity count as open.
+    is_open = ~(disparities_px > camera.disparity_px(points_mm[..., 2] - clear_to_mm))
     reach_px = diameter_mm * camera.px_per_mm(float(centers_mm[:, 2].mean()))
     for faint_px in result.faint_px:
         is_open &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
@@ -71,7 +76,11 @@ def measure_open_fraction(
 
 
 def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
-    """Sample (...) disparities at (..., 2) pixels, with infinity outside the window."""
+    """Return the (...) disparities at (..., 2) image pixels, by the nearest pixel of the window.
+
+    A pixel outside the window gets infinity, which is a surface at the camera, so that whatever is
+    there counts as occluded.
+    """
     region = window.region
     in_window_px = np.rint(positions_px).astype(int) - (region.x0, region.y0)
     column = in_window_px[..., 0]
