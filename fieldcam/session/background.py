@@ -72,16 +72,16 @@ class SyncSummary:
 
 def summarize_sync(store: StoreReader) -> SyncSummary:
     """Summarize the sync status from the saved states of the remotes."""
-    found = compute_sync_status(store)
-    last = found.targets[0] if found.targets else None
+    status = compute_sync_status(store)
+    latest_remote = status.targets[0] if status.targets else None
     return SyncSummary(
-        captures=found.captures,
-        waiting=found.waiting,
-        confirmed=found.confirmed,
-        target="" if last is None else last.target,
-        reached_at=None if last is None else last.reached_at,
-        refused=() if last is None else last.refused,
-        records_waiting=found.records_waiting,
+        captures=status.captures,
+        waiting=status.waiting,
+        confirmed=status.confirmed,
+        target="" if latest_remote is None else latest_remote.target,
+        reached_at=None if latest_remote is None else latest_remote.reached_at,
+        refused=() if latest_remote is None else latest_remote.refused,
+        records_waiting=status.records_waiting,
     )
 
 
@@ -103,7 +103,7 @@ class BackgroundSync:
         self.state = SyncProgress()
 
     def start(self, target: str = "") -> str:
-        """Start syncing to `target` or all known remotes, and return a status message.
+        """Start syncing to the remote `target`, or to all known ones if empty; return a message.
 
         Raises:
             CommandRefusedError: If a sync is running or no remote is known.
@@ -186,31 +186,41 @@ class GpsTracker:
         changed: Callable[[], None],
         notify: messages.Listener,
     ) -> None:
-        """Call `changed` from the receiver's thread whenever `poll_status` has an update."""
+        """Prepare to look for a receiver, which `poll_status` does.
+
+        Args:
+            find: Returns a GPS receiver's source, or None if none is plugged in.
+            changed: Is called from the receiver's thread whenever `poll_status` has an update.
+            notify: Receives the messages that the position was lost or regained.
+        """
         self._find = find
         self._changed = changed
         self._notify = notify
         self._receiver: Receiver | None = None
         self._error = ""
+        """The error that was last reported, or empty if there has been a position since."""
 
     def get_position(self) -> Position | None:
-        """Return the current position. The camera thread calls this for each capture."""
+        """Return the position, or None if it is unknown. The camera thread calls this."""
         return None if self._receiver is None else self._receiver.status().position
 
     def poll_status(self) -> GpsStatus | None:
-        """Return the GPS status, or None if no receiver is found. Call from the walk's thread."""
+        """Return the GPS status, or None if no receiver is found. Call from the walk's thread.
+
+        Also report a new error, or that the position is back after one.
+        """
         if self._receiver is None:
             if (source := self._find()) is None:
                 return None
             self._receiver = Receiver(source, self._changed)
-        found = self._receiver.status()
-        if found.position is not None and self._error:
+        status = self._receiver.status()
+        if status.position is not None and self._error:
             self._error = ""
             self._notify(messages.Done("The GPS receiver has regained its position."))
-        elif found.error not in ("", self._error):
-            self._error = found.error
-            self._notify(messages.PositionLost(found.error))
-        return found
+        elif status.error not in ("", self._error):  # There is an error, and it is a new one.
+            self._error = status.error
+            self._notify(messages.PositionLost(status.error))
+        return status
 
     def close(self) -> None:
         """Close the receiver. Call this after the last `poll_status`."""
@@ -234,11 +244,15 @@ class BackgroundTables:
             self._update = self._executor.submit(self._run, partial(self._update_later, block))
 
     def _update_later(self, block: EntryId) -> None:
+        """Update a block's tables after a pause that lets the screen redraw, unless closed."""
         if not self._closed.wait(TABLES_DELAY_S):
             update_tables(self._store, block, self._closed.is_set)
 
     def prepare(self, season: StoredSeason, tag_id: int) -> None:
-        """Fuse a cluster's earlier views now, so that the first result of its scan need not."""
+        """Track a cluster's earlier visits in the background, as its scan begins.
+
+        The work is cached, so that the scan's first result does not have to wait for it.
+        """
         self._executor.submit(self._run, partial(season.track, tag_id))
 
     def close(self) -> None:
@@ -247,6 +261,7 @@ class BackgroundTables:
         self._executor.shutdown(cancel_futures=True)
 
     def _run(self, task: Callable[[], object]) -> None:
+        """Run a task in the tables' thread, logging an expected error and reporting any other."""
         try:
             task()
         except FieldcamError as error:  # Nothing is lost, and the walk reports a full disk itself.
@@ -277,23 +292,30 @@ class BackgroundVerifier:
 def verify_old_files(
     folder: Path, notify: Listener, closed: threading.Event, pause_s: float = VERIFY_PAUSE_S
 ) -> None:
-    """Report corrupted pages, missing files and then changed ones, until `closed` is set."""
+    """Check the database's pages, look for missing files, and then hash all stored files.
+
+    Args:
+        folder: The data folder.
+        notify: Receives a `CorruptionFound` message for each problem.
+        closed: Ends the check early when it is set.
+        pause_s: The pause before each file. The check starts after `VERIFY_DELAY_PAUSES` of them.
+    """
     try:
         if closed.wait(VERIFY_DELAY_PAUSES * pause_s):
             return
         with closing(connect_read_only(find_database(folder))) as database:
             check_pages(database)
         with open_read_only(folder) as store:
-            files = {each.name: each.entry for each in store.journal.list_files()}
-            missing = files.keys() - {path.name for path in store.objects.iter_paths()}
+            entry_of_file = {each.name: each.entry for each in store.journal.list_files()}
+            missing = entry_of_file.keys() - {path.name for path in store.objects.iter_paths()}
             problems = []
             for name in sorted(missing):
-                entry = files.pop(name)
+                entry = entry_of_file.pop(name)
                 if (problem := check_file(store, name, entry)) is not None:
                     problems.append(problem)
             for message in format_file_problems(problems):
                 notify(CorruptionFound(message))
-            for name, entry in files.items():
+            for name, entry in entry_of_file.items():
                 if closed.wait(pause_s):
                     return
                 if (problem := check_file(store, name, entry)) is not None:

@@ -44,16 +44,18 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     """Do the work of `import_route` inside its transaction, and return the summary."""
     season = store.load_season(block)
     label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}
-    labels = dict.fromkeys(label_of_tag.values())
-    new = [label for label in labels if label not in season.trees]
+    route_trees = dict.fromkeys(label_of_tag.values())
+    new_trees = [label for label in route_trees if label not in season.trees]
     kept_tags = set()
     for tag_id, cluster in season.clusters.items():
         is_measured = any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
         if is_measured and tag_id not in label_of_tag:
             kept_tags.add(tag_id)
     kept_trees = {season.tree_of.get(tag_id) for tag_id in kept_tags}
-    removed = [label for label in season.trees if label not in labels and label not in kept_trees]
-    successors = _match_renamed_trees(removed, new, season.tree_of, label_of_tag)
+    removed = [
+        label for label in season.trees if label not in route_trees and label not in kept_trees
+    ]
+    successors = _match_renamed_trees(removed, new_trees, season.tree_of, label_of_tag)
     effects = _describe_effect_on_settings(season, removed, successors)
     if effects and not confirmed:
         warning = f"This route replaces {_format_trees(removed)}."
@@ -62,15 +64,17 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
             partial(import_route, store, block, route, confirmed=True),
         )
 
-    dropped = [tag for tag in season.tree_of if tag not in kept_tags and tag not in label_of_tag]
+    dropped_tags = [
+        tag for tag in season.tree_of if tag not in kept_tags and tag not in label_of_tag
+    ]
     store.append(
         events.RoutePlanned(block, tuple(label_of_tag)),
-        *(events.TreeListed(block, label) for label in new),
+        *(events.TreeListed(block, label) for label in new_trees),
         *(events.TreeListed(block, label, True, successors.get(label)) for label in removed),
-        *(events.TagAssigned(block, tag_id, is_removed=True) for tag_id in dropped),
+        *(events.TagAssigned(block, tag_id, is_removed=True) for tag_id in dropped_tags),
         *(events.TagAssigned(block, tag_id, label) for tag_id, label in label_of_tag.items()),
     )
-    size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(labels), 'tree')}"
+    size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(route_trees), 'tree')}"
     summary = [f"The route has {size}.", *route.notes]
     if removed:
         summary += [f"Removed {_format_trees(removed)}.", *effects]
@@ -90,11 +94,18 @@ def _match_renamed_trees(
 ) -> dict[str, str]:
     """Return the label of the new tree that replaces each removed one, if any does.
 
-    A new tree replaces the one removed tree that its tags come from. Trees that were only
-    numbered in Setup have no tags; if the route names none of them, they are paired in order.
+    A new tree replaces the one removed tree that its tags come from. Trees that were only numbered
+    in Setup have no tags; if the route names none of them, they are paired in order.
+
+    Args:
+        removed: The labels of the trees that the route removes.
+        new_labels: The labels of the trees that it adds.
+        old_tree_of_tag: Each tag's tree before the import, which is None if unknown.
+        new_label_of_tag: Each tag's tree on the route.
     """
-    is_all_new = len(new_labels) == len(set(new_label_of_tag.values()))
-    if is_all_new and set(removed).isdisjoint(old_tree_of_tag.values()):
+    has_only_new_trees = len(new_labels) == len(set(new_label_of_tag.values()))
+    removes_only_untagged_trees = set(removed).isdisjoint(old_tree_of_tag.values())
+    if has_only_new_trees and removes_only_untagged_trees:
         return dict(zip(removed, new_labels, strict=False))
     moves = set()
     for tag_id, new in new_label_of_tag.items():
@@ -113,7 +124,11 @@ def _match_renamed_trees(
 def _describe_effect_on_settings(
     season: Season, removed: Iterable[str], successors: Mapping[str, str]
 ) -> list[str]:
-    """Describe which removed trees' settings move to a new tree and which are left unused."""
+    """Describe which removed trees' settings move to a new tree and which are left unused.
+
+    `successors` maps a removed tree's label to that of the tree that replaces it. The list is empty
+    if no removed tree has settings of its own.
+    """
     measured = [tree for tree in removed if season.settings.get(tree)]
     moved = [f"{tree} to {successors[tree]}" for tree in measured if tree in successors]
     unused = [tree for tree in measured if tree not in successors]
@@ -152,14 +167,22 @@ def get_visit_days(store: StoreReader, name: str) -> set[date]:
 def check_season(
     store: StoreReader, name: str, days: Iterable[date], ignored: Iterable[date] = ()
 ) -> None:
-    """Raise InputError if a day is outside the season of a block's visits, without `ignored`."""
-    known = get_visit_days(store, name).difference(ignored)
-    if not known:
+    """Raise InputError if any of `days` is more than a season from all of a block's visits.
+
+    Args:
+        store: The open data folder.
+        name: The block's name. A block without visits accepts any day.
+        days: The dates that are about to be added.
+        ignored: The dates of visits to disregard, such as those that an import replaces.
+    """
+    visit_days = get_visit_days(store, name).difference(ignored)
+    if not visit_days:
         return
-    last = max(known)
+    last = max(visit_days)
     for day in sorted(days):
-        gap = min(abs(day - walked) for walked in known)
+        gap = min(abs(day - walked) for walked in visit_days)
         if gap > MAX_SEASON:
+            # Suggest a block name with a year that differs from that of this block's visits.
             other_year = day.year + 1 if day.year == last.year else day.year
             raise InputError(
                 f"{day} is outside the season of block {name}, which was last walked on"
@@ -177,7 +200,7 @@ def find_tag_size_mm(store: StoreReader, name: str) -> float:
 
 
 def needs_tag_size(data: Path, block: str) -> bool:
-    """Return whether nobody has yet entered the size of a block's tags, or created the block."""
+    """Return whether the named block has no tag size yet, as when it or the folder is new."""
     if not (data / LOG_NAME).exists():
         return True
     with open_read_only(data) as store:

@@ -74,7 +74,10 @@ class LatestCalibration:
         )
 
     def attach_to(self, saved: SavedCapture) -> SavedCapture | None:
-        """Return the capture with its own calibration, or else this one, or else None."""
+        """Return the capture with a calibration: its own if it has one, or else the newest.
+
+        Return None if it has none and no usable calibration exists yet.
+        """
         if saved.calibration is not None:
             return saved
         file = self.file
@@ -114,7 +117,7 @@ class FixedCalibration:
     problem: str = ""
 
     def check_serials(self, serials: tuple[str, str]) -> str:
-        """Return no warning, because this calibration applies to any camera."""
+        """Return "" (no warning) for any serials, because this calibration fits any camera."""
         return ""
 
     def attach_to(self, saved: SavedCapture) -> SavedCapture:
@@ -160,6 +163,7 @@ def _get_version(path: Path) -> FileVersion | None:
 
 
 def _read(path: Path) -> bytes | None:
+    """Return the content of a calibration file, or None if it cannot be read."""
     try:
         return read_untrusted(path, CALIBRATION)
     except CalibrationError:

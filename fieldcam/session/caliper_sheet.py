@@ -55,35 +55,39 @@ class CaliperSheet:
 
     @property
     def next_row(self) -> SheetRow:
-        """The row to fill in next."""
+        """The first row that still needs an entry, or else the empty row for a new fruitlet."""
         return next((row for row in self.rows if row.is_open), self.rows[-1])
 
 
 def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperSheet:
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
     entered = season.get_scan(tag_id, day).caliper_sheet
-    last = {}
+    last_sizes = {}
     for listed_on, listed in season.load_lists(tag_id).by_day.items():
         for each in listed.fruitlets:
             if listed_on < day and each.diameter_mm and each.source:
-                last[each.number] = LastSize(listed_on, each.diameter_mm, each.source)
+                last_sizes[each.number] = LastSize(listed_on, each.diameter_mm, each.source)
     rows = {number: SheetRow(number, seen) for number, seen in entered.items()}
     for each in season.load_list(tag_id, day).fruitlets:
+        # A fruitlet is known unless today's caliper entry is the only evidence of it.
         rows[each.number] = SheetRow(
             each.number,
             entered.get(each.number),
             is_known=bool(each.before or each.refs) or each.number not in entered,
             has_fallen=each.before is Presence.FALLEN and not each.refs,
-            last=last.get(each.number),
+            last=last_sizes.get(each.number),
             refs=(*each.earlier_refs, *each.refs),
         )
-    new = SheetRow(max(rows, default=0) + 1)
+    empty_row = SheetRow(max(rows, default=0) + 1)
     in_order = [rows[number] for number in sorted(rows)]
-    return CaliperSheet(tag_id, (*in_order, new))
+    return CaliperSheet(tag_id, (*in_order, empty_row))
 
 
 def build_caliper_record(season: Season) -> BlockRecord:
-    """Return all caliper entries of a block, including those made next to a photo."""
+    """Return all caliper entries of a block, including those made next to a photo.
+
+    A scan is left out if it has neither a finished sheet nor any caliper size.
+    """
     sightings: dict[tuple[int, int], dict[date, Sighting]] = {}
     visited: dict[date, frozenset[int]] = {}
     for day, visit in season.visits.items():

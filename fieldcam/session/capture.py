@@ -69,7 +69,9 @@ class CaptureMachine:
     def __init__(self, route: WalkRoute) -> None:
         self._route = route
         self._listed = FruitletList()
+        """The current cluster's fruitlet list."""
         self._analyzing = frozenset[int]()
+        """The tags whose new views await their results."""
         self._tag_id: int | None = None
         self._orders: list[Order] = []
         self._camera = CameraState.OPENING
@@ -78,6 +80,7 @@ class CaptureMachine:
         self._is_previewing = False
         """Whether a preview was ordered and has not arrived yet."""
         self._is_pressed = False
+        """Whether the operator pressed the shutter, and that photo is not ordered yet."""
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
         self._aim = Aim()
@@ -88,12 +91,16 @@ class CaptureMachine:
         self._pass: Pass | None = None
         self._look: Look | None = None
         self._passes = Counter[int | None]()
+        """The number of passes that each tag has had."""
         self._looks = Counter[int | None]()
+        """The number of extra looks, which are single views after a pass, that each tag has had."""
         self._failures = 0
+        """The number of photos in a row that failed."""
         self._missed_previews = 0
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
         self._closed: set[int | None] = set()
+        """The tags whose scan the operator has finished with a key."""
         self._false_start: int | None = None
         """The tag of the last pass, if that ended before the camera moved."""
         self._retaking: int | None = None
@@ -101,12 +108,13 @@ class CaptureMachine:
         self.reopened: int | None = None
         """The tag of which the operator last asked for another view, until a key finishes it."""
         self._has_just_finished = False
+        """Whether the current scan was finished since the operator came to its cluster."""
 
     # What the machine knows.
 
     @property
     def camera(self) -> CameraState:
-        """The camera's state."""
+        """The camera's state, which is EXPOSING from a press or an order until the outcome."""
         return CameraState.EXPOSING if self.in_flight or self._is_pressed else self._camera
 
     @property
@@ -121,7 +129,11 @@ class CaptureMachine:
 
     @property
     def subject(self) -> int | None:
-        """The tag of the cluster that the camera points at, or None if that is not known."""
+        """The tag of the cluster that the camera points at, or None if that is not known.
+
+        The cluster that the camera is circling counts even if its tag is hidden, during a pass or
+        until the camera pans away. Otherwise it is the tag at the center of the preview.
+        """
         if self._orbit is not None and (self._pass or not self._orbit.has_panned):
             return self._orbit.tag_id
         aimed = self._aim.seen.aimed
@@ -129,33 +141,53 @@ class CaptureMachine:
 
     @property
     def role(self) -> PhotoRole:
-        """The role of the photo that was just ordered."""
-        is_first = self._pass is not None and not self._pass.views
-        if is_first and self.passing != self._false_start:
+        """The role of the photo that was just ordered.
+
+        The first view of a pass starts a new one, unless the cluster's last pass was a false start,
+        which it then continues. Any other photo joins the last pass if the live preview is tracking
+        tags.
+        """
+        is_first_view = self._pass is not None and not self._pass.views
+        if is_first_view and self.passing != self._false_start:
             return PhotoRole.STARTS_PASS
         return PhotoRole.JOINS_PASS if self._is_watching else PhotoRole.SINGLE
 
     @property
     def is_pressed_for_next(self) -> bool:
-        """Whether a press means the next cluster, as it does after a scan without a preview."""
+        """Whether a press of the shutter now would mean the next cluster on the route.
+
+        It does if the current scan has just finished and no preview shows where the camera points.
+        """
         return self._has_just_finished and not self._is_watching
 
     @property
     def is_busy(self) -> bool:
-        """Whether a press has not led to a saved photo yet."""
+        """Whether a photo that the operator asked for is still waiting or being taken.
+
+        Automatic photos, which have `is_followed` set, don't count.
+        """
         return self._is_pressed or (self.in_flight is not None and not self.in_flight.is_followed)
 
     @property
     def advice(self) -> Advice:
-        """What the walk adds to the current scan's next step."""
+        """The live corrections to the current scan's next step, which stored views can't give.
+
+        They say whether the scan has had its one extra look and all results are in, so that it gets
+        no more views, and otherwise how to move from here to that look.
+        """
         is_analyzed = self._tag_id not in self._analyzing and self._pass is None
         has_had_look = self._looks[self._tag_id] > 0 and is_analyzed
         return Advice(has_had_look, None if self._look is None else self._look.move)
 
     def pop_orders(self) -> Iterator[Order]:
-        """Yield the orders that are due. Carrying one out may lead to others, which follow."""
+        """Yield and remove the queued orders, including any that are added while they are run.
+
+        A waiting press becomes a photo once the camera is free. While the live preview is on, the
+        next preview is ordered once the last has arrived and no other order is left.
+        """
         while True:
-            if self._is_pressed and self._camera is CameraState.READY and self.in_flight is None:
+            is_camera_free = self._camera is CameraState.READY and self.in_flight is None
+            if self._is_pressed and is_camera_free:
                 self._is_pressed = False
                 self._order_photo(TakePhoto(self._tag_id))
             if not self._orders and self._is_live and not self._is_previewing:
@@ -168,7 +200,12 @@ class CaptureMachine:
     # What the operator does.
 
     def set_live(self, is_live: bool, is_automatic: bool = True) -> None:
-        """Turn the live preview on or off, and with it automatic photos unless they are off."""
+        """Turn the live preview on or off. A pass under way ends unless both arguments are true.
+
+        Args:
+            is_live: Whether to order previews.
+            is_automatic: Whether to take photos without a press once the aim is good.
+        """
         self._is_live = is_live
         self._is_automatic = is_automatic
         if not (is_live and is_automatic):
@@ -187,7 +224,7 @@ class CaptureMachine:
         return was_pressed
 
     def close_scan(self, tag_id: int | None) -> None:
-        """Take no more photos of a cluster unasked, because the operator has finished it."""
+        """Stop taking automatic photos of a cluster, because the operator has finished it."""
         self._closed.add(tag_id)
         self.reopened = None
         self._retaking = None
@@ -199,7 +236,7 @@ class CaptureMachine:
         self._end_pass()
         self._closed.discard(tag_id)
         self._retaking = None
-        self._passes[tag_id] = min(self._passes[tag_id], 1)
+        self._passes[tag_id] = min(self._passes[tag_id], 1)  # This leaves one of `MAX_PASSES`.
         self._looks[tag_id] = 0
         self.reopened = tag_id
         self._has_just_finished = False
@@ -219,13 +256,21 @@ class CaptureMachine:
     def note_walk(
         self, route: WalkRoute, tag_id: int | None, listed: FruitletList, analyzing: frozenset[int]
     ) -> None:
-        """Take note of the route, the current cluster and its list, and the tags in analysis."""
+        """Update the machine's copy of the walk's state.
+
+        Args:
+            route: The route, with each cluster's state.
+            tag_id: The current cluster, or None if there is none.
+            listed: That cluster's fruitlet list.
+            analyzing: The tags whose new views await their results.
+        """
         if tag_id != self._retaking:
             self._retaking = None
         if tag_id != self._tag_id:
             self._has_just_finished = False
             self._failures = 0
             if self._orbit is not None and self._orbit.tag_id != tag_id:
+                # A key chose another cluster. The camera's old aim must not lead back from there.
                 self._end_pass()
                 self._dismissed = self._orbit.tag_id
                 self._orbit = None
@@ -238,14 +283,18 @@ class CaptureMachine:
         self._plan_look()
 
     def note_camera(self, is_ready: bool) -> None:
-        """Take note that the camera was opened, or that it is lost."""
+        """Record that the camera was opened (`is_ready`) or is lost, which cancels a press."""
         self._camera = CameraState.READY if is_ready else CameraState.LOST
         if not is_ready:
             self._is_pressed = False
             self._lose_sight()
 
     def note_outcome(self, is_saved: bool) -> None:
-        """Take note that the photo in flight was saved, or that it failed for any reason."""
+        """Record whether the photo in flight was saved, and count it for its cluster.
+
+        A saved photo is a view of the pass under way, which it may start or complete, or else an
+        extra look. `MAX_FAILURES` failed photos in a row end the pass.
+        """
         photo = self.in_flight
         self.in_flight = None
         assert photo is not None
@@ -255,9 +304,9 @@ class CaptureMachine:
                 self._end_pass()
             return
         self._failures = 0
-        is_of_orbit = False
+        is_of_circled_cluster = False
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
-            is_of_orbit = True
+            is_of_circled_cluster = True
             self._orbit.note_photo()
         if self._pass is not None and self.passing == photo.tag_id:
             self._pass.note_view()
@@ -267,7 +316,7 @@ class CaptureMachine:
                 self._orders.append(PassStarted(self._pass.orbit.tag_id))
             if self._pass.is_complete:
                 self._end_pass()
-        elif is_of_orbit:
+        elif is_of_circled_cluster:
             if self._passes[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
                 self._looks[photo.tag_id] += 1
             self._false_start = None
@@ -276,9 +325,15 @@ class CaptureMachine:
     def note_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
     ) -> Cue | None:
-        """Act on the preview that was ordered, and return what to show with it, if anything.
+        """Act on the preview that was ordered: follow the camera, and order a photo if one is due.
 
-        `seen` is None if the camera had no frame. `time_s` is on the camera's clock.
+        Args:
+            seen: The tags and the motion in the frame, or None if the camera had no frame.
+            time_s: The frame's time on the camera's clock. It is unused without a frame.
+            flash_ready: Whether the flash can fire, or None if the camera has no flash.
+
+        Returns:
+            The guidance to show with the frame, or None if there is no frame or the preview is off.
         """
         self._is_previewing = False
         self._missed_previews = self._missed_previews + 1 if seen is None else 0
@@ -313,6 +368,7 @@ class CaptureMachine:
                 self._end_pass()
         if self._pass is None and self._orbit is not None and self._orbit.has_left:
             self._orbit = None
+        # A tag that the operator left with a key counts again once the camera points elsewhere.
         has_aim_moved = self._aim.steady_s <= 0
         is_at_dismissed = seen.aimed is not None and seen.aimed.id == self._dismissed
         if has_aim_moved and not is_at_dismissed:
@@ -321,7 +377,12 @@ class CaptureMachine:
     # The decisions between passes.
 
     def _steer(self, seen: PreviewResult, can_fire: bool) -> Guide:
-        """Follow the operator to a cluster, and start its pass or take its one more look."""
+        """Decide what to do between passes, and return the guidance for the operator.
+
+        First follow the camera to the cluster that it points at. Then start a pass if that cluster
+        needs one and the aim is good, or else take its extra look if it needs that. `can_fire` says
+        whether the camera and its flash are ready for a photo.
+        """
         aimed = self._aim.tag
         orbit = self._orbit
         if aimed is not None:
@@ -332,43 +393,52 @@ class CaptureMachine:
                 orbit = Orbit(aimed.id, self._aim)
                 self._orbit = orbit
         if orbit is None:
-            is_due = self._tag_id is not None and self._needs_pass(self._tag_id)
-            return Guide.FIND_TAG if is_due or self._needs_look() else Guide.NOTHING
-        is_automatic = self._is_automatic and self._failures < MAX_FAILURES
+            needs_pass = self._tag_id is not None and self._needs_pass(self._tag_id)
+            return Guide.FIND_TAG if needs_pass or self._needs_look() else Guide.NOTHING
+        may_fire_unasked = self._is_automatic and self._failures < MAX_FAILURES
         if self._needs_pass(orbit.tag_id):
             tag = seen.find_tag(orbit.tag_id) or aimed
             if tag is None or tag.id != orbit.tag_id:
                 return Guide.FIND_TAG
             if (guide := _judge_range(tag, seen)) is not None:
                 return guide
-            if is_automatic and can_fire and self._aim.is_steady and orbit.is_on_target:
+            if may_fire_unasked and can_fire and self._aim.is_steady and orbit.is_on_target:
                 self._pass = Pass(orbit)
-            return Guide.HOLD if is_automatic else Guide.PRESS
+            return Guide.HOLD if may_fire_unasked else Guide.PRESS
         if not self._needs_look():
-            is_spent = self._lacks_views(orbit.tag_id)
-            return Guide.PRESS if is_spent else Guide.NOTHING
+            # A cluster that lacks views here has had `MAX_PASSES`, so the operator must press.
+            has_used_up_passes = self._lacks_views(orbit.tag_id)
+            return Guide.PRESS if has_used_up_passes else Guide.NOTHING
         self._plan_look()
         if self._look is not None and not self._look.is_due:
             return Guide.MOVE
-        is_ready = self._look is not None or self._aim.is_steady
-        self._fire(orbit, is_automatic and can_fire and is_ready)
-        return Guide.HOLD if is_automatic else Guide.PRESS
+        # A planned look is due by now. Without one, any steady aim will do.
+        is_in_position = self._look is not None or self._aim.is_steady
+        self._fire(orbit, may_fire_unasked and can_fire and is_in_position)
+        return Guide.HOLD if may_fire_unasked else Guide.PRESS
 
     def _plan_look(self) -> None:
-        """Keep the way to one more look for as long as the current scan asks for that move."""
+        """Create, advance or drop `_look`, which guides the camera to the scan's extra view.
+
+        It exists while the camera is at the cluster, no pass is under way or needed, and the scan
+        asks for a view from another direction. It is replaced if the scan asks for another move.
+        """
         orbit = self._orbit
         look = self._look
-        asked = self._listed.next_step, self._listed.turn_deg
+        asked_move = self._listed.next_step, self._listed.turn_deg
         is_wanted = self._pass is None and self._listed.next_step.is_move and self._needs_look()
         if orbit is None or not is_wanted or self._needs_pass(orbit.tag_id):
             self._look = None
-        elif look is None or look.orbit is not orbit or look.asked != asked:
-            self._look = Look(orbit, *asked)
+        elif look is None or look.orbit is not orbit or look.asked != asked_move:
+            self._look = Look(orbit, *asked_move)
         else:
             look.advance()
 
     def _approach(self, aimed: TagPose, seen: PreviewResult) -> Guide | None:
-        """Go to the cluster that the camera points at, or else return why not yet."""
+        """Make the cluster of the `aimed` tag the current one, if the operator seems to mean it.
+
+        Return None if it is now the current cluster, or else the guidance that says why it is not.
+        """
         if aimed.id == self._tag_id:
             return None
         if aimed.id == self._dismissed:
@@ -377,8 +447,10 @@ class CaptureMachine:
             return Guide.FOREIGN_TAG
         if _judge_range(aimed, seen) is Guide.CLOSER:  # It may only be in the background.
             return Guide.CLOSER
-        is_meant = self._needs_pass(aimed.id) and self._aim.is_steady
-        if not (is_meant or self._aim.steady_s >= SWITCH_S) or self.camera is CameraState.EXPOSING:
+        # A brief steady aim selects a cluster that needs a pass. Any other takes `SWITCH_S`.
+        is_ready_for_pass = self._needs_pass(aimed.id) and self._aim.is_steady
+        is_meant = is_ready_for_pass or self._aim.steady_s >= SWITCH_S
+        if not is_meant or self.camera is CameraState.EXPOSING:
             return Guide.OTHER_TAG
         self._orders.append(MoveTo(aimed.id))
         self._tag_id = aimed.id
@@ -393,28 +465,37 @@ class CaptureMachine:
         state = self._route.get_state(tag_id)
         if not state.is_due or tag_id in self._closed | self._analyzing:
             return False
+        # Only the current cluster's list is known. For any other, the route's state decides.
         return tag_id != self._tag_id or not self._listed.used
 
     def _needs_pass(self, tag_id: int) -> bool:
-        """Return whether a cluster is to be retaken, or lacks a whole pass and may get another."""
+        """Return whether a cluster should get a pass.
+
+        It should if the operator discarded its last one. It also should, up to `MAX_PASSES`, if it
+        has no usable view or its last pass ended before the camera moved.
+        """
         if tag_id == self._retaking:
             return True
         is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
-        is_unmoved = tag_id == self._false_start and not is_settled
-        return (self._lacks_views(tag_id) or is_unmoved) and self._passes[tag_id] < MAX_PASSES
+        had_false_start = tag_id == self._false_start and not is_settled
+        return (self._lacks_views(tag_id) or had_false_start) and self._passes[tag_id] < MAX_PASSES
 
     def _needs_look(self) -> bool:
-        """Return whether the current scan is analyzed, needs another view, and may get one."""
+        """Return whether the current scan should get one extra view after its pass.
+
+        It must have usable views, and ask for another. It gets none if it is off the route,
+        calipered, skipped, finished with a key or still being analyzed, or has had its look.
+        """
         stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
         if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
             return False
         if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks[stop.tag_id]:
             return False
-        is_open = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
-        return is_open and bool(self._listed.used)
+        asks_for_view = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
+        return asks_for_view and bool(self._listed.used)
 
     def _fire(self, orbit: Orbit, is_due: bool) -> None:
-        """Order a photo that is due, if the camera points at the cluster and the image is sharp."""
+        """Order a photo of the orbit's cluster if `is_due`, the aim is on it and it is sharp."""
         if is_due and orbit.is_on_target and self._aim.is_sharp:
             self._order_photo(TakePhoto(orbit.tag_id, is_followed=True))
 
@@ -429,7 +510,8 @@ class CaptureMachine:
         if ended is not None and ended.views:
             # Its views await their results until the caller says otherwise.
             self._analyzing |= {ended.orbit.tag_id}
-            self._false_start = ended.orbit.tag_id if ended.views == 1 else None
+            is_false_start = ended.views == 1  # It ended before the camera moved.
+            self._false_start = ended.orbit.tag_id if is_false_start else None
             self._orders.append(PassEnded(ended.orbit.tag_id, ended.views))
 
     def _lose_sight(self) -> None:

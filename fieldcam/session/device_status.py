@@ -46,9 +46,9 @@ class Equipment:
 def load_equipment(folder: Path) -> Equipment:
     """Load the last camera used, the disk space and recent results for a data folder."""
     with open_read_only(folder) as store:
-        size = estimate_capture_bytes(store)
+        capture_bytes = estimate_capture_bytes(store)
         space = store.space
-        captures_left = None if size is None else space.captures_left(size)
+        captures_left = None if capture_bytes is None else space.captures_left(capture_bytes)
         camera = None
         for entry in store.journal.read_newest(events.Captured, SEARCHED_CAPTURES):
             event = entry.events[0]
@@ -69,7 +69,10 @@ def load_equipment(folder: Path) -> Equipment:
 
 
 def measure_tag_sizes(results: Iterable[Path]) -> TagSizes:
-    """Measure tag sizes for the calibration check. Takes about 30 ms per result."""
+    """Measure the tag's size in each readable result file, for the calibration check.
+
+    This takes about 30 ms per result.
+    """
     readable = []
     for path in results:
         with suppress(CorruptResultError):  # The walk reports those.
@@ -93,7 +96,7 @@ def read_batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
 
 
 def is_battery_low(found: Sequence[Battery]) -> bool:
-    """Return whether all batteries are low and discharging."""
+    """Return whether the machine has batteries, and all of them are low and discharging."""
     return bool(found) and all(
         battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in found
     )
@@ -104,6 +107,7 @@ def _read_battery(supply: Path) -> Battery | None:
 
     The result is also None if the charge is unknown.
     """
+    # The kernel gives the scope "device" to the battery of a peripheral, such as a mouse.
     if (
         _read_attribute(supply / "type") != "battery"
         or _read_attribute(supply / "scope") == "device"

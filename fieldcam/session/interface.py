@@ -20,25 +20,40 @@ class Walk(Protocol):
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Run one of the commands in `actions/`, with its arguments."""
+        """Queue a command from `actions/`, to be called with the open visit and these arguments.
+
+        The answer is a message such as `Done`, `Refused` or `ConfirmationRequested`.
+        """
 
     def shoot(self) -> None:
-        """Add a view to the current scan."""
+        """Take one photo, as the camera's shutter button does."""
 
     def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
-        """Start or stop the previews."""
+        """Start or stop the live preview, with which the walk follows the camera from tag to tag.
+
+        Args:
+            is_on: Whether to take preview frames.
+            is_automatic: Whether the walk takes photos by itself once the aim is good. If false, it
+                only guides the aim, and the operator presses the shutter.
+        """
 
     def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
-        """Measure the fruit at a point or span of a capture."""
+        """Measure a fruit that the operator points at in a photo, and add it to its cluster.
+
+        Args:
+            capture: The ID of an analyzed capture, of any visit.
+            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of two opposite edges, in
+                the rectified left image.
+        """
 
     def restart_analysis(self) -> None:
-        """Restart a stopped worker."""
+        """Restart the analysis worker if it has stopped, and analyze the pending captures."""
 
     def start_sync(self, target: str = "") -> None:
-        """Sync in the background."""
+        """Push the data in the background to the remote `target`, or to all known ones if empty."""
 
     def refresh(self) -> None:
-        """Publish the state again."""
+        """Send the current state to the screen again, as after another process wrote data."""
 
     @property
     def is_responsive(self) -> bool:

@@ -79,10 +79,10 @@ class WalkMonitor:
 
         Raises an error if the database becomes unreadable.
         """
-        seen = -1
+        reported_version = -1  # No journal has this version, so the first state is always reported.
         while not self._closed.is_set() and not store.is_outdated():
-            if (version := store.journal.version) != seen:
-                seen = version
+            if (version := store.journal.version) != reported_version:
+                reported_version = version
                 walk = find_last_walk(store)
                 state = VisitReader(store, walk.visit).build_state() if walk else None
                 self._notify(state or NoWalk("No walk has been started yet."))
@@ -90,12 +90,15 @@ class WalkMonitor:
             self._closed.wait(self._poll_s)
 
     def _poll_preview(self) -> None:
-        """Report a new preview, or report once that previews have stopped."""
+        """Report a new preview, or report once that previews have stopped.
+
+        Previews have stopped if their file is gone, or is so old that a crash must have left it.
+        """
         written_s = self._preview.get_mtime_s()
         if written_s is None or abs(time() - written_s) > STALE_PREVIEW_S:
             if self._preview_time_s is not None:
                 self._preview_time_s = None
                 self._notify(PreviewStopped())
-        elif written_s != self._preview_time_s and (seen := self._preview.load()) is not None:
+        elif written_s != self._preview_time_s and (preview := self._preview.load()) is not None:
             self._preview_time_s = written_s
-            self._notify(seen)
+            self._notify(preview)

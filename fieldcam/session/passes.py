@@ -73,6 +73,7 @@ class Aim:
 
     seen: PreviewResult = field(default_factory=PreviewResult)
     time_s: float = -math.inf
+    """The time of the last preview, or minus infinity before the first."""
     pan: Floats = field(default_factory=lambda: np.full(2, np.inf))
     """The (2,) shift of the image center since the previous preview, or infinity if unknown."""
     turn_deg: Floats = field(default_factory=lambda: np.zeros(3))
@@ -84,15 +85,22 @@ class Aim:
     tag: TagPose | None = None
     """The tag that it points at. One that becomes unreadable counts while the aim stays on it."""
     steady_since_s: float = math.inf
+    """When the aim last moved, or infinity before the first preview."""
     _has_seen_depth: bool = False
+    """Whether any preview has shown parallax. Until then, its absence proves no rest."""
     _read_s: float = -math.inf
+    """When `tag` was last taken from a preview, or minus infinity before the first."""
     _drift: Floats = field(default_factory=lambda: np.zeros(2))
+    """The pan since then."""
     _resting_since_s: float = math.inf
+    """When the parallax last showed movement, or infinity before the first preview."""
     _wander: Floats = field(default_factory=lambda: np.zeros(2))
+    """The pan since `steady_since_s`."""
     _range_mm: float | None = None
+    """The tag's first known distance since `steady_since_s`."""
 
     def observe(self, seen: PreviewResult, time_s: float) -> None:
-        """Advance to the next preview."""
+        """Update the pan, sharpness, motion, tag and steadiness from a preview at `time_s`."""
         elapsed_s = time_s - self.time_s
         self.pan = _measure_pan(self.seen, seen)
         self.is_sharp = bool(np.hypot(*self.pan) < BLURRING_PAN_PER_S * elapsed_s)
@@ -103,17 +111,26 @@ class Aim:
         self.time_s = time_s
 
     def _update_motion(self, seen: PreviewResult, time_s: float, elapsed_s: float) -> None:
-        """Judge by the parallax whether the camera is circling or at rest."""
+        """Judge by the parallax whether the camera is circling or at rest.
+
+        Parallax is the image shift that only a change of the camera's position explains. Its limits
+        are rates, so they are scaled by `elapsed_s`, the time since the previous preview.
+        """
         motion = seen.motion or ImageMotion()
         is_moving = motion.parallax > CREEPING_PARALLAX_PER_S * elapsed_s
         self.turn_deg = np.array(motion.turn_deg) if is_moving else np.zeros(3)
         self._has_seen_depth |= is_moving
         self.is_resting = self._has_seen_depth and seen.motion is not None and not is_moving
-        if motion.parallax > RESTING_PARALLAX_PER_S * elapsed_s or self._resting_since_s > time_s:
+        is_too_fast_for_aim = motion.parallax > RESTING_PARALLAX_PER_S * elapsed_s
+        is_rest_untimed = self._resting_since_s > time_s  # It is infinity at the first preview.
+        if is_too_fast_for_aim or is_rest_untimed:
             self._resting_since_s = time_s
 
     def _update_tag(self, seen: PreviewResult, time_s: float) -> None:
-        """Take the tag that the camera points at, unless the last one is only briefly hidden."""
+        """Set `tag` to the tag that the camera points at in a preview, which may be None.
+
+        If the last tag has become unreadable, keep it for up to `HIDDEN_S` while the aim stays put.
+        """
         self._drift = self._drift + self.pan
         is_hidden = self.tag is not None and seen.find_tag(self.tag.id) is None
         has_stayed = np.hypot(*self._drift) < STEADY_PAN and time_s - self._read_s < HIDDEN_S
@@ -130,8 +147,9 @@ class Aim:
         has_changed_range = False
         if range_mm and self._range_mm:
             has_changed_range = abs(range_mm - self._range_mm) > STEADY_RANGE_MM
-        has_jumped = elapsed_s > 2 * MOVING_AIM_S or np.hypot(*self._wander) > STEADY_PAN
-        if has_jumped or has_changed_range:
+        has_gap = elapsed_s > 2 * MOVING_AIM_S
+        has_panned = np.hypot(*self._wander) > STEADY_PAN
+        if has_gap or has_panned or has_changed_range:
             self.steady_since_s = time_s
             self._wander = np.zeros(2)
             self._range_mm = range_mm
@@ -143,13 +161,21 @@ class Aim:
 
     @property
     def is_steady(self) -> bool:
-        """Whether the operator has aimed for long enough to mean it."""
+        """Whether the camera has pointed at one place for long enough to be aimed on purpose.
+
+        That takes `AIM_S` if the camera is also at rest, or the longer `MOVING_AIM_S` if it or the
+        leaves are moving.
+        """
         resting_s = min(self.steady_s, self.time_s - self._resting_since_s)
         return resting_s >= AIM_S or self.steady_s >= MOVING_AIM_S
 
 
 def _measure_pan(before: PreviewResult, after: PreviewResult) -> Floats:
-    """Return the (2,) pan in image widths. Without texture, it is that of the tag."""
+    """Return the (2,) shift of the scene between two previews, in image widths.
+
+    If the image motion is unknown, as without texture, use the shift of the tag that is aimed at.
+    If that tag is not in both previews either, return infinity, which exceeds every limit on a pan.
+    """
     if after.motion is not None:
         return np.array(after.motion.pan)
     tag = after.aimed
@@ -165,6 +191,7 @@ def _make_rotation(vector_deg: Floats) -> Floats:
     """Return the (3, 3) matrix of a rotation vector. SciPy takes ten times as long for one."""
     if not (angle_deg := math.hypot(*vector_deg)):
         return np.eye(3)
+    # This is Rodrigues' formula, with the cross-product matrix of the unit axis.
     x, y, z = vector_deg / angle_deg
     cross = np.array([(0, -z, y), (z, 0, -x), (-y, x, 0)])
     angle_rad = math.radians(angle_deg)
@@ -175,7 +202,7 @@ def _make_rotation(vector_deg: Floats) -> Floats:
 def _find_turn_deg(toward: Floats) -> Floats:
     """Return the shortest rotation vector that takes `BACKWARD` to a (3,) direction."""
     x, y, z = toward
-    aside = max(math.hypot(x, y), 1e-12)
+    aside = max(math.hypot(x, y), 1e-12)  # This avoids 0 / 0 for a direction along the z axis.
     return math.degrees(math.atan2(aside, -z)) * np.array([y, -x, 0.0]) / aside
 
 
@@ -183,19 +210,29 @@ class Compass:
     """The camera's direction from a cluster: the sum of its turns, which the tag keeps true."""
 
     def __init__(self, tag: TagPose | None) -> None:
+        """Start at the camera's present direction. `tag` is None if it is unreadable now."""
         self._attitude = np.eye(3)
         """The rotation from the camera's present frame to its first."""
-        self._anchors = () if tag is None else self._anchor(tag)
-        """The rotation from the tag's frame to that first frame, for each of its two poses."""
+        self._anchors = () if tag is None else self._compute_anchors(tag)
+        """The rotation from the tag's frame to that first frame, for each of its two poses.
+
+        It is empty until the tag has been read.
+        """
         self._misfits_deg = np.array([0.0, FLIP_DEG])
         """How much each of them has disagreed with the turns so far."""
 
     def advance(self, aim: Aim, tag: TagPose | None) -> None:
-        """Add the turn up to the next preview, and correct it with the tag if that was read."""
+        """Add the camera's turn since the last preview, and correct the sum's drift with the tag.
+
+        A flat tag has two mirrored poses that look almost alike. Of the first reading's two, use
+        the one that has agreed best with the turns so far. Of this reading's two, use the one as
+        read, unless the other fits better by `FLIP_DEG`. Then rotate part of the way toward the
+        direction that they give. `tag` is None if it was not read, and nothing is corrected then.
+        """
         self._attitude = self._attitude @ _make_rotation(-aim.turn_deg)
         if tag is None:
             return
-        self._anchors = self._anchors or self._anchor(tag)
+        self._anchors = self._anchors or self._compute_anchors(tag)
         bearing = compute_bearing(tag)
         # The first reading and this one each allow two poses, which gives (2, 2, 3) errors.
         errors_deg = np.zeros((2, 2, 3))
@@ -208,12 +245,13 @@ class Compass:
         as_read_deg, flipped_deg = misses_deg[anchor]
         pose = 1 if flipped_deg + FLIP_DEG < as_read_deg else 0
         miss_deg = misses_deg[anchor, pose]
+        # If the camera is at rest, a small disagreement is the tag's card swinging in the wind.
         allowed_deg = CARD_SWING_DEG if aim.is_resting else 0.0
         if miss_deg > allowed_deg:
             weight = TAG_WEIGHT * (1 - allowed_deg / miss_deg)
             self._attitude = self._attitude @ _make_rotation(weight * errors_deg[anchor, pose])
 
-    def _anchor(self, tag: TagPose) -> tuple[Floats, ...]:
+    def _compute_anchors(self, tag: TagPose) -> tuple[Floats, ...]:
         """Return the (3, 3) rotation from a tag's frame to the first frame, for both its poses."""
         # The turns leave out all pans, so the camera is taken to look straight at the tag.
         centering = _make_rotation(-_find_turn_deg(-np.array(tag.translation_mm)))
@@ -223,7 +261,7 @@ class Compass:
 
     @property
     def direction_deg(self) -> Direction:
-        """How far the camera has moved to the right and up."""
+        """The angles by which the camera has moved around the cluster, to the right and up."""
         x, y, z = self._attitude @ BACKWARD
         return math.degrees(math.atan2(x, -z)), math.degrees(math.atan2(-y, math.hypot(x, z)))
 
@@ -232,6 +270,7 @@ class Orbit:
     """The camera's position around one tag's cluster, which it follows even without the tag."""
 
     def __init__(self, tag_id: int, aim: Aim) -> None:
+        """Start following the cluster of a tag from the camera's present `aim`."""
         self.tag_id = tag_id
         self.is_on_target = True
         """Whether the camera certainly points at this cluster."""
@@ -255,15 +294,21 @@ class Orbit:
         self.direction_deg: Direction = (0.0, 0.0)
         self.views_deg: list[Direction] = []
         self._mark_deg = self.direction_deg
+        """The direction at `_moved_s`."""
         self._moved_s = self.time_s
+        """When the camera last completed a move of `STOP_DEG`."""
 
     def note_photo(self) -> None:
-        """Add a view. Its aim is the one that the operator means for this cluster."""
+        """Record a view from the present direction, and measure later pans from its aim."""
         self.views_deg.append(self.direction_deg)
         self._pan = np.zeros(2)
 
     def advance(self, aim: Aim) -> None:
-        """Follow the camera to the next preview."""
+        """Update the camera's direction, whether it is on target, and when it last moved.
+
+        The camera is on target while it has panned little since it last saw the tag near the image
+        center. After it was seen to point at another tag, a smaller pan takes it off target.
+        """
         tag = aim.seen.find_tag(self.tag_id)
         self.time_s = aim.time_s
         self._compass.advance(aim, tag)
@@ -277,6 +322,7 @@ class Orbit:
         else:
             is_centered = aim.seen.measure_offset_mm(tag) < 1.25 * AIM_MM
             self._read_s = aim.time_s
+            # Infinity keeps the camera off target until the tag is read near the center again.
             self._drift = np.full(2, 0.0 if is_centered else np.inf)
         drift = float(np.hypot(*self._drift))
         is_near = drift < LEFT_PAN
@@ -330,10 +376,15 @@ class Pass:
         self._viewed_deg = 0.0
         """The length of the path up to the last view."""
         self._reach_deg = 0.0
+        """The estimated half width of the loop, from the farthest that the path has reached."""
         self._begun_s = math.inf
+        """When the camera first moved `MIN_STEP_DEG` from the start, or infinity until then."""
 
     def advance(self) -> None:
-        """Extend the path to the orbit's present direction."""
+        """Extend the path to the orbit's present direction.
+
+        Also note how wide the path has become, and when the movement began.
+        """
         here_deg = self.orbit.direction_deg
         vertex_deg, length_deg = self._vertices[-1]
         step_deg = math.dist(here_deg, vertex_deg)
@@ -346,7 +397,7 @@ class Pass:
             self._begun_s = min(self._begun_s, self.orbit.time_s)
 
     def note_view(self) -> None:
-        """Take note that the orbit has a new view."""
+        """Record the path length at the view just saved, from which the next one is spaced."""
         self._viewed_deg = self._length_deg
 
     @property
@@ -356,42 +407,59 @@ class Pass:
 
     @property
     def is_complete(self) -> bool:
-        """Whether it has all its views."""
+        """Whether the pass has all `PASS_VIEWS` views of a full loop."""
         return self.views >= PASS_VIEWS
 
     @property
     def is_view_due(self) -> bool:
-        """Whether the camera has reached the next view, or has ended up well away from all."""
+        """Whether the next view should be taken at the camera's present direction.
+
+        The first view is due at once. On a straight arc, one is due every `STEP_DEG`, or where the
+        camera stops. On a loop, the remaining views are spread over its expected length, and one is
+        due where the movement ends, if that is far from all. No view is due near an earlier one.
+        """
         orbit = self.orbit
         if not self.views:
             return True
         if self.is_complete:
             return False
-        gap_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
+        nearest_view_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
         chord_deg = math.hypot(*orbit.direction_deg)
         is_straight = chord_deg >= STRAIGHTNESS * self._length_deg
         if is_straight and self.views < ARC_VIEWS:
             is_reached = self._length_deg >= STEP_DEG * self.views
-            return gap_deg >= MIN_STEP_DEG and (is_reached or orbit.has_stopped)
+            return nearest_view_deg >= MIN_STEP_DEG and (is_reached or orbit.has_stopped)
         loop_deg = LOOP_DEG * min(self._reach_deg / OVAL_DEG[0], 1.0)
         # The last view comes half a step before the expected end, in case the loop is shorter.
         step_deg = (loop_deg - self._viewed_deg) / (PASS_VIEWS - self.views + 0.5)
         is_reached = self._length_deg >= self._viewed_deg + max(step_deg, STEP_DEG)
-        if is_reached and gap_deg >= MIN_STEP_DEG:
+        if is_reached and nearest_view_deg >= MIN_STEP_DEG:
             return True
-        return self._is_over and gap_deg >= STEP_DEG
+        return self._is_movement_over and nearest_view_deg >= STEP_DEG
 
     @property
     def has_ended(self) -> bool:
-        """Whether the pass ends without all its views. Until the movement begins, it waits."""
-        is_waiting = self.is_view_due and self.orbit.is_on_target
-        is_late = self.orbit.time_s - self._begun_s > MAX_LOOP_S
-        return (self._is_over and not is_waiting) or is_late or self.orbit.has_left
+        """Whether the pass must end although it lacks some views.
+
+        It ends when the movement is over and no last view is about to be taken, `MAX_LOOP_S` after
+        the movement began, or when the camera leaves the cluster. Only the last can happen before
+        the movement begins.
+        """
+        is_view_coming = self.is_view_due and self.orbit.is_on_target
+        has_timed_out = self.orbit.time_s - self._begun_s > MAX_LOOP_S
+        return (
+            (self._is_movement_over and not is_view_coming) or has_timed_out or self.orbit.has_left
+        )
 
     @property
-    def _is_over(self) -> bool:
-        """Whether the hand has stopped for good. A figure eight comes back without stopping."""
-        if self._begun_s == math.inf or not self.orbit.has_stopped:
+    def _is_movement_over(self) -> bool:
+        """Whether the camera has stopped for good, and is not just pausing.
+
+        It has if it stopped after closing a loop, or off the cluster, or for `MAX_PAUSE_S`. Coming
+        back without stopping is not enough, because a figure eight does that halfway.
+        """
+        has_begun = self._begun_s != math.inf
+        if not has_begun or not self.orbit.has_stopped:
             return False
         has_come_back = any(
             math.dist(self.orbit.direction_deg, vertex_deg) < RETURN_DEG
@@ -399,15 +467,20 @@ class Pass:
             if self._length_deg - length_deg >= MIN_LOOP_DEG
         )
         # Half of a figure eight has come back too, but with no more views than an arc.
-        is_closed = has_come_back and self.views > ARC_VIEWS
+        has_closed_loop = has_come_back and self.views > ARC_VIEWS
         is_leaving = not self.orbit.is_on_target
-        return is_closed or is_leaving or self.orbit.stopped_s >= MAX_PAUSE_S
+        return has_closed_loop or is_leaving or self.orbit.stopped_s >= MAX_PAUSE_S
 
 
 class Look:
-    """The way to one more look. A scan counts it from the last view, but the hand has gone on."""
+    """The guidance to the extra view that a scan asks for after its pass.
+
+    The scan gives the move from its last view. The camera has moved on since, so the operator is
+    told the move from where it came to rest.
+    """
 
     def __init__(self, orbit: Orbit, step: NextStep, turn_deg: int) -> None:
+        """Aim for the direction that is `turn_deg` from the last view, toward `step`."""
         self.orbit = orbit
         self.asked = step, turn_deg
         last_deg = orbit.views_deg[-1] if orbit.views_deg else orbit.direction_deg
@@ -415,16 +488,21 @@ class Look:
         self.wanted_deg: Direction = right_deg, up_deg
         self._start_deg = orbit.direction_deg
         self._has_rested = orbit.has_stopped or not orbit.views_deg
+        """Whether `_start_deg` is final. Without views, there is no loop to finish first."""
 
     def advance(self) -> None:
-        """Count the way from where the hand comes to rest, if it was still finishing its loop."""
+        """Move the starting point to where the camera first stops, if it was still circling."""
         if self.orbit.has_stopped and not self._has_rested:
             self._start_deg = self.orbit.direction_deg
             self._has_rested = True
 
     @property
     def move(self) -> tuple[NextStep, int]:
-        """The main direction of the way, and its length in degrees."""
+        """The move from the starting point to the wanted direction, as told to the operator.
+
+        It is the nearest of left, right, up and down, and the angle in multiples of 5°, at least
+        5°.
+        """
         way_deg = np.subtract(self.wanted_deg, self._start_deg)
         step = max(MOVES, key=lambda each: float(way_deg @ MOVES[each]))
         rounded_deg = 5 * round(math.hypot(*way_deg) / 5)
@@ -432,7 +510,11 @@ class Look:
 
     @property
     def is_due(self) -> bool:
-        """Whether the camera has got there, or has moved and stopped, as it must at a branch."""
+        """Whether the extra view should be taken now.
+
+        It should if the camera has reached the wanted direction, has moved some way and stopped (a
+        branch may block it), or has gone past the wanted direction.
+        """
         here_deg = self.orbit.direction_deg
         if math.dist(here_deg, self.wanted_deg) < MIN_STEP_DEG / 2:
             return True

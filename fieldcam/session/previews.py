@@ -33,13 +33,16 @@ SHARE_EVERY_S = 0.18
 
 
 def get_preview_folder(data: Path) -> Path:
-    """Return the folder in which the app for this data folder writes its preview."""
-    configured = Path(os.environ.get(RUNTIME_DIR_VARIABLE, ""))
-    if not configured.is_absolute():
+    """Return the folder in which the app for this data folder writes its preview.
+
+    It is under `$XDG_RUNTIME_DIR` if that is set to an absolute path, or else in the data folder.
+    """
+    runtime_dir = Path(os.environ.get(RUNTIME_DIR_VARIABLE, ""))
+    if not runtime_dir.is_absolute():
         return data / "runtime"
     # Two apps may run at the same time on different data folders.
-    mark = hashlib.sha256(os.fsencode(data.resolve())).hexdigest()[:8]
-    return configured / "fieldcam" / mark
+    folder_hash = hashlib.sha256(os.fsencode(data.resolve())).hexdigest()[:8]
+    return runtime_dir / "fieldcam" / folder_hash
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,18 +88,25 @@ class PreviewFeed:
         self._notify = notify
         self._frame_s = frame_s
         self._moved_s = monotonic()
+        """When the camera last moved."""
         self._shared_s = -math.inf
+        """When a frame was last written for other processes, or minus infinity if none was."""
 
     @property
     def frame_s(self) -> float:
-        """The time from the start of one frame to the start of the next."""
+        """The time between the starts of two frames, which is longer once the camera lies idle."""
         return IDLE_FRAME_S if monotonic() - self._moved_s > IDLE_AFTER_S else self._frame_s
 
     def show(self, frame: Previewed) -> None:
-        """Send a frame to the screen, and share it if that is due."""
+        """Send a frame to the screen, and write it for other processes every `SHARE_EVERY_S`.
+
+        Also note whether the camera has moved, which keeps up the full frame rate.
+        """
         now_s = monotonic()
         motion = frame.cue.seen.motion
-        if motion is None or math.hypot(*motion.pan) > RESTING_PAN:
+        # Without a motion, this frame has too little in common with the last one to compare them.
+        may_have_moved = motion is None or math.hypot(*motion.pan) > RESTING_PAN
+        if may_have_moved:
             self._moved_s = now_s
         self._notify(frame)
         if now_s - self._shared_s >= SHARE_EVERY_S:

@@ -57,8 +57,11 @@ class AnalysisService(Protocol):
     ) -> Future[EncodedResult]:
         """Queue a saved capture for analysis and return a future for its result.
 
-        An `urgent` capture goes to the front of the queue, and `again` retries one that crashed the
-        worker too often.
+        Args:
+            saved: The capture's files.
+            expectation: What is known about its cluster, such as the tag.
+            urgent: Whether it goes to the front of the queue.
+            again: Whether to retry it even if it has crashed the worker too often.
         """
 
 
@@ -76,7 +79,16 @@ class AnalysisWorker(AnalysisService, Protocol):
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Future[EncodedResult]:
-        """Return a future for `result` reduced to the fruitlet at a point or span, if any."""
+        """Queue the measurement of a fruit that the operator points at in a capture.
+
+        Args:
+            saved: The capture's files.
+            result: Its current analysis result.
+            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of two opposite edges.
+
+        Returns:
+            A future for a copy of `result` that lists only that fruitlet, or none if none is found.
+        """
 
     def restart(self) -> None:
         """Restart the worker."""
@@ -107,6 +119,7 @@ def record_analysis(
             saved.key, type(error).__name__, escape_surrogates(error.message)
         )
         earlier_failures = store.load_capture(saved.key).facts.all(events.AnalysisFailure)
+        # More copies of the same failure would change nothing, since retries stop at this many.
         if earlier_failures.count(failure) < MAX_ATTEMPTS:
             store.append(failure)
         return AnalysisFailed(saved, store.load_capture(saved.key).tag_id, error)
@@ -144,16 +157,17 @@ def plan_analysis(
         CalibrationError: If neither the capture nor `camera` has a usable calibration.
     """
     saved = season.locate_files(capture)
-    if camera is not None and saved.phone_pass is None:
-        if (complete := camera.attach_to(saved)) is None:
+    if camera is not None and saved.phone_pass is None:  # A phone's view needs no calibration.
+        if (calibrated := camera.attach_to(saved)) is None:
             raise CalibrationError(camera.problem)
-        saved = complete
+        saved = calibrated
     tag_id = capture.tag_id
     tag_read = None if capture.result is None else capture.result.tag_read
     if tag_read is not None and capture.facts.last(events.TagCorrected):
         # The operator has said which cluster it is, so accept whichever tag it shows.
         tag_id = tag_read
     cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
+    # Version 0.5.0 stored `is_followed` only with the result.
     results = capture.facts.all(events.Analyzed)
     is_followed = capture.taken.is_followed or any(each.is_followed for each in results)
     return Analyze(saved, Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed))
@@ -186,10 +200,10 @@ class AnalysisQueue:
         return frozenset(self._views)
 
     def submit_view(self, key: EntryId, tag_id: int | None) -> None:
-        """Queue a new capture behind the other views of its cluster.
+        """Queue the new capture `key` for analysis, behind the other views of its tag's cluster.
 
         It is then searched where they located the cluster, and its result does not depend on the
-        machine's speed.
+        machine's speed. A capture without a tag has no such views, and is submitted at once.
         """
         if tag_id is None:
             self._submit(key, urgent=True)
@@ -200,7 +214,11 @@ class AnalysisQueue:
             self._submit_next_view(tag_id)
 
     def _submit_next_view(self, tag_id: int) -> None:
-        """Hand a cluster's oldest view to the worker. If that fails, its views stay pending."""
+        """Hand a cluster's oldest waiting view to the worker.
+
+        If that fails, as without a calibration, forget all of the cluster's waiting views. They
+        stay unanalyzed in the store, where `submit_pending` finds them.
+        """
         is_submitted = False
         try:
             is_submitted = self._submit(self._views[tag_id][0], urgent=True, is_next_view=True)
@@ -209,7 +227,10 @@ class AnalysisQueue:
                 self.in_progress.difference_update(self._views.pop(tag_id))
 
     def _release_view(self, key: EntryId) -> None:
-        """Go on to a cluster's next view, if it was waiting for this capture."""
+        """Remove the finished capture `key` from its cluster's queue, and submit the next view.
+
+        Do nothing if the capture is not first in any cluster's queue, as after a reanalysis.
+        """
         tag_id = next((tag_id for tag_id, keys in self._views.items() if keys[0] == key), None)
         if tag_id is None:
             return
@@ -222,10 +243,13 @@ class AnalysisQueue:
     def _submit(
         self, key: EntryId, *, urgent: bool, again: bool = False, is_next_view: bool = False
     ) -> bool:
-        """Queue a capture for analysis, or return False if no calibration is available for it.
+        """Queue a capture for analysis, and return False if no calibration is available for it.
 
-        `urgent` means that the operator is waiting, and `again` retries a capture that crashed the
-        worker too often.
+        Args:
+            key: The capture's ID.
+            urgent: Whether the operator is waiting, so that it goes to the front of the queue.
+            again: Whether to retry it even if it has crashed the worker too often.
+            is_next_view: Whether to search it only where the scan's other views found the cluster.
         """
         season = self.visit.now.season
         capture = season.captures[key]
@@ -237,7 +261,10 @@ class AnalysisQueue:
         return True
 
     def _send(self, request: Analyze, urgent: bool, again: bool) -> None:
-        """Hand a request to the worker, and arrange for its outcome to be recorded later."""
+        """Hand a request to the worker, and arrange for its outcome to be recorded later.
+
+        `urgent` and `again` are as in `_submit`.
+        """
         started = perf_counter()
         future = self.analysis.submit(
             request.saved, request.expectation, urgent=urgent, again=again
@@ -273,9 +300,9 @@ class AnalysisQueue:
             raise CommandRefusedError("This photo has not been analyzed.")
         saved = season.locate_files(capture)
         result = season.load_view(capture).result
-        attached = None if self.calibration is None else self.calibration.attach_to(saved)
-        is_span = len(at_px) == 4
-        future = self.analysis.measure_at(attached or saved, result, at_px)
+        calibrated = None if self.calibration is None else self.calibration.attach_to(saved)
+        is_span = len(at_px) == 4  # A span is x1, y1, x2, y2, and a point is x, y.
+        future = self.analysis.measure_at(calibrated or saved, result, at_px)
         future.add_done_callback(
             lambda done: self.post(partial(self._handle_measurement, saved, is_span, done))
         )
@@ -283,7 +310,11 @@ class AnalysisQueue:
     def _handle_measurement(
         self, saved: SavedCapture, is_span: bool, done: Future[EncodedResult]
     ) -> None:
-        """Store the fruitlet that the worker measured, or report why there is none."""
+        """Store the fruitlet that the worker measured, or report why there is none.
+
+        `saved` is the capture as it was when the operator pointed at it, and `is_span` says whether
+        they marked two edges instead of one point.
+        """
         try:
             fruitlets = done.result().decoded.fruitlets
         except FieldcamError as error:
@@ -307,14 +338,18 @@ class AnalysisQueue:
         """
         season = self.visit.now.season
         for each in season.captures.values():
-            is_due = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
-            if each.result is None and each.id not in self.in_progress and is_due:
+            may_try = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
+            if each.result is None and each.id not in self.in_progress and may_try:
                 self._submit(each.id, urgent=False, again=again)
 
     def _handle_outcome(
         self, request: Analyze, started: float, done: Future[EncodedResult]
     ) -> None:
-        """Record a finished analysis; a capture's first timeout is not stored as a failure."""
+        """Store and report a finished analysis, and submit the next view of its cluster.
+
+        A capture's first timeout is not stored as a failure, and the capture is retried. `started`
+        is the `perf_counter` time at which `request` was submitted.
+        """
         saved = request.saved
         self.in_progress.discard(saved.key)
         # The first timeout may be due to a busy machine.
@@ -334,7 +369,12 @@ class AnalysisQueue:
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed
     ) -> VerdictReady | AnalysisFailed:
-        """Finish a scan that is done or was left, and add its next step to a verdict."""
+        """Finish the scan of a capture that was just analyzed, if it is time; return the message.
+
+        A scan of another day, or one whose pass is still under way, is left alone. One that the
+        operator has left is finished as it is, and the current one if it needs nothing more. A
+        verdict on the current scan gets the scan's next step, once no other view awaits a result.
+        """
         visit = self.visit
         tag_id = message.tag_id
         is_today = visit.now.season.captures[message.capture.key].day == visit.now.day

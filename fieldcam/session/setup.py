@@ -51,7 +51,11 @@ def format_day(day: date) -> str:
 
 
 def format_clock_warning(day: date, walked: Iterable[date]) -> str | None:
-    """Return a warning if the clock cannot be right, given the dates of earlier visits."""
+    """Return a warning if the clock's date `day` cannot be right, or else None.
+
+    It cannot be before any of the `walked` dates of earlier visits, or before this version's
+    release.
+    """
     last = max(walked, default=day)
     if last > day:
         reason = f", but the last visit was on {format_day(last)}"
@@ -63,7 +67,10 @@ def format_clock_warning(day: date, walked: Iterable[date]) -> str | None:
 
 
 def format_season_warning(block: str, day: date, walked: Iterable[date]) -> str | None:
-    """Return a warning if a day is too long after the block's last visit."""
+    """Return a warning if `day` is over a season after the block's last visit, or else None.
+
+    `block` is the block's name, and `walked` holds the dates of its visits.
+    """
     last = max(walked, default=day)
     if day - last <= MAX_SEASON:
         return None
@@ -114,6 +121,7 @@ class WalkSetup:
     """The editable setup of a walk, for use by one thread at a time."""
 
     def __init__(self, store: Store, today: Callable[[], date] | None = None) -> None:
+        """Start without an operator or block. `today` replaces the clock's date if given."""
         self._store = store
         self._start_seq = store.journal.list_devices()[store.identity.device].last_seq
         """Entries up to this one cannot be undone here."""
@@ -136,7 +144,7 @@ class WalkSetup:
         self._block = block
 
     def resume_operator(self) -> None:
-        """Sign in the last operator, if there is one."""
+        """Restore the operator who last signed in on this device, if anybody has."""
         for each in self._store.load_catalog().facts.select(events.SignedIn):
             if each.entry.device == self._store.identity.device:
                 self.operator = each.entry.operator
@@ -148,9 +156,9 @@ class WalkSetup:
         If there has been no walk, the newest block is chosen, such as one just imported.
         """
         self.resume_operator()
-        newest = (block.id for block in self._store.list_recent_blocks())
-        last = find_last_walk(self._store)
-        self.block = next(newest, None) if last is None else last.block
+        newest_first = (block.id for block in self._store.list_recent_blocks())
+        last_walk = find_last_walk(self._store)
+        self.block = next(newest_first, None) if last_walk is None else last_walk.block
         if (
             self.block is not None
             and self.get_clock_warning() is None
@@ -177,9 +185,9 @@ class WalkSetup:
         season = self._load_season()
         trees = []
         for label in season.trees:
-            known = season.get_settings(label)
-            bloom = known.get(Setting.BLOOM_CLUSTERS_PER_TREE)
-            trees.append(TreeInfo(label, bloom, known.get(Setting.TRUNK_GIRTH_MM)))
+            settings = season.get_settings(label)
+            bloom = settings.get(Setting.BLOOM_CLUSTERS_PER_TREE)
+            trees.append(TreeInfo(label, bloom, settings.get(Setting.TRUNK_GIRTH_MM)))
         return replace(
             state,
             trees=tuple(trees),
@@ -218,6 +226,7 @@ class WalkSetup:
     def create_block(self, name: str, orchard: str = "", variety: str = "", season: int = 0) -> str:
         """Create a block, switch to it and return a status message.
 
+        `season` is the calendar year. It is 0, and `orchard` or `variety` is empty, if unknown.
         Raise CommandRefusedError if the name is taken.
         """
         check_new_block(name, [each.label for each in self._store.load_catalog().blocks])
@@ -227,7 +236,10 @@ class WalkSetup:
         return f"Created block {name}."
 
     def correct_block(self, orchard: str, variety: str, season: int, reason: str = "") -> str:
-        """Correct the block's orchard, variety and season, and return a status message."""
+        """Correct the block's orchard, variety and season, and return a status message.
+
+        `season` is the calendar year, or 0 if unknown. `reason` is stored with the correction.
+        """
         # Correcting only one part of a merged block would split it.
         parts = self._load_season().block.members
         described = (events.BlockDescribed(each, orchard, variety, season) for each in parts)
@@ -261,7 +273,13 @@ class WalkSetup:
         tree: str | None = None,
         confirmed: bool = False,
     ) -> str:
-        """Store a number for the block or one of its trees. None marks it as unknown.
+        """Store a setting, such as the bloom count, and return a status message.
+
+        Args:
+            name: The setting.
+            value: Its value. None or 0 marks it as unknown.
+            tree: The label of the tree that it applies to, or None for the whole block.
+            confirmed: Whether to store the value even if it is implausible.
 
         Raises:
             SetupConfirmationError: If the value is outside its plausible range and not `confirmed`.
@@ -272,7 +290,10 @@ class WalkSetup:
         return write()
 
     def _write_setting(self, name: Setting, value: float | None, tree: str | None) -> str:
-        """Store a setting and return a status message with warnings about unusual trees."""
+        """Store a setting and return a status message with warnings about unusual trees.
+
+        The arguments are as in `set_setting`, so a value of None or 0 means unknown.
+        """
         self._store.append(events.SettingChanged(self._require_block(), name, value or None, tree))
         if not value:
             return "The value is now unknown."
@@ -283,13 +304,16 @@ class WalkSetup:
 
     @property
     def walk_key(self) -> tuple[EntryId | None, float | None]:
-        """The visit and its tag size in mm. A change of either starts a new walk."""
+        """The visit's ID and the block's tag size in mm, which are both None without a block.
+
+        When either changes, the app starts a new walk.
+        """
         if self.block is None:
             return None, None
         return self.visit, self._load_season().tag_size_mm
 
     def add_spray(self, day: date, product: str, rate: str) -> str:
-        """Record a thinning spray and return a status message."""
+        """Record a thinning spray and return a status message. `rate` is text with its unit."""
         self._store.append(events.Sprayed(self._require_block(), day, product, rate))
         return f"Recorded {product} on {day}."
 
@@ -317,11 +341,13 @@ class WalkSetup:
         for entry in season.catalog.entries:
             if not subjects.isdisjoint(entry.by_subject):
                 entries.append(entry)
-        own = [entry for entry in entries if entry.device == device and entry.seq > self._start_seq]
-        steps = filter_undoable(own, [events.UndoScope.SETUP])
-        if not steps:
+        own_since_start = [
+            entry for entry in entries if entry.device == device and entry.seq > self._start_seq
+        ]
+        undoable = filter_undoable(own_since_start, [events.UndoScope.SETUP])
+        if not undoable:
             raise CommandRefusedError("There is nothing to undo since the app started.")
-        latest = max(steps, key=lambda entry: entry.seq)
+        latest = max(undoable, key=lambda entry: entry.seq)
         label = revoke(self._store, latest)
         return f"Undone: {label}."
 
@@ -366,9 +392,11 @@ class WalkSetup:
         return "Continuing the visit."
 
     def correct_day(self, before: date, day: date, reason: str = "") -> str:
-        """Change the date of a visit, for all crews and with its caliper sizes; return a message.
+        """Move the visit that is dated `before` to `day`, and return a status message.
 
-        Raise CommandRefusedError if the visit already has that date.
+        This applies to all crews' work on that visit, including caliper sizes. `reason` is stored
+        with the correction. Raise CommandRefusedError if the dates are equal or no visit is dated
+        `before`.
         """
         visits = self._load_season().visits
         if day == before:
@@ -393,13 +421,17 @@ class WalkSetup:
 
 
 def check_new_block(name: str, known: Sequence[str]) -> None:
-    """Raise CommandRefusedError if a block with this name exists."""
+    """Raise CommandRefusedError if `name` is among the `known` names of existing blocks."""
     if normalize_name(name) in known:
         raise CommandRefusedError(f"Block {name} already exists. Choose it from the list.")
 
 
 def check_trees(count: int, known: int, has_route: bool) -> None:
-    """Raise CommandRefusedError if a block with `known` trees cannot have `count` trees."""
+    """Raise CommandRefusedError if a block with `known` trees cannot have `count` trees.
+
+    Trees can only be added, up to `MAX_TREES`. If the block `has_route`, which means a planned one,
+    the route file defines its trees and their number cannot change.
+    """
     if has_route and count != known:
         raise CommandRefusedError(
             f"The route defines this block's {format_count(known, 'tree')}."
@@ -413,7 +445,9 @@ def check_trees(count: int, known: int, has_route: bool) -> None:
 
 def format_typical_load(variety: str) -> str:
     """Return a hint with a variety's typical crop load, or "" if none is published."""
-    known = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
-    if known is None:
+    listed_variety = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
+    if listed_variety is None:
         return ""
-    return f" The typical value for young {known} trees is {USUAL_PER_CM2[known]}."
+    return (
+        f" The typical value for young {listed_variety} trees is {USUAL_PER_CM2[listed_variety]}."
+    )

@@ -85,8 +85,16 @@ class Shutter:
     ) -> None:
         """Start the camera thread.
 
-        `calibration` is stored with each capture if the worker does not know the camera.
-        `position` is called for each capture and must not block.
+        Args:
+            store: The data folder in which captures are saved.
+            visit: The visit that the captures belong to.
+            open_camera: Opens the camera. It is called again after a loss.
+            previews: Finds the tags and the motion in each preview.
+            callbacks: The receivers of the thread's reports.
+            deadline_s: The time limit for receiving a stereo pair.
+            calibration: The calibration to store with each capture, or None if the analysis worker
+                already knows the camera.
+            position: Returns the GPS position for each capture. It must not block.
         """
         self._store = store
         self._visit = visit
@@ -98,19 +106,26 @@ class Shutter:
         self._position = position
         self._camera: StereoCamera | None = None
         self._previewed_s = 0.0
+        """When the last preview began, on the `perf_counter` clock."""
         self._last_error = ""
+        """The last error message, to recognize a repeat. It is empty after a success."""
         self._missed = ""
+        """Why a capture was lost with the camera, to report when that is back. Empty if none."""
         self._preview_due_s: float | None = None
+        """When to take the requested preview, or None if none is requested."""
         self._tasks: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
         self._thread.start()
 
     def fire(self, shot: Shot) -> None:
-        """Take and save a capture, ahead of a preview that is not due yet."""
+        """Queue a capture to be taken and saved. It does not wait for a scheduled preview."""
         self._tasks.put(partial(self._take, shot))
 
     def request_preview(self, interval_s: float) -> None:
-        """Take one preview, this long after the last one began or when a lost camera is back."""
+        """Schedule one preview for `interval_s` after the start of the last one.
+
+        If the camera is lost, the preview is taken once it has been reopened.
+        """
         self._tasks.put(partial(self._schedule_preview, interval_s))
 
     @property
@@ -149,7 +164,11 @@ class Shutter:
         self._close_camera()
 
     def _next_task(self) -> Callable[[], None] | None:
-        """Return the next queued task, or else reopen, preview or check the camera in time."""
+        """Wait for the next queued task and return it, or None if the thread should stop.
+
+        If nothing is queued in time, return an idle task: reopening a lost camera, checking the
+        connection, or taking the preview that has become due.
+        """
         if self._camera is None:
             idle_task = self._reopen
             pause_s = REOPEN_EVERY_S
@@ -200,7 +219,10 @@ class Shutter:
         self._preview_due_s = self._previewed_s + interval_s
 
     def _take_preview(self) -> None:
-        """Answer the request for a preview, unless the camera raises an error."""
+        """Take and analyze the requested preview, and report it, or None if there is no frame.
+
+        If the camera raises an error, the request stays due until the camera is reopened.
+        """
         assert self._camera is not None
         self._previewed_s = perf_counter()
         if (preview := self._camera.preview(PREVIEW_DEADLINE_S)) is None:
@@ -210,7 +232,11 @@ class Shutter:
         self._report.preview(preview, seen)
 
     def _analyze(self, preview: Preview) -> PreviewResult:
-        """Analyze a preview. If that fails, the frame is still shown, and the error once."""
+        """Return the tags and the motion in a preview.
+
+        If the analysis fails, return an empty result so that the frame is still shown. An error
+        that repeats is reported only the first time.
+        """
         try:
             calibration = None if self._calibration is None else self._calibration.file
             seen = self._previews.analyze(preview, calibration)
@@ -223,12 +249,15 @@ class Shutter:
         return seen
 
     def _report_loss(self, error: FieldcamError) -> None:
-        """Report a lost camera, and whether it is lost as before, after every opening."""
+        """Report a lost camera, marking the report as repeated if the error is the last one again.
+
+        The walk does not show a repeated error, which would otherwise appear after each reopening.
+        """
         self._report.camera(CameraFailed(error, is_repeated=error.message == self._last_error))
         self._last_error = error.message
 
     def _take(self, shot: Shot) -> None:
-        """Take a capture, and report exactly one outcome."""
+        """Take a capture and report its outcome. A lost camera is closed, to be reopened."""
         outcome = self._capture(shot)
         self._report.outcome(outcome)
         if isinstance(outcome, CameraFailed) and outcome.lost:
@@ -243,16 +272,17 @@ class Shutter:
             return StorageFailed(as_fieldcam_error(error))
         try:
             camera = self._camera or self._open()
-            shutter = now()
+            shutter_moment = now()
             position = self._position()
             raw = camera.capture(self._deadline_s)
         except Exception as error:
+            # These two errors cost only this photo. After any other, the camera must be reopened.
             is_lost = not isinstance(error, IncompleteFrameError | FlashError)
             return CameraFailed(as_fieldcam_error(error), is_lost)
         self._last_error = ""
         started = perf_counter()
         try:
-            saved = self._save(shot, raw, shutter, position)
+            saved = self._save(shot, raw, shutter_moment, position)
         except Exception as error:
             return StorageFailed(as_fieldcam_error(error))
         return Saved(saved, shot.tag_id, (perf_counter() - started) * 1000)
@@ -260,6 +290,7 @@ class Shutter:
     def _save(
         self, shot: Shot, raw: RawPair | SideBySideFrame, shutter: Moment, position: Position | None
     ) -> SavedCapture:
+        """Store the `raw` images of a shot, with the time of the `shutter` and the GPS position."""
         return self._store.save(
             raw,
             self._visit,

@@ -54,11 +54,16 @@ class DisplayedCapture:
 
     @classmethod
     def load(cls, season: StoredSeason, capture: Capture) -> Self:
-        """Load a capture's result and numbers. This may track its cluster, so it can be slow."""
+        """Load a capture's result and fruitlet numbers. Tracking its cluster can make this slow.
+
+        A capture that was taken before the camera was calibrated is drawn with the current
+        calibration. An unreadable result is not raised, but described in `failure`.
+        """
         files = season.locate_files(capture)
         view = None
         failure = capture.failure
-        if files.calibration is None and not (season.is_simulated or capture.taken.is_phone):
+        needs_rectifying = not (season.is_simulated or capture.taken.is_phone)
+        if files.calibration is None and needs_rectifying:
             with suppress(StorageError):  # The walk reports unreadable calibrations itself.
                 files = replace(files, calibration=find_current_calibration(season.folder.path))
         try:
@@ -71,9 +76,12 @@ class DisplayedCapture:
         return shown.with_list(season.load_list(capture.tag_id, capture.day))
 
     def with_list(self, listed: FruitletList) -> Self:
-        """Return the capture with the numbers of a list of its own or a later day."""
-        own = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == self.id}
-        return replace(self, numbers=own)
+        """Return a copy whose detections have the fruitlet numbers that `listed` gives them.
+
+        The list may be of the capture's day or a later one, since it covers earlier detections too.
+        """
+        numbers = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == self.id}
+        return replace(self, numbers=numbers)
 
     @property
     def id(self) -> EntryId:
@@ -94,11 +102,15 @@ class DisplayedCapture:
 
     @property
     def target(self) -> list[Detection]:
-        """The detections that are on the list or, if none is, those of the photo's own choice."""
+        """The detections that belong to the tagged cluster, or none before the analysis.
+
+        These are the detections that have a fruitlet number. If none has, they are the cluster that
+        the analysis of this photo alone chose.
+        """
         if self.view is None:
             return []
-        listed = [each for each in self.view.fruitlets if each.id in self.numbers]
-        return listed or self.view.target
+        numbered = [each for each in self.view.fruitlets if each.id in self.numbers]
+        return numbered or self.view.target
 
 
 @dataclass(frozen=True, slots=True)

@@ -64,12 +64,14 @@ class Standpoint:
 
         This machine's come last, so that a pull does not move the operator to another crew.
         """
+        # Each step's sort key is whether it is this machine's, and then its logical time.
         timed: list[tuple[tuple[bool, float], events.Moved | Capture]] = []
         for move in self.visit.facts.select(events.Moved):
             is_own = move.entry.device in self.own_devices
             timed.append(((is_own, move.entry.logical_time), move.event))
         for capture in self.visit.captures:
             is_own = capture.entry.device in self.own_devices
+            # A capture without a request time, such as an imported one, uses its entry's time.
             requested_at = capture.taken.requested_at or capture.entry.logical_time
             # The request came after the entry with that logical time, and before the next one.
             timed.append(((is_own, requested_at + 0.5), capture))
@@ -77,7 +79,10 @@ class Standpoint:
 
     @cached_property
     def location(self) -> Location:
-        """The place of the last move or capture, or the next one if that capture was accepted."""
+        """The operator's tag and tree, derived from the last move or capture with a known tag.
+
+        After an accepted capture, or before any step, the tag is the next one due on the route.
+        """
         steps = [
             step
             for step in self._steps
@@ -92,6 +97,7 @@ class Standpoint:
             tag_id = self.route.next_tag(last.tag_id)
         # Without a tree for that tag, the operator is still at the last step's tree.
         tree = last.tree if isinstance(last, events.Moved) else last.taken.tree
+        # A route import may have replaced or removed that tree since.
         tree = self.season.successors.get(tree or "", tree)
         if tree not in self.season.trees:
             tree = self._get_tree(last.tag_id)
@@ -114,7 +120,11 @@ class Standpoint:
 
     @property
     def last_capture(self) -> Capture | None:
-        """The current cluster's last capture or, between clusters, one whose tag is unknown."""
+        """The current cluster's last capture on this visit, or None if it has none.
+
+        Without a current cluster, it is the operator's last step if that was a capture whose tag is
+        unknown.
+        """
         if self.tag_id is not None:
             captures = self.season.get_scan(self.tag_id, self.day).captures
             return captures[-1] if captures else None
@@ -125,8 +135,10 @@ class Standpoint:
     def is_learning(self) -> bool:
         """Whether new tags join the route: if it is unplanned, or has no cluster on this tree."""
         tree = self.location.tree
-        is_bare = tree is not None and all(stop.tree != tree for stop in self.route.stops)
-        return is_bare or not self.route.planned
+        is_tree_without_stops = tree is not None and all(
+            stop.tree != tree for stop in self.route.stops
+        )
+        return is_tree_without_stops or not self.route.planned
 
     def load_list(self, tag_id: int | None) -> FruitletList:
         """Return a cluster's fruitlet list and next step on this visit."""
@@ -147,11 +159,11 @@ class VisitReader:
     _latest: Standpoint | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
-        self._block = self.store.find_block_of(self.id) or ""
+        self._block = self.store.find_block_of(self.id) or ""  # "" is the ID of no block.
 
     @property
     def now(self) -> Standpoint:
-        """The visit as the journal has it at this moment."""
+        """The visit as the journal has it at this moment. It is cached until an event is stored."""
         season = self.store.load_season(self._block)
         if self._latest is None or self._latest.season is not season:
             self._latest = Standpoint(season, season.days[self.id], self.store.own_devices)
@@ -219,18 +231,28 @@ class OpenVisit(VisitReader):
     """Set if the date has changed since the visit was opened."""
 
     def confirm(self, question: str) -> None:
-        """Raise ConfirmationRequiredError, unless the question is empty or has been confirmed."""
+        """Stop the command to ask the operator a question, by raising ConfirmationRequiredError.
+
+        If they confirm, the command runs again and this returns. An empty question asks nothing.
+        """
         if question and not self.is_confirmed:
             raise ConfirmationRequiredError(question)
 
     def get_id_on(self, day: date) -> EntryId:
-        """Return the ID under which to record something about any of the block's visits."""
+        """Return the visit ID under which to record an event about the block's visit on `day`.
+
+        A day has several IDs if several crews started it. This visit's own is preferred, and
+        otherwise the oldest. Raise CommandRefusedError if no visit has that date any longer.
+        """
         if (visit := self.now.season.visits.get(day)) is None:
             raise CommandRefusedError("The date of this visit has changed. Look at it again.")
         return self.id if self.id in visit.ids else visit.ids[0]
 
     def check_not_exposing(self) -> None:
-        """Raise CommandRefusedError if a command would be about a photo that is not shown yet."""
+        """Raise CommandRefusedError while a photo of the current cluster is being taken.
+
+        A command might otherwise apply to a photo that the operator has not seen yet.
+        """
         if self.is_exposing:
             raise CommandRefusedError(
                 "A photo of this cluster is being taken. Wait until it appears."
@@ -269,11 +291,15 @@ class OpenVisit(VisitReader):
 
 
 def find_last_walk(store: StoreReader) -> events.WalkOpened | None:
-    """Return the walk that this folder opened last or, at an office, that any laptop did."""
+    """Return the walk that this data folder opened last, or None if there is no walk.
+
+    A folder that has opened none, as at an office, gives the last one of any laptop. Walks whose
+    block or visit is not in this folder are ignored.
+    """
     catalog = store.load_catalog()
     opened = catalog.facts.select(events.WalkOpened)
-    own_last = sorted(opened, key=lambda each: each.entry.device in store.own_devices)
-    for statement in reversed(own_last):
+    sorted_with_own_last = sorted(opened, key=lambda each: each.entry.device in store.own_devices)
+    for statement in reversed(sorted_with_own_last):
         walk = statement.event
         if catalog.get_block(walk.block) and store.journal.find(walk.visit):
             return walk
@@ -281,7 +307,10 @@ def find_last_walk(store: StoreReader) -> events.WalkOpened | None:
 
 
 def estimate_capture_bytes(store: StoreReader) -> float | None:
-    """Return the mean disk usage of the newest captures with a result, or None without any."""
+    """Estimate the disk space that one capture takes, or return None if there is none yet.
+
+    It is the mean size of the newest captures' files plus that of the newest results.
+    """
     capture_bytes = 0.0
     for kind in events.Captured, events.Analyzed:
         newest = store.journal.read_newest(kind, RECENT_CAPTURES)
@@ -336,6 +365,7 @@ def _iter_warnings(now: Standpoint, capture: Capture) -> Iterator[str]:
         elif stop.state.is_finished:
             yield f"Tag {wrong_tag} is already done."
     elif capture.tag_id is not None and capture.taken.tag_expected is None:
+        # The operator was expected to photograph a new tag, so an earlier photo of it is suspect.
         scan = now.season.get_scan(capture.tag_id, now.day)
         if len(scan.captures) > 1:
             yield f"Tag {capture.tag_id} was already photographed on this visit."

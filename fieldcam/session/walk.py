@@ -87,11 +87,19 @@ class LiveWalk:
     ) -> None:
         """Start the walk's threads.
 
-        `start_analysis` receives a callback for status changes. `calibration` is stored with each
-        capture, and is None if the worker already knows the camera. `another_day` is called before
-        each capture and reports whether a new visit may be needed. `find_gps` is polled until it
-        finds a receiver. `previews` analyzes the live preview, whose frames are at least `frame_s`
-        apart.
+        Args:
+            store: The open data folder.
+            visit: The ID of the visit to walk.
+            open_camera: Opens the camera. It is called again after a loss.
+            start_analysis: Starts the analysis worker, given a callback for its status changes.
+            listener: Receives the walk's messages, from any of its threads.
+            deadline_s: The time limit for receiving a stereo pair.
+            calibration: The calibration to store with each capture, or None if the worker already
+                knows the camera.
+            another_day: Is called before each capture, and returns any change of the date.
+            find_gps: Is polled until it finds a GPS receiver.
+            previews: The analyzer of the live preview, or None to start a default one.
+            frame_s: The shortest time between two preview frames.
         """
         self._store = store
         self._notify = listener
@@ -103,7 +111,7 @@ class LiveWalk:
         """Whether a task has run since the state was last published."""
         self._camera_error = ""
         self._camera_notes: tuple[str, ...] = ()
-        self._tabled: object = None
+        self._season_in_tables: object = None
         """The season for which the tables were last updated."""
         refresh = self.refresh
         self._analysis = start_analysis(lambda status: refresh())
@@ -112,8 +120,8 @@ class LiveWalk:
             self._visit, self._analysis, self._inbox.put, listener, self._is_passing, calibration
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
-        shared = PreviewFile(get_preview_folder(store.folder.path))
-        self._previews = PreviewFeed(shared, listener, frame_s)
+        preview_file = PreviewFile(get_preview_folder(store.folder.path))
+        self._previews = PreviewFeed(preview_file, listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
@@ -139,23 +147,32 @@ class LiveWalk:
         **kwargs: _Params.kwargs,
     ) -> None:
         """Queue one of the commands in `actions/`, with its arguments."""
-        self._submit(partial(self._write, lambda: command(self._visit, *args, **kwargs)))
+        self._submit(partial(self._run_command, lambda: command(self._visit, *args, **kwargs)))
 
     def shoot(self) -> None:
-        """Add a view to the current scan, as the camera's shutter button does."""
+        """Take one photo, as the camera's shutter button does."""
         self._submit(self._press)
 
     def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
-        """Start or stop the previews, with which the walk follows the operator from tag to tag.
+        """Start or stop the live preview, with which the walk follows the camera from tag to tag.
 
-        `is_automatic` says whether to start a pass as soon as the aim is good.
+        Args:
+            is_on: Whether to take preview frames.
+            is_automatic: Whether the walk takes photos by itself once the aim is good. If false, it
+                only guides the aim, and the operator presses the shutter.
         """
         self._submit(partial(self._machine.set_live, is_on, is_automatic))
         if not is_on:
             self._submit(self._previews.clear)
 
     def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
-        """Measure the fruit at a point or span of any capture, and add it to its cluster."""
+        """Measure a fruit that the operator points at in a photo, and add it to its cluster.
+
+        Args:
+            capture: The ID of an analyzed capture, of any visit.
+            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of two opposite edges, in
+                the rectified left image.
+        """
         self._submit(partial(self._results.measure_at, capture, at_px))
 
     def restart_analysis(self) -> None:
@@ -169,15 +186,16 @@ class LiveWalk:
         self._submit(restart)
 
     def start_sync(self, target: str = "") -> None:
-        """Sync in the background: to all known remotes, or only to a new `target`."""
+        """Push the data in the background to the remote `target`, or to all known ones if empty."""
         self._submit(partial(self._sync.start, target))
 
     def refresh(self) -> None:
         """Publish the state again, for example because another process wrote to the store."""
-        self._inbox.put(lambda: None)
+        self._inbox.put(lambda: None)  # The walk's thread publishes after any task.
 
     def _submit(self, task: Callable[[], str | None]) -> None:
-        self._inbox.put(partial(self._handle, task))
+        """Queue an operator's request, which returns a status message or None."""
+        self._inbox.put(partial(self._run_request, task))
 
     @property
     def is_responsive(self) -> bool:
@@ -201,29 +219,40 @@ class LiveWalk:
         self._gps.close()
         self._previews.clear()
 
-    def _handle(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
-        """Run an operator's request and report its outcome, refusal or need for confirmation."""
+    def _run_request(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
+        """Run an operator's request and report its outcome, refusal or need for confirmation.
+
+        `task` returns a status message, or None or "" if it has none. If it needs confirmation, the
+        listener gets a callback that runs it again with `confirmed` set.
+        """
         photo = self._machine.in_flight
         visit = self._visit
-        is_elsewhere = photo is not None and photo.tag_id != visit.now.tag_id
-        visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_elsewhere
+        is_of_other_cluster = photo is not None and photo.tag_id != visit.now.tag_id
+        visit.is_exposing = self._machine.camera is CameraState.EXPOSING and not is_of_other_cluster
         visit.is_confirmed = confirmed
         visit.date_change = self._check_date()
         try:
-            done = task()
+            status = task()
         except ConfirmationRequiredError as warning:
-            again = partial(self._inbox.put, partial(self._handle, task, confirmed=True))
-            self._notify(messages.ConfirmationRequested(warning.message, again))
+            run_confirmed = partial(
+                self._inbox.put, partial(self._run_request, task, confirmed=True)
+            )
+            self._notify(messages.ConfirmationRequested(warning.message, run_confirmed))
         except CommandRefusedError as refusal:
             self._notify(messages.Refused(refusal.message, refusal.alternative))
         except DateChangedError as question:
             self._notify(messages.DateConfirmationRequested(question.day))
         else:
-            if done:
-                self._notify(messages.Done(done))
+            if status:
+                self._notify(messages.Done(status))
 
-    def _write(self, command: Callable[[], str | Outcome]) -> str:
-        """Run a command in one transaction, tell the machine, and return the status message."""
+    def _run_command(self, command: Callable[[], str | Outcome]) -> str:
+        """Run a command in one transaction, and return its status message.
+
+        Tell the capture machine which scan the command finished, reopened or discarded, and submit
+        the captures that it wants analyzed again. If it moved the operator, cancel a waiting press,
+        which was meant for the cluster that they left.
+        """
         before = self._visit.now.location
         outcome = self._store.transact(command)
         outcome = Outcome(outcome) if isinstance(outcome, str) else outcome
@@ -263,7 +292,9 @@ class LiveWalk:
             subject = machine.subject
             is_for_next = machine.is_pressed_for_next
             self._store.transact(move_to_subject, self._visit, subject, is_for_next)
-            if subject is None or subject != self._visit.now.tag_id:
+            # Aiming at the current cluster shows that the press is meant, even if it is finished.
+            is_aimed_at_current = subject is not None and subject == self._visit.now.tag_id
+            if not is_aimed_at_current:
                 check_photo_is_due(self._visit.now)
             self._update_machine()
         machine.press()
@@ -280,15 +311,15 @@ class LiveWalk:
                     task.set()
                 elif isinstance(task, _AnalyzedPreview):
                     if self._is_stale:
-                        self._attempt(self._publish)
-                    self._try(partial(self._handle_preview, task))
+                        self._call_reporting_storage_error(self._publish)
+                    self._call_reporting_any_error(partial(self._handle_preview, task))
                 else:
                     self._is_stale = True
-                    self._try(task)
+                    self._call_reporting_any_error(task)
                 for order in self._machine.pop_orders():
-                    self._try(partial(self._carry_out, order))
+                    self._call_reporting_any_error(partial(self._carry_out, order))
                 if self._is_stale and self._inbox.empty():
-                    self._attempt(self._publish)
+                    self._call_reporting_storage_error(self._publish)
         except Exception as error:
             self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
 
@@ -303,6 +334,7 @@ class LiveWalk:
             self._previews.show(messages.Previewed(preview.left, cue))
 
     def _carry_out(self, order: Order) -> None:
+        """Execute one order of the capture machine. All but a preview change the walk's state."""
         if isinstance(order, TakePreview):
             self._shutter.request_preview(self._previews.frame_s)
             return
@@ -319,9 +351,14 @@ class LiveWalk:
                 self._store.transact(finish_if_done, self._visit)
 
     def _fire(self, photo: TakePhoto) -> None:
-        """Ask the camera thread for a photo, or tell the machine that there will be none."""
+        """Ask the camera thread for a photo, or else tell the machine that the photo failed.
+
+        The machine needs an outcome for each order, even if the date has changed or an error
+        occurs.
+        """
         is_fired = False
         try:
+            # Only automatic photos are `is_followed`. `_press` checked the date for the others.
             if photo.is_followed and (day := self._check_date()) is not None:
                 self._notify(messages.DateConfirmationRequested(day))
                 return
@@ -337,22 +374,24 @@ class LiveWalk:
                 self._machine.note_outcome(is_saved=False)
 
     def _is_passing(self, tag_id: int | None) -> bool:
+        """Return whether a pass around this tag's cluster is under way."""
         return tag_id is not None and tag_id == self._machine.passing
 
     def _update_machine(self) -> None:
+        """Give the capture machine the current route, cluster, fruitlet list and pending tags."""
         now = self._visit.now
         self._machine.note_walk(
             now.route, now.tag_id, now.load_list(now.tag_id), self._results.tags
         )
 
-    def _try(self, task: Callable[[], None]) -> None:
+    def _call_reporting_any_error(self, task: Callable[[], None]) -> None:
         """Run a task, reporting any error instead of raising it."""
         try:
-            self._attempt(task)
+            self._call_reporting_storage_error(task)
         except Exception as error:
             self._notify(messages.TaskFailed(as_fieldcam_error(error)))
 
-    def _attempt(self, task: Callable[[], None]) -> None:
+    def _call_reporting_storage_error(self, task: Callable[[], None]) -> None:
         """Run a task, reporting a FieldcamError as a storage failure instead of raising it."""
         try:
             task()
@@ -360,7 +399,10 @@ class LiveWalk:
             self._notify(messages.StorageFailed(error))
 
     def _publish(self) -> None:
-        """Send the current walk state, with camera and analysis status, to the listener."""
+        """Send the current walk state, with camera and analysis status, to the listener.
+
+        Also resubmit captures whose result is unreadable and, between scans, update the SQL tables.
+        """
         state = self._visit.build_state()
         self._is_stale = False
         self._results.repair(state.unreadable)
@@ -383,8 +425,8 @@ class LiveWalk:
         )
         self._notify(messages.Changed(published))
         is_scanning = machine.passing is not None or self._results.tags
-        if state.season is not self._tabled and not is_scanning:
-            self._tabled = state.season
+        if state.season is not self._season_in_tables and not is_scanning:
+            self._season_in_tables = state.season
             self._tables.update(state.season.block.id)
 
     @property
@@ -397,7 +439,7 @@ class LiveWalk:
         self._inbox.put(partial(self._notify, message))
 
     def _handle_outcome(self, message: messages.ShutterMessage) -> None:
-        """Tell the machine what became of its photo, and have a saved one analyzed."""
+        """Tell the machine and the listener if a photo was saved, and queue it for analysis."""
         photo = self._machine.in_flight
         assert photo is not None  # The camera thread answers each shot once.
         self._machine.note_outcome(isinstance(message, messages.Saved))
@@ -412,6 +454,7 @@ class LiveWalk:
             self._camera_error = str(message.error)
         elif isinstance(message, messages.CameraReady):
             self._machine.note_camera(is_ready=True)
+            # The state has a field of its own for the calibration problem.
             self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
         if not (isinstance(message, messages.CameraFailed) and message.is_repeated):
             self._notify(message)
@@ -427,7 +470,14 @@ def start_analysis(
     changed: Callable[[AnalysisStatus], None] = _ignore_status,
     limits: WorkerLimits = DEFAULT_LIMITS,
 ) -> Supervisor:
-    """Start the analysis worker, logging its output in the data folder."""
+    """Start the analysis worker.
+
+    Args:
+        setup: The worker's configuration.
+        data: The data folder, in which its output is logged.
+        changed: Is called with each new status of the worker.
+        limits: The worker's time limits.
+    """
     return Supervisor(setup, data / "logs" / "analysis.log", changed, limits)
 
 
@@ -451,19 +501,24 @@ class WalkConfig:
     def start_walk(
         self, store: Store, visit: EntryId, listener: Listener, setup: WalkSetup | None = None
     ) -> LiveWalk:
-        """Start a walk of this visit. With `setup`, the date is checked before each capture."""
+        """Start a walk of a visit, with the block's tag size, that reports to `listener`.
+
+        With `setup`, the walk checks before each capture whether the date has changed.
+        """
         size_mm = VisitReader(store, visit).now.season.tag_size_mm  # Previews need it too.
-        analysis = replace(self.config, settings=replace(self.config.settings, tag_size_mm=size_mm))
+        worker_config = replace(
+            self.config, settings=replace(self.config.settings, tag_size_mm=size_mm)
+        )
         return LiveWalk(
             store,
             visit,
             self.open_camera,
-            lambda changed: start_analysis(analysis, store.folder.path, changed, self.limits),
+            lambda changed: start_analysis(worker_config, store.folder.path, changed, self.limits),
             listener,
             self.deadline_s,
             self.calibration,
             another_day=_same_day if setup is None else setup.check_date,
             find_gps=self.find_gps,
-            previews=PreviewProcess(analysis),
+            previews=PreviewProcess(worker_config),
             frame_s=self.frame_s,
         )

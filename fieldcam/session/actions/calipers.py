@@ -52,12 +52,13 @@ def enter_caliper(
     if number not in rows:
         raise CommandRefusedError(f"This cluster has no fruitlet {number}.")
     row = rows[number]
+    # A reading of closed calipers for a known fruitlet is offered as a drop.
     if not isinstance(value, Answer) and abs(value) < CLOSED_MM and row.is_known:
         visit.confirm(f"The size is 0. Has fruitlet {number} dropped?")
         value = Answer.FALLEN
 
     scan = now.season.get_scan(sheet.tag_id, now.day)
-    is_by_camera = scan.state.is_finished and bool(scan.views)
+    is_finished_by_camera = scan.state.is_finished and bool(scan.views)
     stated: list[events.Event] = []
     if isinstance(value, Answer):
         if not row.is_known:
@@ -65,13 +66,17 @@ def enter_caliper(
         stated.append(events.Missing(visit.id, sheet.tag_id, number=number, answer=value))
         reason = "dropped" if value is Answer.FALLEN else "not found"
         message = f"Fruitlet {number}: {reason}."
-        if is_by_camera and any(ref.view in now.load_list(now.tag_id).used for ref in row.refs):
+        if is_finished_by_camera and any(
+            ref.view in now.load_list(now.tag_id).used for ref in row.refs
+        ):
             message += " Today's photos show it, so it still counts."
     else:
         check_diameter(value)
         visit.confirm(_question_size(row, value, now.day))
-        where = visit.id, sheet.tag_id
-        stated.append(events.Calipered(*where, number=number, diameter_mm=value, overrides=True))
+        visit_and_tag = visit.id, sheet.tag_id
+        stated.append(
+            events.Calipered(*visit_and_tag, number=number, diameter_mm=value, overrides=True)
+        )
         message = f"Fruitlet {number}: {value:.2f} mm."
         if is_from_inches:
             message += " The calipers are set to inches."
@@ -80,19 +85,21 @@ def enter_caliper(
     stated += store_numbers(now.season, sheet.tag_id, now.day)
     stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)
     open_rows = [each for each in sheet.rows if each.is_open]
-    if open_rows == [row]:
-        done = _finish(visit, sheet.tag_id, stated)
-        return f"{message} {done}"
+    is_last_open_row = open_rows == [row]
+    if is_last_open_row:
+        finish_message = _finish(visit, sheet.tag_id, stated)
+        return f"{message} {finish_message}"
     visit.store.append(*stated)
     if scan.state is ScanState.SKIPPED:
         return f"{message} {NOT_YET}"
-    return f"{message} {ONLY_A_CHECK}" if is_by_camera and scan.is_calipered else message
+    return f"{message} {ONLY_A_CHECK}" if is_finished_by_camera and scan.is_calipered else message
 
 
 def finish_calipers(visit: OpenVisit) -> str:
     """State that the current cluster has no more fruitlets to measure, and move on."""
     sheet = _load_sheet(visit)
-    if sheet.next_row.is_open or len(sheet.rows) == 1:
+    is_empty = len(sheet.rows) == 1  # The last row is always a blank one for a new fruitlet.
+    if sheet.next_row.is_open or is_empty:
         raise CommandRefusedError(f"Fruitlet {sheet.next_row.number} has no size yet.")
     return _finish(visit, sheet.tag_id, ())
 
@@ -131,7 +138,11 @@ def _load_sheet(visit: OpenVisit) -> CaliperSheet:
 
 
 def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
-    """Return a question about a size that is probably a mistake, or an empty string."""
+    """Return a question about a size that is probably a mistake, or an empty string.
+
+    It probably is if it adds a fruitlet to an unusually large cluster, implies implausible growth
+    between the row's last size and `day`, or is outside the range of fruitlet diameters.
+    """
     if not row.is_known and row.number > MAX_USUAL_FRUITLETS:
         return f"Does this cluster really have {row.number} fruitlets?"
     if (last := row.last) is not None:
@@ -146,7 +157,11 @@ def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
 
 
 def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
-    """Store the last entry and the end of a cluster as one command, and move to the next one."""
+    """Finish a cluster's caliper sheet, move to the next cluster and return a status message.
+
+    `last` holds the events of the caliper entry that completed the sheet, if one did. They are
+    stored together with the finish, so that one undo reverts both.
+    """
     tree = visit.now.location.tree
     visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
     route = visit.now.route
@@ -156,8 +171,10 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
     message = f"{cluster_name(tag_id).capitalize()} is done."
-    is_check = visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
-    return f"{message} {ONLY_A_CHECK}" if is_check else message
+    only_checks_camera = (
+        visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
+    )
+    return f"{message} {ONLY_A_CHECK}" if only_checks_camera else message
 
 
 def _find_next_unchecked(route: WalkRoute, tag_id: int) -> int | None:

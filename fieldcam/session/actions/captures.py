@@ -45,24 +45,28 @@ def retake(visit: OpenVisit) -> Outcome:
     if discarded:
         stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
         if is_single:
-            pointed = list(_keep_pointed_fruit(visit, tag_id, last))
-            if pointed:
-                stated += pointed
+            added_again = list(_keep_pointed_fruit(visit, tag_id, last))
+            if added_again:
+                stated += added_again
                 stated += store_numbers(now.season, tag_id, now.day)
         else:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
         visit.store.append(*stated)
-        sized = [each for each in scan.caliper_sheet.values() if each.diameter_mm]
-        if sized:
-            message += f" Kept {format_count(len(sized), 'size')} by hand."
+        caliper_sizes = [each for each in scan.caliper_sheet.values() if each.diameter_mm]
+        if caliper_sizes:
+            message += f" Kept {format_count(len(caliper_sizes), 'size')} by hand."
     if is_single:
         return Outcome(message, reopened=tag_id)
     return Outcome(message, retaken=tag_id)
 
 
 def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
-    """Yield the events that keep listing the new fruitlets that were outlined in one photo only."""
+    """Yield an `Added` event for each new fruitlet that only a hand outline in `photo` shows.
+
+    The photo is being discarded, and these fruitlets would otherwise vanish from the list with it.
+    """
     for row in visit.now.load_list(tag_id).fruitlets:
+        # Detection IDs from `FIRST_OUTLINE_ID` up are the operator's outlines.
         is_pointed = all(r.view == photo.id and r.detection >= FIRST_OUTLINE_ID for r in row.refs)
         if row.refs and is_pointed and row.before is None:
             yield events.Added(visit.id, tag_id, number=row.number)
@@ -74,19 +78,23 @@ def start_again(visit: OpenVisit) -> Outcome:
     tag_id = visit.require_tag()
     scan = visit.now.season.get_scan(tag_id, visit.now.day)
     name = cluster_name(tag_id)
-    entries = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
-    if not (scan.kept or entries):
+    corrections = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
+    if not (scan.kept or corrections):
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
-    counts = {"view": len(scan.kept), "correction": entries}
-    what = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
-    visit.confirm(f"Discard today's {what} of {name}?")
+    counts = {"view": len(scan.kept), "correction": corrections}
+    discarded = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
+    visit.confirm(f"Discard today's {discarded} of {name}?")
     rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
     visit.store.append(events.Restarted(visit.id, tag_id), *rejected)
-    return Outcome(f"Discarded {what}. Scan {name} again.", retaken=tag_id)
+    return Outcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
 
 
 def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
-    """Set the tag of the latest pass or single photo. A done or unplanned tag needs a yes."""
+    """Assign the latest pass or single photo to another tag, and move to that cluster.
+
+    A tag that is already done, or is not on a planned route, needs confirmation. Corrections that
+    were entered under the wrong tag since those photos are retracted.
+    """
     last = visit.require_capture()
     now = visit.now
     check_tag_id(tag_id)
@@ -106,14 +114,14 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
     keys = tuple(each.id for each in captures)
     visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted)
-    is_discarded = last.action is Action.RETAKE and last.tag_id is None
+    was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
     kept = visit.now.season.get_scan(tag_id, now.day).kept
-    if not is_discarded and not any(each.id in keys for each in kept):
+    if not was_discarded_untagged and not any(each.id in keys for each in kept):
         raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
     what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
     message = f"{what} assigned to tag {tag_id}."
-    if is_discarded:
+    if was_discarded_untagged:
         message += " It was discarded, so take another."
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
@@ -125,9 +133,12 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
 
 
 def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
-    """Return the events that cancel what was said while views of another cluster were shown."""
-    said = scan.facts.select(events.FruitletEvent)
-    numbers = {each.event.number for each in said if first.precedes(each.entry)}
+    """Return the events that retract the fruitlets corrected since the capture `first`.
+
+    That capture and the following ones turned out to show another cluster than that of `scan`.
+    """
+    statements = scan.facts.select(events.FruitletEvent)
+    numbers = {each.event.number for each in statements if first.precedes(each.entry)}
     return [events.Retracted(visit.id, scan.tag_id, number=each) for each in sorted(numbers)]
 
 
@@ -145,24 +156,29 @@ def switch_target(visit: OpenVisit) -> Outcome:
         raise CommandRefusedError("This cluster has no usable photo yet.")
     for key in reversed(used):
         view = season.load_view(season.captures[key])
-        examples = {each.cluster: each for each in view.fruitlets if each.cluster is not None}
-        if len(examples) > 1:
+        member_of_cluster = {
+            each.cluster: each for each in view.fruitlets if each.cluster is not None
+        }
+        if len(member_of_cluster) > 1:
             break
     else:
         raise CommandRefusedError("Only one cluster was found in this scan.")
-    clusters = sorted(examples)
+    clusters = sorted(member_of_cluster)
     target = _require_analyzed(visit, key).target
     current = target[0].cluster if target else None
     index = 0
     if current in clusters:
         index = (clusters.index(current) + 1) % len(clusters)
-    example = examples[clusters[index]]
-    at_px = to_pixel(view.warp.invert(example.center_px))
+    # The choice is stored as the pixel of any one fruitlet of the chosen cluster.
+    member = member_of_cluster[clusters[index]]
+    at_px = to_pixel(view.warp.invert(member.center_px))
     visit.store.append(events.TargetChosen(key, at_px))
     finish_if_done(visit)
-    showing = {ref.view for ref in visit.now.load_list(tag_id).numbers}
-    blind = tuple(each for each in used if each not in showing)
-    return Outcome(f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=blind)
+    views_with_target = {ref.view for ref in visit.now.load_list(tag_id).numbers}
+    views_without_target = tuple(each for each in used if each not in views_with_target)
+    return Outcome(
+        f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=views_without_target
+    )
 
 
 def write_note(visit: OpenVisit, text: str) -> str:
@@ -176,10 +192,16 @@ def write_note(visit: OpenVisit, text: str) -> str:
 
 
 def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_span: bool) -> str:
-    """Add the fruit that the worker measured at a point, or between two edges, to any capture.
+    """Add a fruit that the operator pointed at to a capture, and return a status message.
 
     A point is refused if it would give the cluster neither a new fruitlet nor a new size. A span
     replaces the outline that covers its center, which corrects two fruitlets outlined as one.
+
+    Args:
+        visit: The visit.
+        capture: The ID of an analyzed capture, of any visit.
+        found: The fruit as the worker measured it, or None if it found none.
+        is_span: Whether the operator marked two opposite edges instead of one point.
     """
     if found is None:
         raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
@@ -210,21 +232,24 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
 
 
 def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, day: date) -> str:
-    """List a fruit that was pointed at in a photo whose sizes don't count."""
+    """Add a fruit that was pointed at in a photo whose sizes don't count; return a message.
+
+    The outline alone would not reach the list, so the fruit is also recorded as added by hand.
+    """
     season = visit.now.season
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
     if not listed.used:
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
     photo = season.captures[outlined.capture]
-    stated = align_corrections(photo.facts.statements, photo.correction)
-    earlier = [each for each in stated if isinstance(each, events.Outlined)]
-    place = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
-    is_outlined_again = any(is_replaced(each.detection, outlined) for each in earlier)
+    corrections = align_corrections(photo.facts.statements, photo.correction)
+    earlier_outlines = [each for each in corrections if isinstance(each, events.Outlined)]
+    seen_at = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
+    is_outlined_again = any(is_replaced(each.detection, outlined) for each in earlier_outlines)
     if is_outlined_again and scan.facts.last(events.Added):
         raise CommandRefusedError("That fruitlet has already been added.")
     number = Pick.of_new(season, tag_id, day, listed).number
-    added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=place)
+    added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=seen_at)
     visit.store.append(outlined, added, *store_numbers(season, tag_id, day))
     return f"Added fruitlet {number} without a size, because this photo does not count."
 

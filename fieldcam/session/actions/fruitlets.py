@@ -37,20 +37,28 @@ class Pick:
 
     @classmethod
     def of(cls, tag_id: int, day: date, row: ListedFruitlet) -> Self:
-        """Name a row of a cluster's list on a day."""
+        """Return the pick for a row of a cluster's fruitlet list on a day."""
         refs = row.refs or row.earlier_refs
         return cls(tag_id, day, row.number, refs[0] if refs else None)
 
     @classmethod
     def of_new(cls, season: StoredSeason, tag_id: int, day: date, listed: FruitletList) -> Self:
-        """Name a fruitlet that a list lacks, by a number that its cluster has never used."""
+        """Return the pick for a fruitlet to add to `listed`, with a never used number."""
         used = list_used_numbers(season.get_cluster(tag_id))
         used.update(row.number for row in listed.fruitlets)
         return cls(tag_id, day, max(used, default=0) + 1)
 
 
 def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
-    """Return a fruitlet's row on the list as it is now, or raise CommandRefusedError."""
+    """Return the picked fruitlet's row on the list as it is now.
+
+    The list may have been renumbered since the screen showed it, so the pick's detection is tried
+    before its number.
+
+    Raises:
+        CommandRefusedError: If the fruitlet is no longer listed, its scan was skipped, or a photo
+            of that scan is being taken.
+    """
     if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
     if visit.now.season.get_scan(pick.tag_id, pick.day).state is ScanState.SKIPPED:
@@ -68,7 +76,17 @@ def record_statement(
     kind: Callable[..., events.FruitletEvent],
     **values: Any,  # noqa: ANN401
 ) -> ListedFruitlet:
-    """Store an event about a listed fruitlet, given its kind and own fields; return the row."""
+    """Store an event about the picked fruitlet, unless the same one is stored already.
+
+    Args:
+        visit: The visit.
+        pick: The fruitlet.
+        kind: The event's class, such as `events.KingChosen`.
+        **values: The fields that this class adds to `FruitletEvent`.
+
+    Returns:
+        The fruitlet's row, as it was before the event.
+    """
     season = visit.now.season
     row = find_row(visit, pick)
     visit_id = visit.get_id_on(pick.day)
@@ -80,7 +98,10 @@ def record_statement(
 
 
 def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, events.Pixel] | None:
-    """Return a capture and a pixel that show a fruitlet, of the list's day if possible."""
+    """Return a capture and a pixel that show a fruitlet, or None if it is in no photo.
+
+    The capture is of the list's day if possible, or else the latest earlier one.
+    """
     if row.refs:
         return locate_detection(season, row.refs[0])
     if row.earlier_refs:
@@ -89,7 +110,7 @@ def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, eve
 
 
 def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
-    """Return whether a visit after the pick's day found a fruitlet on the tree."""
+    """Return whether a visit after the pick's day found fruitlet `number` on the tree."""
     for day, listed in season.load_lists(pick.tag_id, pick.day).by_day.items():
         row = listed.find(number)
         if day > pick.day and row is not None and row.presence in (Presence.SIZED, Presence.SEEN):
@@ -100,11 +121,13 @@ def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
 def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
     """Record that a fruitlet has fallen or is still there, unless the data contradicts it."""
     row = find_row(visit, pick)
-    if row.presence is Presence.SIZED or (row.refs and answer is Answer.FALLEN):
+    is_fall_disproved_by_photo = bool(row.refs) and answer is Answer.FALLEN
+    if row.presence is Presence.SIZED or is_fall_disproved_by_photo:
         why = "is in a photo of" if row.refs else "has a size on"
         raise CommandRefusedError(f"Fruitlet {row.number} {why} this visit.")
     if answer is Answer.FALLEN and _is_found_later(visit.now.season, pick, row.number):
         raise CommandRefusedError(f"Fruitlet {row.number} was on the tree on a later visit.")
+    # On a caliper sheet, HIDDEN means "not found", which may still be changed to "still there".
     if row.answer is answer and row.presence is not Presence.NOT_SEEN:
         raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
     record_statement(visit, pick, events.Missing, answer=answer, is_present=answer is Answer.HIDDEN)
@@ -119,19 +142,25 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
 
 
 def strike(visit: OpenVisit, pick: Pick) -> str:
-    """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand."""
+    """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand.
+
+    A fruitlet of an earlier visit that is in none of that day's photos has nothing to strike. Any
+    other statements about the fruitlet on that day are retracted.
+    """
     season = visit.now.season
     row = find_row(visit, pick)
     if not row.refs and row.before is not None:
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
-    stated: list[events.Event] = []
+    new_events: list[events.Event] = []
     for ref in row.refs:
         capture, at_px = locate_detection(season, ref)
-        stated.append(events.Struck(capture, at_px, row.number))
-    said = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
-    if not row.refs or any(each.number == row.number for each in said):
-        stated.append(events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number))
-    visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
+        new_events.append(events.Struck(capture, at_px, row.number))
+    statements = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
+    if not row.refs or any(each.number == row.number for each in statements):
+        new_events.append(
+            events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
+        )
+    visit.store.append(*new_events, *store_numbers(season, pick.tag_id, pick.day))
     finish_if_done(visit)
     return "Excluded because it is not a fruitlet."
 
@@ -165,7 +194,12 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
 
 
 def match(visit: OpenVisit, pick: Pick, number: int) -> str:
-    """Say that a fruitlet is the one with a number. Its own confirms the match, and 0 undoes it."""
+    """Record that the picked fruitlet is the same fruit as the one with `number`.
+
+    If `number` is the fruitlet's own, this confirms its match with the earlier visit. If it is 0,
+    which no fruitlet has, this undoes that match. If either fruitlet was only added by hand, it is
+    merged into the other.
+    """
     season = visit.now.season
     row = find_row(visit, pick)
     tag_id = pick.tag_id
@@ -180,22 +214,23 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
 
     if number == 0 and row.refs and row.before:
         # Today's detections become a new fruitlet.
-        fresh = Pick.of_new(season, tag_id, day, listed).number
-        stated = _renumber(season, tag_id, day, row, {row.number: fresh})
-    elif other is not None and (pair := _find_ends(row, other)) is not None:
+        unused_number = Pick.of_new(season, tag_id, day, listed).number
+        stated = _renumber(season, tag_id, day, row, {row.number: unused_number})
+    elif other is not None and (pair := _find_earlier_and_today(row, other)) is not None:
         # Today's detections take the number of a fruitlet of an earlier visit.
         earlier, today = pair
         swap = {earlier.number: today.number, today.number: earlier.number}
         stated = _renumber(season, tag_id, day, today, swap)
         stated += confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
-    elif other is not None and other is not row and _may_be_one(row, other):
+    elif other is not None and other is not row and _may_be_same_fruit(row, other):
         # Two of today's rows are one fruitlet, which keeps the lower number.
         kept, merged = sorted((row, other), key=lambda each: each.number)
         stated = _renumber(season, tag_id, day, merged, {merged.number: kept.number})
     else:
         raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
     is_already_stored = set(stated) <= set(season.get_cluster(tag_id).numbers)
-    if row.number != number or not is_already_stored:
+    is_repeated_confirmation = row.number == number and is_already_stored
+    if not is_repeated_confirmation:
         visit.store.append(*stated)
     finish_if_done(visit)
     return "Matched by hand." if number else "Unmatched by hand."
@@ -207,25 +242,36 @@ def _is_only_by_hand(row: ListedFruitlet) -> bool:
 
 
 def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: ListedFruitlet) -> str:
-    """Remove a fruitlet that was added by hand, and give its size to the one that it really is."""
+    """Remove the fruitlet `added` by hand, because it is really the listed fruitlet `kept`.
+
+    Its caliper size goes to `kept`. Without a size, it still shows that `kept` is on the tree, so
+    `kept` is marked as still there if it counted as missing. Return a status message.
+    """
     season = visit.now.season
-    where = visit.get_id_on(pick.day), pick.tag_id
-    about: dict[str, Any] = {"number": kept.number, "seen_at": _locate_row(season, kept)}
-    stated: list[events.Event] = [events.Retracted(*where, number=added.number)]
+    visit_and_tag = visit.get_id_on(pick.day), pick.tag_id
+    kept_fields: dict[str, Any] = {"number": kept.number, "seen_at": _locate_row(season, kept)}
+    stated: list[events.Event] = [events.Retracted(*visit_and_tag, number=added.number)]
     if added.diameter_mm is not None:
         size_mm = added.diameter_mm
-        stated.append(events.Calipered(*where, **about, diameter_mm=size_mm, overrides=True))
+        stated.append(
+            events.Calipered(*visit_and_tag, **kept_fields, diameter_mm=size_mm, overrides=True)
+        )
     elif kept.presence in (Presence.NOT_SEEN, Presence.FALLEN):
-        stated.append(events.Missing(*where, **about, answer=Answer.HIDDEN, is_present=True))
+        stated.append(
+            events.Missing(*visit_and_tag, **kept_fields, answer=Answer.HIDDEN, is_present=True)
+        )
     visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
     finish_if_done(visit)
     return f"Fruitlet {added.number} is now listed as fruitlet {kept.number}."
 
 
-def _find_ends(
+def _find_earlier_and_today(
     one: ListedFruitlet, other: ListedFruitlet
 ) -> tuple[ListedFruitlet, ListedFruitlet] | None:
-    """Return two rows as the one of an earlier visit and the one in today's views, or None."""
+    """Order two rows as (known from an earlier visit, in today's views), or return None.
+
+    None means that neither order fits. Both may be the same row, whose match is being confirmed.
+    """
     if other.before and one.refs:
         return other, one
     if one.before and other.refs:
@@ -233,8 +279,11 @@ def _find_ends(
     return None
 
 
-def _may_be_one(one: ListedFruitlet, other: ListedFruitlet) -> bool:
-    """Return whether both rows are in today's views, but never in the same one."""
+def _may_be_same_fruit(one: ListedFruitlet, other: ListedFruitlet) -> bool:
+    """Return whether both rows are in today's views, but never in the same one.
+
+    Two detections in one photo are certainly two fruits.
+    """
     if not one.refs or not other.refs:
         return False
     views = {ref.view for ref in one.refs}
@@ -244,9 +293,15 @@ def _may_be_one(one: ListedFruitlet, other: ListedFruitlet) -> bool:
 def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | None) -> str:
     """Record a fruitlet's caliper size, which replaces the camera's, and the number on its marker.
 
-    Only a photographed fruitlet can get another number. One that calipers have measured before
-    matches it with that fruitlet. Any other renames it on all visits. A likely mistake needs
-    confirmation.
+    A likely mistake needs confirmation.
+
+    Args:
+        visit: The visit.
+        pick: The fruitlet.
+        number: The number on its marker, which can differ from the pick's only for a photographed
+            fruitlet. If calipers measured that number on an earlier visit, the fruitlet is matched
+            with that one. Otherwise it is renumbered on all visits.
+        diameter_mm: Its caliper size, or None to record only the number.
     """
     season = visit.now.season
     row = find_row(visit, pick)
@@ -261,9 +316,10 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     listed = season.load_list(tag_id, day)
     visit.confirm(" ".join(_iter_size_warnings(listed, row, number, diameter_mm)))
     scans = season.get_cluster(tag_id).scans.values()
-    is_known = any(number in each.caliper_sheet for each in scans if each.day < day)
+    was_calipered_before = any(number in each.caliper_sheet for each in scans if each.day < day)
     swap = {number: row.number, row.number: number}
-    stated = _renumber(season, tag_id, day, row, swap, since=day if is_known else date.min)
+    since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
+    stated = _renumber(season, tag_id, day, row, swap, since=since)
     if diameter_mm is None:
         visit.store.append(*stated)
         return f"This is fruitlet {number}."
@@ -283,7 +339,11 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
 def _iter_size_warnings(
     listed: FruitletList, row: ListedFruitlet, number: int, calipers_mm: float | None
 ) -> Iterator[str]:
-    """Yield a question if a number contradicts the operator, or a size contradicts the camera."""
+    """Yield the sentences of a question about a number or size that is probably a mistake.
+
+    Giving `row` the `number` is questioned if that overrides a number that the operator confirmed.
+    `calipers_mm`, if given, is questioned if it is far from the camera's size or is implausible.
+    """
     if number != row.number and row.is_confirmed:
         yield f"This fruitlet already has the number {row.number}. Change it to {number}?"
     other = listed.find(number)
@@ -291,7 +351,7 @@ def _iter_size_warnings(
         yield f"Another fruitlet already has the number {number}. Move it to this one?"
     if calipers_mm is None:
         return
-    camera_mm = row.camera_mm or calipers_mm
+    camera_mm = row.camera_mm or calipers_mm  # Without a camera size, the difference is 0.
     if abs(calipers_mm - camera_mm) > max(MAX_DIFFERENCE_MM, MAX_DIFFERENCE_FRACTION * camera_mm):
         yield f"The camera measured {camera_mm:.2f} mm."
         yield f"Is the caliper size really {calipers_mm:.2f} mm?"
@@ -307,9 +367,15 @@ def _renumber(
     changes: Mapping[int, int],
     since: date | None = None,
 ) -> list[events.Numbered]:
-    """Return the events that change numbers from a day on, and that confirm one row's new number.
+    """Return the events that renumber fruitlets, and mark one row's new number as confirmed.
 
-    `row` is of the list on `day`. The changes begin then, or `since` an earlier day.
+    Args:
+        season: The season.
+        tag_id: The cluster.
+        day: The day of the list that the operator is looking at.
+        row: The row of that list whose new number the operator gave.
+        changes: The new number for each old one, including that of `row`.
+        since: The first day whose detections are renumbered, or None for `day`.
     """
     first_day = since or day
     changed = {}
@@ -321,16 +387,19 @@ def _renumber(
                 for ref in fruitlet.refs:
                     changed[ref] = changes[fruitlet.number]
     confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number])
-    places = {(each.capture, each.at_px) for each in confirmed}
+    confirmed_pixels = {(each.capture, each.at_px) for each in confirmed}
     numbered = store_numbers(season, tag_id, day, changed)
-    unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in places]
+    unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in confirmed_pixels]
     return confirmed + unconfirmed
 
 
 def confirm_last_photos(
     season: StoredSeason, tag_id: int, refs: tuple[DetectionRef, ...], number: int
 ) -> list[events.Numbered]:
-    """Return the events that confirm a number for those detections that are of the last visit."""
+    """Return the events that mark `number` as confirmed by the operator in a fruitlet's photos.
+
+    `refs` are its detections, oldest first. Only those from the same day as the last are confirmed.
+    """
     if not refs:
         return []
     last_day = season.captures[refs[-1].view].day

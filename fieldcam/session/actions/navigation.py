@@ -14,7 +14,10 @@ from fieldcam.types.scans import NextStep
 
 
 def skip_cluster(visit: OpenVisit, reason: str = "") -> str:
-    """Skip the current cluster on this visit, and move to the next unfinished one."""
+    """Skip the current cluster on this visit, and move to the next unfinished one.
+
+    `reason` is the operator's explanation, which is stored with the skip and may be empty.
+    """
     tag_id = visit.require_tag()
     visit.store.append(events.Skipped(visit.id, tag_id), why=reason)
     # The move is always recorded, so that a photo that is still being taken does not undo it.
@@ -24,19 +27,22 @@ def skip_cluster(visit: OpenVisit, reason: str = "") -> str:
 
 
 def go_to(visit: OpenVisit, tag_id: int) -> str:
-    """Move to a cluster of the route in any state, and finish the scan that is left."""
+    """Move to any cluster on the route, and finish the open scan that the operator leaves."""
     stop = visit.now.route.find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
     if (current := visit.now.tag_id) != tag_id:
         walk_on(visit, current)
     visit.move_to(tag_id)
-    done = ", which is already done" if stop.state.is_finished else ""
-    return f"At {cluster_name(tag_id)}{done}."
+    remark = ", which is already done" if stop.state.is_finished else ""
+    return f"At {cluster_name(tag_id)}{remark}."
 
 
 def step(visit: OpenVisit, by: int) -> str:
-    """Move `by` clusters along the route, or backward if it is negative, wrapping around."""
+    """Move `by` clusters along the route, or backward if it is negative, wrapping around.
+
+    From a position that is not on the route, go to its first cluster, or backward to its last.
+    """
     tags = visit.now.season.route
     current = visit.now.tag_id
     if not tags:
@@ -47,7 +53,11 @@ def step(visit: OpenVisit, by: int) -> str:
 
 
 def go_to_next_tree(visit: OpenVisit) -> str:
-    """Move to the next tree's first open cluster. After the last tree, begin a new one."""
+    """Move to the next tree's first cluster that is due, or to its first one if none is.
+
+    After the last tree, add a new one. A tree without clusters has no current tag, and the tags
+    that are photographed next join it.
+    """
     tree = _choose_next_tree(visit.now)
     season = visit.now.season
     if tree not in season.trees:
@@ -64,7 +74,11 @@ def go_to_next_tree(visit: OpenVisit) -> str:
 
 
 def _choose_next_tree(now: Standpoint) -> str:
-    """Return the label of the tree after the current one, which after the last is a new number."""
+    """Return the label of the next tree, or an unused number if the current one is the last.
+
+    Raises:
+        CommandRefusedError: If no tag on the route has a tree, or the last tree is still empty.
+    """
     stops = now.route.stops
     trees = now.season.trees
     current = now.location.tree
@@ -93,10 +107,14 @@ def follow_aim(visit: OpenVisit, tag_id: int) -> None:
 
 
 def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> None:
-    """Move to the cluster that a press of the shutter means.
+    """Move to the cluster that the operator means to photograph by pressing the shutter.
 
-    That is the one that the camera points at. Without a live preview, the caller knows whether the
-    press `is_for_next` cluster.
+    Args:
+        visit: The visit.
+        aimed: The tag that the camera points at, or None if that is unknown. A tag that is not on a
+            planned route is ignored.
+        is_for_next: Whether to move on to the next cluster if `aimed` is None, because the current
+            scan has just finished and there is no live preview.
     """
     route = visit.now.route
     current = visit.now.tag_id
@@ -108,7 +126,11 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
 
 
 def check_photo_is_due(now: Standpoint) -> None:
-    """Raise ConfirmationRequiredError if the current scan is complete, or no cluster is due."""
+    """Raise ConfirmationRequiredError if a press of the shutter is probably a mistake.
+
+    It is if no cluster is left and the route takes no new tags, or if the current scan is finished
+    and needs no more photos. Replacing a photo that was just rejected is no mistake.
+    """
     if now.tag_id is None:
         if not now.is_learning:
             raise ConfirmationRequiredError(
@@ -118,16 +140,25 @@ def check_photo_is_due(now: Standpoint) -> None:
     stop = now.route.find_stop(now.tag_id)
     last = now.last_capture
     listed = now.load_list(now.tag_id)
-    is_rejected = last is not None and last.action is Action.RETAKE
-    is_finished = stop is not None and stop.state.is_at_rest and not is_rejected
-    if is_finished and (listed.next_step is NextStep.DONE or not listed.used):
+    is_at_rest = stop is not None and stop.state.is_at_rest  # Finished, and not being extended.
+    is_last_photo_rejected = last is not None and last.action is Action.RETAKE
+    # A scan that was finished early may still ask for a view. One that was finished without any
+    # views, as with calipers, has no series of photos to continue, whatever its next step is.
+    is_without_views = not listed.used
+    needs_no_photo = listed.next_step is NextStep.DONE or is_without_views
+    if is_at_rest and needs_no_photo and not is_last_photo_rejected:
         raise ConfirmationRequiredError(
             f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"
         )
 
 
 def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
-    """Return the capture request for the operator's current position."""
+    """Return the capture request for the operator's current position.
+
+    The request has the next view number of the scan, and names any photo that it replaces. `role`
+    decides its pass ID: a new pass is identified by the logical time of this request, a photo that
+    joins one takes the ID of this machine's last kept photo, and a single photo has none.
+    """
     requested_at = now.season.entries[-1].logical_time
     shot = Shot(now.tag_id, now.tree_for_new_tag, requested_at)
     last = now.last_capture
@@ -136,11 +167,11 @@ def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
             return replace(shot, retake_of=last.id)  # It replaces a capture that showed no tag.
         return shot
     kept = now.season.get_scan(now.tag_id, now.day).kept
-    own = [each for each in kept if each.entry.device in now.own_devices]
+    own_kept = [each for each in kept if each.entry.device in now.own_devices]
     if role is PhotoRole.STARTS_PASS:
         shot = replace(shot, pass_id=requested_at)
-    elif role is PhotoRole.JOINS_PASS and own:
-        shot = replace(shot, pass_id=own[-1].taken.pass_id)
+    elif role is PhotoRole.JOINS_PASS and own_kept:
+        shot = replace(shot, pass_id=own_kept[-1].taken.pass_id)
     if last is not None and last.action is Action.RETAKE:
         shot = replace(shot, retake_of=last.id)
     last_view = kept[-1].taken.view if kept else 0

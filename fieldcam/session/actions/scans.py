@@ -19,10 +19,14 @@ SCAN_DONE = "the last step completed the scan"
 
 
 def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outcome:
-    """Finish the current scan and move on, or finish the `scan` of a tag on any day.
+    """Finish a scan, and move on if it is the current one.
 
-    Fruitlets that are still missing count as not seen. Keeping a photo that is not analyzed, or
-    the scan's only photo although it is unusable, needs confirmation.
+    Fruitlets that are still missing count as not seen. Keeping a photo that is not analyzed, or the
+    scan's only photo although it is unusable, needs confirmation.
+
+    Args:
+        visit: The visit.
+        scan: The tag and the day of the scan, or None for the current one.
     """
     if scan is None:
         visit.check_not_exposing()
@@ -32,27 +36,28 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
         tag_id, day = scan
     season = visit.now.season
     undecided = season.get_scan(tag_id, day).undecided
-    used = season.load_list(tag_id, day).used
+    usable_views = season.load_list(tag_id, day).used
     unanalyzed = [each for each in undecided if each.result is None]
-    if used:  # A photo whose analysis failed is worth keeping only if no other one counts.
+    if usable_views:  # A photo whose analysis failed is worth keeping only if no other one counts.
         unanalyzed = [each for each in unanalyzed if not each.failure]
-    kept = [each.id for each in unanalyzed]
-    if kept:
+    kept_anyway = [each.id for each in unanalyzed]
+    if kept_anyway:
         visit.confirm("This photo has no verdict. Keep it anyway?")
-    elif not used:
+    elif not usable_views:
         if not undecided:
             raise CommandRefusedError("This cluster has no usable photo yet.")
         last = undecided[-1]
+        # Retaking the photo or setting its tag is possible only for the current scan.
         if scan is None and last.wrong_tag is not None:
             message = f"Found tag {last.wrong_tag} but expected {tag_id}."
             raise CommandRefusedError(message, Alternative.RETAKE_OR_SET_TAG)
         visit.confirm("The verdict is RETAKE. Keep this photo anyway?")
-        kept = [last.id]
-    record_finish(visit, tag_id, day, kept)
+        kept_anyway = [last.id]
+    record_finish(visit, tag_id, day, kept_anyway)
     is_today = day == visit.now.day
     if is_today:
         visit.advance(tag_id)
-    message = _describe_finish(visit.now.season, tag_id, day, had_views=bool(used))
+    message = _describe_finish(visit.now.season, tag_id, day, had_views=bool(usable_views))
     return Outcome(message, finished=tag_id if is_today else None)
 
 
@@ -69,7 +74,7 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
 
 
 def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
-    """Say that a scan's fruitlets are the tag's cluster, and keep their numbers."""
+    """Record that an ambiguous scan does show its tag's cluster, and store its numbers."""
     season = visit.now.season
     if season.load_list(tag_id, day).ambiguity is None:
         raise CommandRefusedError("This cluster needs no confirmation.")
@@ -91,13 +96,15 @@ def finish_if_done(visit: OpenVisit) -> None:
     if scan.state.is_due and not listed.used:  # The operator has accounted for every fruitlet.
         visit.store.append(events.CalipersFinished(visit.id, tag_id), why=SCAN_DONE)
     elif record_finish(visit, tag_id, now.day, why=SCAN_DONE):
-        visit.move_to(tag_id)
+        visit.move_to(tag_id)  # An accepted capture would otherwise lead on to the next cluster.
 
 
 def walk_on(visit: OpenVisit, tag_id: int | None) -> None:
     """Finish the open scan of a cluster that the operator has left, once it is all analyzed.
 
-    Views that fall short of a whole scan do not replace a caliper sheet, and are rejected.
+    If the cluster already has a whole caliper sheet, the new views replace it only if they make a
+    complete scan. Otherwise they are rejected. Nothing happens if `tag_id` is None or off the
+    route.
     """
     now = visit.now
     if tag_id is None or now.route.find_stop(tag_id) is None:
@@ -105,8 +112,8 @@ def walk_on(visit: OpenVisit, tag_id: int | None) -> None:
     scan = now.season.get_scan(tag_id, now.day)
     if not scan.undecided or scan.is_analyzing:
         return
-    replaces_sheet = scan.is_calipered and scan.state is ScanState.OPEN
-    if replaces_sheet and now.load_list(tag_id).final_step is not NextStep.DONE:
+    would_replace_sheet = scan.is_calipered and scan.state is ScanState.OPEN
+    if would_replace_sheet and now.load_list(tag_id).final_step is not NextStep.DONE:
         visit.store.append(*(events.Decided(each.id, Action.RETAKE) for each in scan.undecided))
     else:
         record_finish(visit, tag_id, now.day)
@@ -117,8 +124,16 @@ def record_finish(
 ) -> bool:
     """Accept a scan's views that count, reject the other analyzed ones, and store its numbers.
 
-    `kept` holds the captures that the operator accepts although they are unusable or not analyzed.
-    Returns False, and writes nothing, if the scan would be left without a view.
+    Args:
+        visit: The visit.
+        tag_id: The scan's tag.
+        day: The scan's day.
+        kept: The captures that the operator accepts although they are unusable or not analyzed.
+        why: The reason to store with the entry, which is `SCAN_DONE` for an automatic finish.
+
+    Returns:
+        Whether anything was written. Nothing is if no capture awaits a decision, or if the scan
+            would be left without a view.
     """
     season = visit.now.season
     accepted = {*season.load_list(tag_id, day).used, *kept}
@@ -138,9 +153,11 @@ def record_finish(
 def store_numbers(
     season: StoredSeason, tag_id: int, day: date, changed: Mapping[DetectionRef, int] | None = None
 ) -> list[events.Numbered]:
-    """Return the events that store the numbers which a day's list shows, with some `changed`.
+    """Return the events that would store the fruitlet numbers on a cluster's list of a day.
 
-    All of a scan's numbers are stored at once, because together they define its cluster.
+    All of a scan's numbers are stored at once, because together they define its cluster. Numbers
+    that are already stored get no event. `changed` gives some detections another number than the
+    list shows. The caller appends the events.
     """
     scans = season.load_scans(tag_id, day)
     stored = {ref: number.value for scan in scans for ref, number in scan.numbers.items()}
@@ -156,7 +173,11 @@ def store_numbers(
 
 
 def locate_detection(season: StoredSeason, ref: DetectionRef) -> tuple[EntryId, events.Pixel]:
-    """Return the capture and the pixel under which a statement about a detection is stored."""
+    """Return the capture and the pixel under which a statement about a detection is stored.
+
+    The pixel is the detection's center as the capture's first calibration rectifies it, so that it
+    stays valid after a recalibration.
+    """
     view = season.load_view(season.captures[ref.view])
     center_px = next(each.center_px for each in view.result.fruitlets if each.id == ref.detection)
     return ref.view, to_pixel(view.warp.invert(center_px))

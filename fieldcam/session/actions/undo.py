@@ -22,9 +22,10 @@ def undo_last(visit: OpenVisit) -> Outcome:
     """
     tag_id = visit.now.tag_id
     steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    label = ""
+    label = ""  # What was undone, for the message. It is empty until something is.
     photo = _find_open_photo(visit, tag_id, steps)
     if photo is None and steps and steps[-1].reason == SCAN_DONE:
+        # Undo the automatic finish first, and then the photo or command that caused it.
         tag_id = _get_tag(visit, steps[-1])
         label = revoke(visit.store, steps.pop())
         photo = _find_open_photo(visit, tag_id, steps)
@@ -45,21 +46,25 @@ def undo_last(visit: OpenVisit) -> Outcome:
 def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
     """Undo the latest change to one cluster's fruitlets, and the finish that it brought about."""
     steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    own = [each for each in steps if _get_tag(visit, each) == tag_id]
-    if not (changes := filter_undoable(own, [UndoScope.FRUITLETS])):
+    cluster_steps = [each for each in steps if _get_tag(visit, each) == tag_id]
+    if not (changes := filter_undoable(cluster_steps, [UndoScope.FRUITLETS])):
         raise CommandRefusedError(
             f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
         )
-    last_step = own[-1]
+    last_step = cluster_steps[-1]
     last_change = changes[-1]
-    if last_step.reason == SCAN_DONE and last_step.seq == last_change.seq + 1:
+    is_finished_by_change = last_step.reason == SCAN_DONE and last_step.seq == last_change.seq + 1
+    if is_finished_by_change:
         revoke(visit.store, last_step)
     label = revoke(visit.store, last_change)
     return f"Undone: {label} on {cluster_name(tag_id)}."
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
-    """Return the entries whose command can be undone in one of these places."""
+    """Return the entries that can be undone in one of the `scopes`, such as the walk or Setup.
+
+    An entry's first event stands for its command, and declares the scope.
+    """
     undoable = []
     for entry in entries:
         undo = entry.events[0].undo if entry.events else None
@@ -72,7 +77,7 @@ def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> 
 
 
 def revoke(store: Store, entry: Entry) -> str:
-    """Undo an entry, and return what its command is called."""
+    """Undo an undoable entry, and return its name for the message, such as "the skip"."""
     undo = entry.events[0].undo
     assert undo is not None
     _, label = undo
@@ -81,7 +86,11 @@ def revoke(store: Store, entry: Entry) -> str:
 
 
 def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
-    """Return this device's undoable entries since the visit began, oldest first."""
+    """Return this device's entries since the visit began that `scopes` can undo, oldest first.
+
+    Imports and reprocessing are left out. So are the entries by which undo rejected a photo, or the
+    next undo would bring that photo back.
+    """
     entries = visit.now.season.entries
     device = visit.store.identity.device
     began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
@@ -100,9 +109,13 @@ def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
 
 
 def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -> Capture | None:
-    """Return this device's last undecided photo of a cluster, if it is newer than all steps."""
+    """Return this device's last undecided photo of a cluster, if it is newer than all `steps`.
+
+    Undo then means that photo instead of the last step. If `tag_id` is None, the photos whose tag
+    is unknown are searched.
+    """
     now = visit.now
-    since = steps[-1].logical_time if steps else 0
+    since = steps[-1].logical_time if steps else 0  # Without steps, any photo is newer.
     if tag_id is None:
         photos = [each for each in now.visit.captures if each.tag_id is None and not each.action]
     else:
