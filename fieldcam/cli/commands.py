@@ -28,12 +28,12 @@ COMMANDS = {
         "doctor": ("doctor:doctor", "Check that this machine is ready for a walk."),
     },
     "With a camera": {
-        "camera": ("camera.commands:app", "Inspect and test cameras."),
         "calibrate": ("calibrate:calibrate_camera", "Calibrate the camera from images of a board."),
         "tags-print": ("print_tags:print_tags", "Write a PDF of numbered tags at true size."),
-        "route": ("imports:route_app", "Manage the order in which a block is walked."),
     },
     "Field": {
+        "camera": ("camera.commands:app", "Inspect and test cameras."),
+        "route": ("imports:route_app", "Manage the order in which a block is walked."),
         "monitor": ("monitor:monitor", "Show a running walk in this terminal."),
         "serve": ("monitor:serve", "Show a running walk in a phone's browser."),
         "check-accuracy": (
