@@ -135,9 +135,11 @@ class SizingNoise:
 
 CAMERA_VISIT_SCALE_SD = 0.01
 """Calibration drift of up to 2% passes the check on the tag, and the light changes between days."""
+CAMERA_NOISE = SizingNoise((0.92, 0.08), (), ((0.165, 0.75),), CAMERA_VISIT_SCALE_SD)
+"""In renders, a phone's errors are no larger than a stereo camera's."""
 NOISE = {
-    SizeSource.CAMERA: SizingNoise((0.92, 0.08), (), ((0.165, 0.75),), CAMERA_VISIT_SCALE_SD),
-    SizeSource.PHONE: SizingNoise((0.92, 0.08), (), ((0.2, 0.75),), CAMERA_VISIT_SCALE_SD),
+    SizeSource.CAMERA: CAMERA_NOISE,
+    SizeSource.PHONE: CAMERA_NOISE,
     SizeSource.CALIPERS: SizingNoise(
         (1.0,), (8.0, 12.0), tuple((mm / RANGE_OF_FIVE,) for mm in (0.50, 0.34, 0.71))
     ),

@@ -26,7 +26,8 @@ from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
 
 THIN, HAND_THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
-CAMERA, CALIPERS = SizeSource
+CAMERA = SizeSource.CAMERA
+CALIPERS = SizeSource.CALIPERS
 Outcome = RecommendationCode | Code | Question
 
 
