@@ -63,11 +63,12 @@ def test_hdr_gets_the_usual_gray_and_white(
     """The levels of a gray card and of white paper are those of ITU-R BT.2408."""
     levels = np.repeat([round(255 * gray), round(255 * white)], 64).astype(np.uint8)
     with av.open(tmp_path / "a.mov", "w") as container:
-        options = {"x265-params": f"log-level=none:transfer={transfer}:colorprim=9"}
+        options = {"x265-params": f"log-level=none:bframes=0:transfer={transfer}:colorprim=9"}
         stream = container.add_stream("libx265", 30, options)
         stream.width = stream.height = 128
         stream.pix_fmt = "yuv420p10le"
         frame = av.VideoFrame.from_ndarray(np.tile(levels[:, None, None], (1, 128, 3)))
+        frame.pts = 0
         container.mux([*stream.encode(frame), *stream.encode()])
     ((_, image),) = read_images(VideoReader(tmp_path / "a.mov", is_phone=True))
     assert 100 < image[30, 30, 1] < 125 and 220 < image[100, 30, 1] < 245

@@ -81,7 +81,7 @@ def encode(
     """Write BGR frames as a phone would. `options` are the container's."""
     quality = {
         "libx264": {"crf": "18", "preset": "ultrafast"},
-        "libx265": {"crf": "18", "preset": "ultrafast", "x265-params": "log-level=none"},
+        "libx265": {"crf": "18", "preset": "ultrafast", "x265-params": "log-level=none:bframes=0"},
         "libsvtav1": {"crf": "20", "preset": "12"},
     }
     with av.open(path, "w", options=dict(options or {})) as container:

@@ -71,7 +71,7 @@ def test_each_pixel_format_has_correct_colors(pixel_format: PixelFormat) -> None
         PixelFormat.BAYER_GB8: [[green, blue], [red, green]],
         PixelFormat.BAYER_BG8: [[blue, green], [green, red]],
     }
-    if pixel_format is PixelFormat.RGB8:
+    if pixel_format in (PixelFormat.RGB8, PixelFormat.RGB8_PHONE):
         image = np.full((4, 4, 3), (red, green, blue), np.uint8)
     elif pixel_format is PixelFormat.MONO8:
         image, red, blue = np.full((4, 4), green, np.uint8), green, green
