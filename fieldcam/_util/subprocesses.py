@@ -19,7 +19,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from subprocess import PIPE, Popen, TimeoutExpired
 from time import monotonic
 from typing import IO, Any, BinaryIO, Self, TypeVar, TypeVarTuple, cast
@@ -29,6 +29,8 @@ from fieldcam._util import system
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
 
+IDLE_S = 0.5
+"""After this long without a request, as between two passes, a subprocess frees its memory."""
 PYTHON = (sys.executable, "-P")
 """The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
 MAX_REPLY_BYTES = 256 << 20
@@ -365,7 +367,12 @@ def serve(answer: Callable[[Any], bytes]) -> None:
 
     threading.Thread(target=queue_requests, daemon=True).start()
     while True:
-        replies.write(encode_frame(answer(waiting.get())))
+        try:
+            request = waiting.get(timeout=IDLE_S)
+        except Empty:
+            system.release_memory()
+            request = waiting.get()
+        replies.write(encode_frame(answer(request)))
         replies.flush()
 
 

@@ -321,6 +321,13 @@ def exit_with_parent(parent_pid: int, gracefully: bool = False) -> None:
     threading.Thread(target=watch, daemon=True).start()
 
 
+def release_memory() -> None:
+    """Give freed memory back to the system. Only the GNU C library keeps it otherwise."""
+    if sys.platform == "linux":
+        with suppress(AttributeError):  # musl has no such function.
+            ctypes.CDLL(None).malloc_trim(0)
+
+
 def make_expendable() -> None:
     """Write no core dumps, and be the first process to be killed when memory runs out."""
     if sys.platform != "win32":
