@@ -8,13 +8,14 @@ import os
 import shutil
 import subprocess
 import sys
-from importlib.metadata import distributions
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDER = Path(os.environ.get("FIELDCAM_WINE_FOLDER", ROOT / "build/wine"))
 DEBIAN, PYTHON = FOLDER / "debian", FOLDER / "python"
+PINS = PYTHON / "constraints.txt"
+"""The versions with which the packages were last installed."""
 TOOLS = ("debootstrap", "micromamba", "unshare", "chroot")
 PACKAGES = ("pytest", "pytest-timeout", "hypothesis", "filelock", "polars", "colorama", "tzdata")
 """pip evaluates markers for Linux, so it would leave out the last two."""
@@ -62,8 +63,9 @@ def set_up() -> None:
         install = [*pip, "install", "--upgrade", "--no-compile", "--target", packages]
         install += ["--platform=win_amd64", "--python-version=3.12", "--only-binary=:all:"]
         install += ["--constraint", ROOT / "constraints.txt", *Path(folder).glob("*.whl")]
-        is_complete = all(any(distributions(name=each, path=[str(packages)])) for each in PACKAGES)
-        _run(*install, *(["--no-deps"] if is_complete else PACKAGES))
+        is_current = PINS.exists() and PINS.read_bytes() == (ROOT / "constraints.txt").read_bytes()
+        _run(*install, *(["--no-deps"] if is_current else PACKAGES))
+    shutil.copy(ROOT / "constraints.txt", PINS)
 
 
 def _run(*command: object) -> None:
