@@ -94,12 +94,11 @@ def test_example_script(capsys: Capture, script: str, printed: str) -> None:
 
 
 @pytest.mark.integration
-@pytest.mark.usefixtures("sample_season")
-def test_readme_example(samples: Path) -> None:
-    (samples / "growth.png").unlink(missing_ok=True)
+@pytest.mark.usefixtures("samples", "sample_season")
+def test_readme_example(capsys: Capture) -> None:
     (code,) = re.findall(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     exec(code, {})
-    assert (samples / "growth.png").exists()
+    assert capsys.readouterr().out.count("<Forecast") == 2
 
 
 @pytest.mark.usefixtures("samples")
