@@ -349,8 +349,11 @@ class FieldcamApp(BaseApp[None]):
         """
         if self.walk is None or not isinstance(self.screen, Page | SetUpScreen):
             return
+        is_leaving_setup = isinstance(self.screen, SetUpScreen)
         while not isinstance(self.screen, WalkScreen | CaliperScreen):
             self.pop_screen()
+        if is_leaving_setup:  # Setup writes to the store without the walk.
+            self.walk.refresh()
         self.push_screen(make(self.walk, self.state))
 
     def back_to_walk(self) -> None:
@@ -391,6 +394,14 @@ class FieldcamApp(BaseApp[None]):
             self._close_walk(then=self._begin_walk)
         else:
             self.back_to_walk()
+            self._open_task_page()
+
+    def _open_task_page(self) -> None:
+        """Open the Growth or Route screen, if the user came only to look."""
+        if self.opening_task is Task.ADVICE:
+            self.action_growth()
+        elif self.opening_task is Task.CHECK:
+            self.action_route()
 
     def action_learn_key(self) -> None:
         """Ask for a remote control's key and use it as the shutter."""
@@ -443,10 +454,7 @@ class FieldcamApp(BaseApp[None]):
             self.walk = self._start_options.start_calipers(self._post_walk_message)
             self.base_page = CaliperScreen(self.walk, has_camera=False)
         self.push_screen(self.base_page)
-        if self.opening_task is Task.ADVICE:
-            self.action_growth()
-        elif self.opening_task is Task.CHECK:
-            self.action_route()
+        self._open_task_page()
         if self._setup is not None:
             self._walk_key = self._setup.walk_key
             if self._setup.operator is None and self.opening_task not in LOOKING_TASKS:

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 from support.growers import Grower, use
-from support.phones import PhoneSeason
+from support.phones import BLOCK, PhoneSeason
 
 from fieldcam.errors import InputError
+from fieldcam.journal.events import SettingChanged
 from fieldcam.store.store import open_store
 from fieldcam.tui.dialogs.phone import parse_videos
-from fieldcam.types import DataKind
+from fieldcam.types import DataKind, Setting
 
 TODAY = date(2026, 5, 25)
 
@@ -58,3 +59,25 @@ def test_dropped_paths_may_be_quoted_or_on_lines_of_their_own(tmp_path: Path) ->
         assert parse_videos(str(text)) == clips
     with pytest.raises(InputError):
         parse_videos(str(tmp_path / "sizes.csv"))
+
+
+@pytest.mark.integration
+def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
+    phone_season: PhoneSeason, tmp_path: Path
+) -> None:
+    async def script(grower: Grower) -> None:
+        await grower.press("season is over", "enter")
+        await grower.press("See the advice", "down", "enter")
+        await grower.press("no bloom count", "o")
+        await grower.press("ALL DONE", "e")
+        await grower.see("Bloom clusters per tree")
+        with open_store(data) as store:
+            block = store.choose_season(BLOCK).block.id
+            store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 70))
+        await grower.press("Bloom clusters per tree", "g")
+        await grower.see("fruit/tree")
+
+    data = phone_season.copy(tmp_path)
+    use(data, date(2026, 12, 29), script, shows_photos=True)
+    with open_store(data) as store:
+        assert len(store.choose_season(BLOCK).visits) == 2

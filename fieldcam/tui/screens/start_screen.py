@@ -177,14 +177,13 @@ class StartScreen(FullScreen):
     async def _choose_task(self, block: BlockProgress) -> None:
         tasks = {
             "Measure today": Chosen(Task.MEASURE, block.name),
-            "See the advice": Chosen(Task.ADVICE, block.name),
+            "See the advice": Chosen(Task.ADVICE, block.name, block.last_visit),
             "Change the bloom count, target or sprays": Chosen(Task.SET_UP, block.name),
         }
         if block.last_photos is not None:
             tasks["Check the clusters' photos"] = Chosen(Task.CHECK, block.name, block.last_photos)
-        if (
-            index := await self.app.push_screen_wait(ChoiceDialog(block.name, list(tasks)))
-        ) is not None:
+        index = await self.app.push_screen_wait(ChoiceDialog(block.name, list(tasks)))
+        if index is not None:
             self.post_message(list(tasks.values())[index])
 
     @work(exclusive=True, group="open")
