@@ -160,10 +160,14 @@ class VideoReader:
 
     def _to_rgb(self, pixels: av.VideoFrame) -> ImageU8:
         """Convert a frame to (H, W, 3) RGB in the standard dynamic range, and turn it upright."""
-        scale = min(MAX_PHONE_PX / max(pixels.width, pixels.height), 1) if self._is_phone else 1
+        width: float = pixels.width
+        scale = 1.0
+        if self._is_phone:  # An editor may have stored it with pixels that are not square.
+            width *= self._container.streams.video[0].sample_aspect_ratio or 1
+            scale = min(MAX_PHONE_PX / max(width, pixels.height), 1)
         converted = self._reformatter.reformat(
             pixels,
-            round(scale * pixels.width),
+            round(scale * width),
             round(scale * pixels.height),
             "rgb24",
             interpolation="AREA" if scale < 1 else "BICUBIC",

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Iterator
 from datetime import date, datetime
+from fractions import Fraction
 from pathlib import Path
 
 import av
@@ -48,6 +49,17 @@ def test_codec_is_read(tmp_path: Path, name: str, codec: str, pixel_format: str)
 def test_phones_frames_are_turned_upright(tmp_path: Path, quarter_turns: int) -> None:
     flag_rotation(encode(tmp_path / "a.mp4", [np.rot90(CHART, quarter_turns)] * 3), quarter_turns)
     assert_shows(tmp_path / "a.mp4", CHART)
+
+
+def test_pixels_that_are_not_square_are_made_so(tmp_path: Path) -> None:
+    with av.open(tmp_path / "a.mp4", "w") as container:
+        stream = container.add_stream("libx264", 30)
+        stream.width, stream.height = 144, 108
+        stream.codec_context.sample_aspect_ratio = Fraction(4, 3)
+        frame = av.VideoFrame.from_ndarray(np.zeros((108, 144, 3), np.uint8))
+        frame.pts = 0
+        container.mux([*stream.encode(frame), *stream.encode()])
+    assert VideoReader(tmp_path / "a.mp4", is_phone=True).info.frame_px == (192, 108)
 
 
 def test_4k_is_reduced_to_1080p(tmp_path: Path) -> None:
