@@ -13,7 +13,7 @@ import numpy as np
 
 from fieldcam._util.cpu import detect_cpu_class
 from fieldcam._version import __version__
-from fieldcam.phone.adjustment import Adjustment, Fruit, Geometry, adjust
+from fieldcam.phone.adjustment import CORNERS, Adjustment, Fruit, Geometry, adjust
 from fieldcam.phone.linking import FITTED_SD_MM, ROUGH_SD_MM, link_outlines
 from fieldcam.phone.outlines import FruitOutline, OutlinedView, find_tag, outline_fruit, place_tag
 from fieldcam.phone.passes import REMEDIES, guess_camera
@@ -21,6 +21,7 @@ from fieldcam.tracking.surveys import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 from fieldcam.tracking.tracks import combine_views
 from fieldcam.types import (
     AnalysisResult,
+    Calibration,
     Detection,
     Expectation,
     Flag,
@@ -31,6 +32,7 @@ from fieldcam.types import (
     Settings,
     Sighting,
     Status,
+    TagPose,
     Verdict,
 )
 from fieldcam.types.images import PassFrame, SavedPass
@@ -45,6 +47,9 @@ MAX_SCALE_SD = 0.025
 """On renders, three quarters of the sizes with a larger relative ± were off by more than 3%."""
 MAX_SD = 0.05
 """The largest relative ± of a size that is reported, including the errors of its outlines."""
+STRETCHES = np.linspace(-0.3, 0.3, 31)
+MAX_STRETCH = 0.05
+"""A picture that is stretched by more gives wrong sizes. A rolling shutter causes less."""
 CALM_SWING_MM = 3.0
 """If a card swings by less, an uncertain scale has another cause."""
 
@@ -146,10 +151,30 @@ def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> Reas
         # A cluster may have lost all its fruit. Outlines that fit nothing are another matter.
         is_empty = 2 * sum(bool(view.outlines) for view in views) < len(views)
         return ReasonCode.NO_FRUITLETS if is_empty else ReasonCode.CARD_SWUNG
+    tags = [view.tag for view in views if view.tag is not None]
+    if abs(estimate_stretch(tags, fitted.geometry.camera)) > MAX_STRETCH:
+        return ReasonCode.STRETCHED
     if fitted.scale_sds.min() <= MAX_SCALE_SD:
         return None
     _, swing_mm = fitted.geometry.swing_sd
     return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
+
+
+def estimate_stretch(tags: Sequence[TagPose], camera: Calibration) -> float:
+    """Return the log of the vertical stretch under which tags look most like squares.
+
+    A tilt also shortens a tag, but it makes the far edge smaller too, which a stretch does not.
+    """
+    middle_px = np.array([camera.cx_px, camera.cy_px])
+    misses_px = np.zeros((len(STRETCHES), len(tags)))
+    for row, stretch in enumerate(STRETCHES):
+        for column, tag in enumerate(tags):
+            corners_px = middle_px + (tag.corners_px - middle_px) / (1, math.exp(stretch))
+            posed = place_tag(tag, corners_px, camera, 1.0)
+            if posed.rotation is not None:
+                square = CORNERS @ np.array(posed.rotation).T + posed.translation_mm
+                misses_px[row, column] = np.linalg.norm(camera.project(square) - corners_px)
+    return float(STRETCHES[misses_px.sum(axis=1).argmin()])
 
 
 def measure_fruit(

@@ -48,6 +48,7 @@ REMEDIES = {
     ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
     ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
     ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
+    ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
     ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
     ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",

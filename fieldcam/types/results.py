@@ -60,8 +60,9 @@ class ReasonCode(StrEnum):
     CARD_SWUNG = "card_swung"
     TOO_LITTLE_MOVEMENT = "too_little_movement"
     ZOOMED = "zoomed"
+    STRETCHED = "stretched"
     UNSIZED = "unsized"
-    """This and the four previous codes are about a phone's whole pass."""
+    """This and the five previous codes are about a phone's whole pass."""
 
 
 HARMLESS_FLAWS = frozenset(

@@ -34,6 +34,7 @@ def film(
     focal_px: float = 1400,
     swing_mm: float = 0,
     drift_mm: float = 0,
+    stretch: float = 1,
     tagged: Sequence[int] = range(12),
 ) -> list[OutlinedView]:
     """Return the views from some angles of a loop, with their outlines in a random order."""
@@ -46,6 +47,7 @@ def film(
         card_mm = TAG_SIZE_MM * CORNERS + rng.normal(0, swing_mm, 3)
         card_mm[:, 0] += drift_mm * index / len(along)
         corners_px = camera.project(attitude.apply(card_mm) + translation_mm)
+        corners_px[:, 1] = camera.cy_px + stretch * (corners_px[:, 1] - camera.cy_px)
         unplaced = TagPose(8, tuple(corners_px.mean(axis=0)), (), None, None, 0.0)
         tag = place_tag(unplaced, corners_px, guess_camera(SIZE_PX), TAG_SIZE_MM)
         outlines = tuple(
@@ -108,3 +110,9 @@ def test_views_without_a_tag_are_used_unless_too_few_have_it() -> None:
     assert [len(each.refs) for each in fitted.fruit] == [12] * 4
     assert [each.diameter_mm for each in sizes] == pytest.approx(DIAMETERS_MM, rel=0.01)
     assert judge_pass(film(tagged=[0, 6]), None) is ReasonCode.TAG_HIDDEN
+
+
+@pytest.mark.parametrize("stretch", [0.9, 1.12])
+def test_stretched_picture_gives_no_size(stretch: float) -> None:
+    views = film(stretch=stretch)
+    assert judge_pass(views, fit_pass(views, TAG_SIZE_MM)) is ReasonCode.STRETCHED
