@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 
 import msgspec
@@ -69,7 +70,7 @@ def photograph_cluster(folder: Path, block: BlockPlan, index: int, method: Metho
 
 def format_comparison(variants: Mapping[str, Sequence[PassedCluster]]) -> Iterator[str]:
     """Yield the lines of a Markdown table of each variant's figures with their 90% intervals."""
-    yield f"| sizing, matching | {' | '.join(FIGURES)} | forecast |"
+    yield f"| photos, sizing, matching | {' | '.join(FIGURES)} | forecast |"
     yield f"| --- |{' ---: |' * len(FIGURES)} --- |"
     for name, clusters in variants.items():
         figures = compute_figures(list(map(score_cluster, clusters)))
@@ -77,10 +78,14 @@ def format_comparison(variants: Mapping[str, Sequence[PassedCluster]]) -> Iterat
         yield f"| {name} | {' | '.join(cells)} | {compare_forecasts(clusters)} |"
 
 
+def _keep_views(scans: Sequence[ScanInput], count: int) -> tuple[ScanInput, ...]:
+    return tuple(replace(scan, views=scan.views[:count]) for scan in scans)
+
+
 def evaluate_methods(
     *, seed: Count, clusters: PositiveCount = 40, camera: CameraPreset = CameraPreset.FLASH_RIG
 ) -> None:
-    """Compare the paper's sizing and matching with ours, on the same two photos of each visit.
+    """Compare the paper's sizing and matching with ours, on the same one or two photos.
 
     `python -m export evaluate-methods --seed N` uses the renders of `evaluate-passes`, which gives
     the figures of the whole loops.
@@ -98,9 +103,10 @@ def evaluate_methods(
         for method, found in sized.items():
             found.append(photograph_cluster(folder, block, index, method))
         print(f"Analyzed cluster {index + 1} of {clusters}.", file=sys.stderr)
-    variants = {
-        f"{method}, {association}": [replace(each, association=association) for each in found]
-        for method, found in sized.items()
-        for association in Association
-    }
+    variants = {}
+    for photos, (method, found), association in product((1, 2), sized.items(), Association):
+        variants[f"{photos}, {method}, {association}"] = [
+            replace(each, scans=_keep_views(each.scans, photos), association=association)
+            for each in found
+        ]
     print(*format_comparison(variants), sep="\n")
