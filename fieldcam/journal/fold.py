@@ -74,17 +74,13 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     setup = _settle(tuple(pending.pop(events.BlockEvent, ())))
 
     starts = setup.select(events.VisitStarted)
-    visit_facts = {}
-    days = {}
-    for start in starts:
-        visit_id = start.entry.id
-        visit_facts[visit_id] = _settle(tuple(pending.pop(visit_id, ())))
-        redated = visit_facts[visit_id].last(events.VisitRedated)
-        days[visit_id] = redated.day if redated else start.event.day
+    visit_facts, days = _settle_visits(starts, pending)
 
     captures, withdrawn = _fold_captures(live, pending, days)
     void_entries = _find_void_entries(live, captures, withdrawn)
     clusters = _fold_clusters(captures.values(), pending, days, void_entries)
+
+    # Drop the entries and the visits that no longer count because captures were withdrawn.
     if void_entries:
         live = [entry for entry in live if entry.id not in void_entries]
     emptied_visits = _find_emptied_visits(withdrawn.values(), live, catalog)
@@ -210,11 +206,7 @@ def _fold_captures(
 
 @lru_cache(maxsize=CACHED_CAPTURES)
 def _fold_capture(statements: Statements, day: date) -> Capture:
-    """Build a capture from the statements about it, given the `day` of its visit.
-
-    Its tag is the operator's correction, if there is one. Otherwise it is the expected tag, which
-    the tag that was read replaces if none was expected or the capture was accepted.
-    """
+    """Build a capture from the statements about it, given the `day` of its visit."""
     facts = _settle.__wrapped__(statements)  # This function's own cache is enough.
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
@@ -227,16 +219,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     if recalibrated and result is None and last_analyzed:
         # Until the capture is analyzed again, its old result keeps it with its cluster.
         tag_read = last_analyzed.tag_read
-
-    tag_id = taken.event.tag_expected
-    moved_by = None
-    if corrections := facts.select(events.TagCorrected):
-        tag_id = corrections[-1].event.tag_id
-        if tag_id != taken.event.tag_expected:
-            moved_by = corrections[-1].entry
-    elif tag_read is not None and (tag_id is None or action is Action.ACCEPT):
-        # Until it is accepted, a photo of the wrong tag must not end the search for the right one.
-        tag_id = tag_read
+    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read, action)
     return Capture(
         taken.entry,
         taken.event,
@@ -271,6 +254,33 @@ def _choose_result(
         elif isinstance(event, events.ResultChosen | events.Recalibrated) and event.result:
             result = by_file.get(event.result, result)
     return result
+
+
+def _choose_tag(
+    facts: Facts, tag_expected: int | None, tag_read: int | None, action: Action | None
+) -> tuple[int | None, Entry | None]:
+    """Decide which tag a capture belongs to.
+
+    The operator's correction wins. Otherwise, the tag that was read is used if no tag was expected
+    or the capture was accepted. In all other cases, the expected tag is used.
+
+    Args:
+        facts: The statements about the capture.
+        tag_expected: The tag that the capture was taken for, if any.
+        tag_read: The tag that the analysis found in it, if any.
+        action: The latest decision about the capture, if any.
+
+    Returns:
+        The tag, and the entry of the correction if that differs from the expected tag.
+    """
+    if corrections := facts.select(events.TagCorrected):
+        latest = corrections[-1]
+        moved_by = latest.entry if latest.event.tag_id != tag_expected else None
+        return latest.event.tag_id, moved_by
+    # Until it is accepted, a photo of the wrong tag must not end the search for the right one.
+    if tag_read is not None and (tag_expected is None or action is Action.ACCEPT):
+        return tag_read, None
+    return tag_expected, None
 
 
 def _find_void_entries(
@@ -444,8 +454,24 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
     for scan in scans:
         operator_entries += [each.entry for each in scan.facts.select(events.FruitletEvent)]
 
+    chosen = _choose_numbering_entries([each.entry for each in stored], operator_entries)
+    counting = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
+    return sorted(counting, key=_by_order)
+
+
+def _choose_numbering_entries(
+    numbering_entries: Iterable[Entry], operator_entries: Sequence[Entry]
+) -> list[Entry]:
+    """Return the entries whose numbers count, of which no two were made concurrently.
+
+    Args:
+        numbering_entries: The entries that stored numbers for a cluster, in the order of their
+            scans and captures. An entry may be repeated.
+        operator_entries: The entries in which an operator confirmed a number or made a statement
+            about a fruitlet. Each relies on the numbers that its author knew of.
+    """
     chosen: list[Entry] = []
-    for entry in dict.fromkeys(each.entry for each in stored):  # These are in date order.
+    for entry in dict.fromkeys(numbering_entries):
         # Numbers that an operator's statement relies on take precedence over those that none does.
         is_relied_on = any(other is entry or other.knew(entry) for other in operator_entries)
         if not is_relied_on and any(entry.is_concurrent(other) for other in operator_entries):
@@ -453,8 +479,7 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
         # Otherwise, the numbers of the earlier scan or capture do.
         if not any(entry.is_concurrent(earlier) for earlier in chosen):
             chosen.append(entry)
-    counting = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
-    return sorted(counting, key=_by_order)
+    return chosen
 
 
 def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered]) -> Iterator[Scan]:
@@ -503,6 +528,8 @@ def _separate_added(
         rival = _find_rival(added, numbered, added_on)
         if rival is None:
             continue
+        # `rival` is the other crew's entry with the same number. A claim whose author knew of both
+        # was made after the crews had synced, so it must not affect the new number.
         given_out = [
             claim.event.number
             for claim in claims
@@ -571,6 +598,26 @@ def _drop_retracted(scan: Scan) -> Scan:
         return scan
     statements = tuple(each for each in scan.facts.statements if each not in retracted)
     return replace(scan, facts=replace(scan.facts, statements=statements))
+
+
+def _settle_visits(
+    starts: Iterable[Statement[events.VisitStarted]],
+    pending: dict[Hashable, list[Statement[Event]]],
+) -> tuple[dict[EntryId, Facts], dict[EntryId, date]]:
+    """Return the facts about each visit and its date after any correction, both by visit ID.
+
+    Args:
+        starts: The statements that started a visit. Each entry's ID is a visit ID.
+        pending: The statements by subject. Those about these visits are removed from it.
+    """
+    visit_facts = {}
+    days = {}
+    for start in starts:
+        visit_id = start.entry.id
+        visit_facts[visit_id] = _settle(tuple(pending.pop(visit_id, ())))
+        redated = visit_facts[visit_id].last(events.VisitRedated)
+        days[visit_id] = redated.day if redated else start.event.day
+    return visit_facts, days
 
 
 def _fold_visits(
@@ -737,7 +784,11 @@ def fold_catalog(entries: Iterable[Entry]) -> Catalog:
 
 @lru_cache(maxsize=4)
 def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
-    """Build the catalog from the entries about the folder that were not undone."""
+    """Build the catalog from the entries about the folder that were not undone.
+
+    Each created block gets its latest name and details. Blocks that count as one are then merged,
+    and the merged block gets the conflicts of all its members.
+    """
     by_subject = _group_by_subject(live)
     facts = _settle(tuple(by_subject.get(None, ())))  # The subject None is the folder itself.
     blocks = {}
@@ -785,6 +836,8 @@ def _merge_blocks(
         merges: By a block's ID, the block that it was merged into, or None if somebody split it off
             to keep it apart from equal blocks.
     """
+    # Each block starts in its own group. That is then joined with the group of the block that it
+    # was merged into, or else of the oldest equal block, which may be the block itself.
     groups = {key: {key} for key in blocks}
     oldest_by_details: dict[Block, EntryId] = {}
     for key, block in blocks.items():

@@ -245,27 +245,43 @@ def build_scan_input(
         ref = _find_ref(views, missing.seen_at)
         answers.append(Answered(missing.answer, missing.number, ref, missing.is_still_there))
 
-    added = {each.number for each in scan.facts.all(events.Added)}
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
+    # A scan by calipers passes its sizes as a whole sheet, in `calipers`.
     sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
-    # A fruitlet with a caliper size is listed even if no remaining view shows it. The exception is
-    # a size that was typed while views were on the screen and no numbers are stored: its number
-    # refers to a fruitlet that the tracker lists anyway.
-    for size in sizes:
-        means_tracked_number = bool(size.known_views) and not numbers
-        if size.detection is None and not means_tracked_number:
-            added.add(size.number)
     return ScanInput(
         scan.day,
         tuple(own_views.values()),
         numbers,
         tuple(answers),
-        frozenset(added),
+        _collect_added_numbers(scan, sizes, has_stored_numbers=bool(numbers)),
         sizes,
         calipers=scan.caliper_sheet if is_by_calipers else None,
         is_finished=scan.state.is_finished,
         is_confirmed=scan.is_confirmed,
     )
+
+
+def _collect_added_numbers(
+    scan: Scan, sizes: Iterable[HandSize], has_stored_numbers: bool
+) -> frozenset[int]:
+    """Return the numbers of the fruitlets that a scan must list even if no view shows them.
+
+    These are the fruitlets that the operator added, and those whose caliper size is not linked to a
+    detection.
+
+    Args:
+        scan: The scan.
+        sizes: Its caliper sizes, as from `_list_hand_sizes`.
+        has_stored_numbers: Whether any detection in its views has a stored number.
+    """
+    added = {each.number for each in scan.facts.all(events.Added)}
+    for size in sizes:
+        # If the size was typed while views were on the screen and no numbers are stored, its number
+        # refers to a fruitlet that the tracker lists anyway.
+        means_tracked_number = bool(size.known_views) and not has_stored_numbers
+        if size.detection is None and not means_tracked_number:
+            added.add(size.number)
+    return frozenset(added)
 
 
 def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSize, ...]:

@@ -501,6 +501,7 @@ class Visit:
             )
             clusters.append(ClusterTime(scan.tag_id, at_cluster_s, since_last_s))
             last_accepted_at = accepted_at
+
         duration_s = None
         if last_accepted_at is not None:
             duration_s = last_accepted_at.seconds_since(self.captures[0].entry.moment)
