@@ -159,13 +159,22 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
     posterior = np.exp(beam.log_weight - log_evidence)
     is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
     probabilities = np.tensordot(posterior, is_match, axes=1)
-    # Choose the best matches by the summed posterior of all hypotheses that have those matches.
-    has_same_partners = (beam.partners[:, None] == beam.partners).all(axis=2)  # (H, H)
-    support = has_same_partners @ posterior
-    best = int(np.lexsort((posterior, support.round(9)))[-1])  # The posterior breaks ties.
+    best = _choose_hypothesis(beam.partners, posterior)
     scale = float(np.exp(beam.log_scale[best]))
     pose = Pose(origin_mm, beam.rotation[best], beam.center_mm[best], scale, beam.covariance[best])
     return Matching(probabilities, beam.partners[best], pose, log_evidence)
+
+
+def _choose_hypothesis(partners: Ints, posterior: F64) -> int:
+    """Return the index of the best hypothesis, given their (H, M) matches and (H,) probabilities.
+
+    Several hypotheses may have the same matches with different poses. The matches with the highest
+    total probability win, and then the likeliest hypothesis that has them.
+    """
+    has_same_partners = (partners[:, None] == partners).all(axis=2)  # (H, H)
+    support = has_same_partners @ posterior
+    # `lexsort` sorts by its last key first. Rounding keeps floating-point error from breaking ties.
+    return int(np.lexsort((posterior, support.round(9)))[-1])
 
 
 def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Motion) -> _Hypotheses:
@@ -180,19 +189,9 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
         origin_mm: The (3,) pivot of the poses in the first frame.
         motion: The likely rotations, and the uncertainty of each part of a pose.
     """
-    rotations = _list_orbits(motion.orbits_deg)
-    weights = np.full(len(rotations), 1 / len(rotations))
-    rotation_sds_rad = np.full(len(rotations), motion.rotation_sd_rad)
+    rotations, weights, rotation_sds_rad = _list_prior_rotations(first, second, motion)
     old_tag = first.tag
     new_tag = second.tag
-    if old_tag and new_tag and old_tag.rotation and new_tag.rotation:
-        # One more hypothesis says that the cluster has turned with its tag.
-        tag_rotation = np.array(new_tag.rotation) @ np.array(old_tag.rotation).T
-        rotations = np.concatenate(
-            [_find_camera_roll(tag_rotation) @ rotations, tag_rotation[None]]
-        )
-        weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
-        rotation_sds_rad = np.append(rotation_sds_rad, motion.tag_rotation_sd_rad)
     count = len(rotations)
 
     if old_tag and new_tag and old_tag.translation_mm and new_tag.translation_mm:
@@ -223,6 +222,34 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
         log_scale=np.full(count, motion.log_scale),
         covariance=(lever * variances[:, None]) @ lever.mT,
     )
+
+
+def _list_prior_rotations(
+    first: PointSet, second: PointSet, motion: Motion
+) -> tuple[F64, F64, F64]:
+    """List the likely rotations from the frame of `first` to that of `second`.
+
+    These are the orbits of `motion`. If both sets have a tag with a rotation, the orbits include
+    the camera's roll, and the tag's own rotation is added.
+
+    Returns:
+        The (H, 3, 3) rotations, their (H,) prior probabilities, and their (H,) standard deviations
+        in radians.
+    """
+    rotations = _list_orbits(motion.orbits_deg)
+    weights = np.full(len(rotations), 1 / len(rotations))
+    rotation_sds_rad = np.full(len(rotations), motion.rotation_sd_rad)
+    old_tag = first.tag
+    new_tag = second.tag
+    if old_tag and new_tag and old_tag.rotation and new_tag.rotation:
+        # One more hypothesis says that the cluster has turned with its tag.
+        tag_rotation = np.array(new_tag.rotation) @ np.array(old_tag.rotation).T
+        rotations = np.concatenate(
+            [_find_camera_roll(tag_rotation) @ rotations, tag_rotation[None]]
+        )
+        weights = np.append(weights * (1 - motion.tag_weight), motion.tag_weight)
+        rotation_sds_rad = np.append(rotation_sds_rad, motion.tag_rotation_sd_rad)
+    return rotations, weights, rotation_sds_rad
 
 
 def _find_camera_roll(tag_rotation: F64) -> F64:
@@ -270,6 +297,7 @@ def _extend(
         The surviving branches, each with its pose updated by its match.
     """
     # Predict each point of the first set under each hypothesis. The leading axes are (H, N).
+    # An arm leads from the pivot to a predicted point, and a gap from there to the observed one.
     count = len(first.centers_mm)
     arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
     arms_mm *= np.exp(beam.log_scale)[:, None, None]
@@ -277,6 +305,7 @@ def _extend(
     jacobians = _compute_jacobians(arms_mm)
     rotation = beam.rotation[:, None]
     cross_covariance = jacobians @ beam.covariance[:, None]
+    # A gap's covariance is the sum of those from the pose, the first point and the second point.
     gap_mm2 = cross_covariance @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
     gap_mm2 += second.covariances_mm2[index]
     precision, determinant = _invert_symmetric(gap_mm2)
@@ -289,6 +318,7 @@ def _extend(
     scores = np.column_stack([beam.log_weight[:, None] + log_gains, beam.log_weight]).ravel()
     kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
     kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
+    # Convert the flat indices to rows and columns: the hypothesis, and the point that it matches.
     parent, partner = np.divmod(kept, count + 1)
     beam = beam.select(parent)
     is_match = partner < count

@@ -89,21 +89,14 @@ def match_visit(
         np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
         survey.tag,
     )
-    # The prior odds of a match weigh the chance that a known fruitlet is detected today against the
-    # density of unknown ones. The floor lets a fruitlet that seemed to have fallen be found again.
-    missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
-    seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
-    detection_probability = np.array(
-        [seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted]
-    )
-    densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
-    prior_odds = np.outer(detection_probability / (1 - detection_probability), 1 / densities)
+    prior_odds = _compute_prior_odds(predicted, survey)
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(prior_odds)
     log_odds += compare_visits(
         [each.looks for each in predicted],
         [spot.looks for spot in spots],
         [spot.looks for spot in survey.chosen],
     )
+    # A confirmed match rules out all other matches of its spot (column) and its prediction (row).
     for column, row in confirmed.items():
         log_odds[:, column] = -np.inf
         if row is not None:
@@ -114,6 +107,22 @@ def match_visit(
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     return match_points(before, now, log_odds, motion)
+
+
+def _compute_prior_odds(predicted: Sequence[Prediction], survey: Survey) -> F64:
+    """Return the (N, M) prior odds that each predicted fruitlet is each of a survey's spots.
+
+    They are the odds that the known fruitlet is still on the tree and is detected in some view,
+    divided by the density of unknown fruitlets at the spot.
+    """
+    missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
+    seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
+    # The floor lets a fruitlet that seemed to have fallen be found again.
+    detection_probability = np.array(
+        [seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted]
+    )
+    densities = np.array([_get_density_per_mm3(spot, survey) for spot in survey.spots])
+    return np.outer(detection_probability / (1 - detection_probability), 1 / densities)
 
 
 def is_same_cluster(matching: Matching, expected: int, survey: Survey) -> bool:

@@ -128,11 +128,13 @@ def _fuse_one_cluster(views: tuple[View, ...]) -> Survey:
     left_out = [view for view in views if view not in dict(survey.poses)]
     if any(view.result.tag for view in left_out):
         survey = _choose_survey(survey, _fuse(left_out), views)
+
     poses = dict(survey.poses)
     spots = []
     for spot in survey.spots:
         as_taken = sorted(spot.detections, key=lambda each: views.index(each.view))
         spots.append(replace(spot, detections=tuple(as_taken)))
+    # A misfit is a view that shows the tag but was left out. A few among many views are tolerated.
     misfits = [view for view in views if view not in poses and view.result.tag]
     has_misfit = len(misfits) * VIEWS_PER_MISFIT > len(poses)
     poses_as_taken = tuple((view, poses[view]) for view in views if view in poses)
@@ -230,18 +232,7 @@ def _add_view(survey: Survey, view: View) -> Survey:
         spots = tuple(make_spot([each], poses) for each in detections)
         return Survey(tuple(poses.items()), spots)
     matching = _match_view(survey, view)
-    clear_detections = sum(each.support >= 1 for each in detections)
-    clear_spots = sum(spot.support >= 1 for spot in survey.spots)
-    comparable_count = min(clear_detections, clear_spots)
-    # Each additional fruitlet doubles the chance of a fit by coincidence.
-    fit_log_odds = matching.log_evidence - comparable_count * math.log(2)
-    if is_identified:
-        is_accepted = fit_log_odds >= 0 or comparable_count < MIN_COMPARABLE
-    elif view.is_followed:
-        # The preview followed the cluster since it read the tag, but only fruit can give the pose.
-        is_accepted = fit_log_odds > 0
-    else:
-        is_accepted = fit_log_odds >= MIN_FIT_LOG_ODDS * (1 + 0.5 / len(survey.poses))
+    is_accepted = _is_fit_sufficient(survey, view, matching, is_identified)
     return _add_matches(survey, view, matching) if is_accepted else survey
 
 
@@ -277,6 +268,30 @@ def _remove_view(survey: Survey, view: View) -> Survey:
     return Survey(tuple(poses.items()), tuple(spots))
 
 
+def _is_fit_sufficient(survey: Survey, view: View, matching: Matching, is_identified: bool) -> bool:
+    """Return whether a view's fruit fits a survey's spots well enough to add the view.
+
+    Args:
+        survey: The views so far, with at least one spot.
+        view: The new view.
+        matching: The match of its detections to the spots.
+        is_identified: Whether the view's tag or target identifies the cluster. The fit then only
+            has to be no worse than chance, and is not tested if there are too few fruitlets.
+    """
+    clear_detections = sum(each.support >= 1 for each in locate_detections(view))
+    clear_spots = sum(spot.support >= 1 for spot in survey.spots)
+    comparable_count = min(clear_detections, clear_spots)
+    # Each additional fruitlet doubles the chance of a fit by coincidence.
+    fit_log_odds = matching.log_evidence - comparable_count * math.log(2)
+    if is_identified:
+        return fit_log_odds >= 0 or comparable_count < MIN_COMPARABLE
+    if view.is_followed:
+        # The preview followed the cluster since it read the tag, but only fruit can give the pose.
+        return fit_log_odds > 0
+    # Only the fruit identifies the cluster. The fewer views the survey has, the higher the limit.
+    return fit_log_odds >= MIN_FIT_LOG_ODDS * (1 + 0.5 / len(survey.poses))
+
+
 def _center_frame(survey: Survey) -> Survey:
     """Return a survey whose frame is rotated to the mean of its cameras' orientations."""
     if len(survey.poses) < 2:
@@ -299,6 +314,7 @@ def _match_view(survey: Survey, view: View) -> Matching:
     spots = survey.spots
     detections = locate_detections(view)
     centers_mm = np.array([spot.center_mm for spot in spots])
+    # The cluster's center is the median of the views' estimates of it, in the survey's frame.
     focuses_mm = []
     for other, pose in survey.poses:
         if (in_view_mm := _find_focus(other)) is not None:

@@ -108,6 +108,10 @@ def weigh_membership(
 ) -> Membership:
     """Weigh every division of some fruitlets into the tagged cluster and its neighbors.
 
+    Each subset of the fruitlets is tried as the tagged cluster. Its weight is how well it fits as
+    that cluster, times how well the other fruitlets fit as neighbors or strays. A fruitlet's
+    probability is the fraction of the total weight in the subsets that contain it.
+
     Args:
         centers_mm: The (N, 3) centers of at least one fruitlet.
         diameter_mm: Their typical diameter.
@@ -122,6 +126,7 @@ def weigh_membership(
     candidates = np.argsort(-score_alone, kind="stable")[:MAX_CANDIDATES]
 
     # Weigh each set of candidates as the tagged cluster and as a neighbor. Set 0 is the empty one.
+    # `members` has a row for each of the other sets, and a column for each candidate.
     members = _list_members(len(candidates))[1:]
     as_group, means_mm = _weigh_groups(members, centers_mm[candidates], variance_mm2)
     as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / members.sum(axis=1))

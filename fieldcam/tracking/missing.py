@@ -87,14 +87,7 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
 
     A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
     """
-    numbers = {ref: track.number for track in tracks for ref in track.refs}
-    answers: dict[tuple[date, int], Answered] = {}
-    for scan in scans:
-        for answered in scan.answers:
-            number = answered.number
-            if answered.detection is not None:  # Its number may have changed since the answer.
-                number = numbers.get(answered.detection, number)
-            answers[scan.day, number] = answered
+    answers = _index_answers(tracks, scans)
     settled = []
     for track in tracks:
         visits = {
@@ -103,6 +96,21 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
         }
         settled.append(Track(track.number, _mark_falls(visits)))
     return tuple(settled)
+
+
+def _index_answers(
+    tracks: Sequence[Track], scans: Sequence[ScanInput]
+) -> dict[tuple[date, int], Answered]:
+    """Return the operator's answers about missing fruitlets, by day and current fruitlet number."""
+    numbers = {ref: track.number for track in tracks for ref in track.refs}
+    answers: dict[tuple[date, int], Answered] = {}
+    for scan in scans:
+        for answered in scan.answers:
+            number = answered.number
+            if answered.detection is not None:  # Its number may have changed since the answer.
+                number = numbers.get(answered.detection, number)
+            answers[scan.day, number] = answered
+    return answers
 
 
 def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]:

@@ -50,7 +50,11 @@ def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
 
 
 def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
-    """Return a cluster's fruitlet list and next step on a day, whose scan need not have begun."""
+    """Return a cluster's fruitlet list and next step on a day, whose scan need not have begun.
+
+    The list has a row for each fruitlet that is known by that day. Its `next_step` is what the
+    operator should do now, and its `final_step` is the step if no more views are taken.
+    """
     scan = tracking.scans.get(day) or ScanInput(day, ())
     survey = tracking.surveys.get(day) or Survey()
     whereabouts = tracking.whereabouts.get(day, {})

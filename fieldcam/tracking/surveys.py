@@ -337,6 +337,7 @@ def apply_numbers(
     by_priority = sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs)))
 
     spots = list(survey.spots)
+    # The first spot to claim a number owns it. Later ones are joined to it, or get no number.
     owners: dict[int, tuple[Spot, StoredNumber]] = {}
     for spot in by_priority:
         value = claims[spot].value
@@ -380,6 +381,7 @@ def locate_detections(view: View) -> tuple[PlacedDetection, ...]:
         # The range is that of the visible surface, and the center lies behind it.
         depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
         center_mm = camera.back_project(np.array(each.center_px), depth_mm)
+        # The center has one standard deviation along the line of sight, and another across it.
         if not each.range_mm:
             across_mm, along_mm = NO_DEPTH_SD_MM
         elif each.diameter_mm:

@@ -107,6 +107,7 @@ def track_fruitlets(
         if tracker.survey.poses:
             places[scan.day] = {track: track.where for track in tracker.tracks if track.where}
 
+    # Key the positions by number, which a new track gets only now.
     tracker.number_tracks()  # No number is None after this, so `or 0` is only for typing.
     whereabouts = {}
     for day, by_track in places.items():
@@ -214,12 +215,9 @@ class _Tracker:
         Returns:
             The reason why the scan may be of the wrong cluster, or None if there is none.
         """
-        survey = remove_struck(fuse_views(scan.views), scan.numbers)
-        self.survey, self.numbers = apply_numbers(survey, scan.numbers)
-        self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
-        if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
-            chosen = self.survey.chosen
-            self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
+        self._set_survey(scan)
+
+        # Record the fruitlets from each source: added by hand, on a caliper sheet, or in the views.
         for number in sorted(scan.added):
             self._find_or_start_track(number).visits[scan.day] = TrackedVisit(
                 Sighting(Presence.SEEN)
@@ -232,12 +230,8 @@ class _Tracker:
             self.placed = scan.day, self.survey
         for track in self.tracks:
             track.visits.setdefault(scan.day, _NOT_SEEN)
-        for answered in scan.answers:
-            answered_track = self._find_track(answered.number, answered.detection)
-            if answered_track is not None and answered.is_present:
-                answered_track.fall_probability = 0.0
-            elif answered_track is not None and answered.answer is Answer.FALLEN:
-                answered_track.fall_probability = 1.0
+
+        self._apply_answers(scan)
         for size in scan.sizes:
             # A size that only checks the camera fills in for a missing one once the scan is
             # finished. Before that, it would settle its fruitlet and end the scan after one view.
@@ -318,6 +312,26 @@ class _Tracker:
             elif sighting.presence is not Presence.NOT_SEEN:
                 track.fall_probability = 0.0
 
+    def _set_survey(self, scan: ScanInput) -> None:
+        """Fuse a scan's views into today's `survey`, and set `numbers` and `is_confirmed`."""
+        survey = remove_struck(fuse_views(scan.views), scan.numbers)
+        self.survey, self.numbers = apply_numbers(survey, scan.numbers)
+        self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
+        if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
+            chosen = self.survey.chosen
+            self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
+
+    def _apply_answers(self, scan: ScanInput) -> None:
+        """Set the fall probability of each fruitlet that the operator called present or fallen."""
+        for answered in scan.answers:
+            track = self._find_track(answered.number, answered.detection)
+            if track is None:
+                continue
+            if answered.is_present:
+                track.fall_probability = 0.0
+            elif answered.answer is Answer.FALLEN:
+                track.fall_probability = 1.0
+
     def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
         """Extend the tracks by today's survey: match the known fruitlets, then add the new ones.
 
@@ -370,22 +384,7 @@ class _Tracker:
         """
         spots = self.survey.spots
         # In the matching, each track is a row and each spot is a column.
-        rows = {track.number: row for row, track in enumerate(tracks)}
-        is_every_track_numbered = None not in rows
-        partners: dict[int, int] = {}  # The column of each matched row.
-        confirmed: dict[int, int | None] = {}  # The operator's row for a column, or None if new.
-        for spot, number in self.numbers.items():
-            column = spots.index(spot)
-            if number.value in rows:
-                row = rows[number.value]
-                partners[row] = column
-                # A match is the operator's if the operator has checked both of its ends.
-                if number.is_confirmed and tracks[row].is_confirmed:
-                    confirmed[column] = row
-            elif number.is_confirmed and is_every_track_numbered:
-                # No track has this number or could still get it, so the spot is a new fruitlet.
-                confirmed[column] = None
-
+        partners, confirmed = self._assign_by_number(tracks)
         predicted = [track.predict(day) for track in tracks]
         matching = match_visit(
             predicted, last_survey.tag, self.survey, (day - last_day).days, confirmed
@@ -401,7 +400,7 @@ class _Tracker:
                 self._record_absence(track, day, matching.pose, probabilities[row].sum())
                 continue
             column = partners[row]
-            if not fits:
+            if not fits:  # The survey may be of another cluster.
                 confidence = 0.0
             elif column in confirmed:
                 confidence = 1.0
@@ -409,6 +408,32 @@ class _Tracker:
                 confidence = min(float(probabilities[row, column]), 1.0)
             self._record_spot(track, day, spots[column], confidence)
         return [spots[column] for column in partners.values()], fits
+
+    def _assign_by_number(
+        self, tracks: Sequence[_OpenTrack]
+    ) -> tuple[dict[int, int], dict[int, int | None]]:
+        """Match `tracks` (the rows) to today's spots (the columns) by their stored numbers.
+
+        Returns:
+            The column of each matched row, and the row of each column that the operator confirmed.
+            In the latter, None means that the spot is a new fruitlet.
+        """
+        rows = {track.number: row for row, track in enumerate(tracks)}
+        is_every_track_numbered = None not in rows
+        partners: dict[int, int] = {}
+        confirmed: dict[int, int | None] = {}
+        for spot, number in self.numbers.items():
+            column = self.survey.spots.index(spot)
+            if number.value in rows:
+                row = rows[number.value]
+                partners[row] = column
+                # A match is the operator's if the operator has checked both of its ends.
+                if number.is_confirmed and tracks[row].is_confirmed:
+                    confirmed[column] = row
+            elif number.is_confirmed and is_every_track_numbered:
+                # No track has this number or could still get it, so the spot is a new fruitlet.
+                confirmed[column] = None
+        return partners, confirmed
 
     def _assign_by_geometry(
         self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
@@ -459,12 +484,8 @@ class _Tracker:
         unnumbered = [spot for spot in new if spot not in self.numbers]
         by_size = _pair_by_size(unnumbered, [each for each in sizes if each.number in unplaced])
         sized_today = {each.number for each in sizes}
-        by_rank = [track for number, track in unplaced.items() if number not in sized_today]
-        last_mm = {}
-        for track in by_rank:
-            _, last_size = track.find_last_size(day)
-            last_mm[track] = last_size.diameter_mm or 0
-        by_rank.sort(key=lambda track: -last_mm[track])
+        unsized = [track for number, track in unplaced.items() if number not in sized_today]
+        by_rank = _sort_largest_first(unsized, day)
 
         for spot in new:
             if (number := self.numbers.get(spot)) is not None:
@@ -489,11 +510,13 @@ class _Tracker:
         """
         sighting = combine_views(spot.measurements, self.rule)
         size_mm = sighting.diameter_mm
-        if not size_mm and track.where is not None:
+        if not size_mm and track.where is not None:  # Its position keeps the previous diameter.
             size_mm = track.where.diameter_mm
         by_hand = False
         if spot in self.numbers:
             track.number, by_hand = self.numbers[spot]
+
+        # The membership is the probability that the fruitlet belongs to the tagged cluster.
         track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))
         if by_hand or self.is_confirmed:
             track.membership = 1.0
@@ -501,6 +524,7 @@ class _Tracker:
             # It was photographed before, so it gets a growth rate. That must not count if it is a
             # neighboring cluster's fruitlet, however well it matches.
             confidence *= track.membership
+
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
             spot.refs,
@@ -561,6 +585,16 @@ class _Tracker:
         is_outside_target = all(each.id != first.fruitlet.id for each in first.view.target)
         size_mm = first.fruitlet.diameter_mm or 0.0
         return views.index(first.view), is_outside_target, -size_mm
+
+
+def _sort_largest_first(tracks: Sequence[_OpenTrack], today: date) -> list[_OpenTrack]:
+    """Sort tracks by their latest size, largest first. Those that never had a size come last."""
+
+    def get_last_mm(track: _OpenTrack) -> float:
+        _, sighting = track.find_last_size(today)
+        return sighting.diameter_mm or 0
+
+    return sorted(tracks, key=lambda track: -get_last_mm(track))
 
 
 def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot, int]:
