@@ -307,6 +307,8 @@ def verify_old_files(
             check_pages(database)
         with open_read_only(folder) as store:
             entry_of_file = {each.name: each.entry for each in store.journal.list_files()}
+
+            # Missing files need no hashing, so they are reported first, and together.
             missing = entry_of_file.keys() - {path.name for path in store.objects.iter_paths()}
             problems = []
             for name in sorted(missing):
@@ -315,6 +317,8 @@ def verify_old_files(
                     problems.append(problem)
             for message in format_file_problems(problems):
                 notify(CorruptionFound(message))
+
+            # The remaining files are hashed one at a time, with a pause before each.
             for name, entry in entry_of_file.items():
                 if closed.wait(pause_s):
                     return

@@ -41,16 +41,17 @@ def import_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
 
 
 def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: bool) -> str:
-    """Do the work of `import_route` inside its transaction, and return the summary."""
+    """Replace a block's trees and tags with those of `route`, and return a summary.
+
+    This runs inside the transaction of `import_route`. Tags that the route does not list are
+    removed unless they were measured, and so are trees unless they have such a tag. Removing a tree
+    that has settings of its own raises SetupConfirmationError unless it is `confirmed`.
+    """
     season = store.load_season(block)
     label_of_tag = {stop.tag_id: normalize_name(stop.tree) for stop in route.stops}
     route_trees = dict.fromkeys(label_of_tag.values())
     new_trees = [label for label in route_trees if label not in season.trees]
-    kept_tags = set()
-    for tag_id, cluster in season.clusters.items():
-        is_measured = any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
-        if is_measured and tag_id not in label_of_tag:
-            kept_tags.add(tag_id)
+    kept_tags = _find_measured_tags(season).difference(label_of_tag)
     kept_trees = {season.tree_of.get(tag_id) for tag_id in kept_tags}
     removed = [
         label for label in season.trees if label not in route_trees and label not in kept_trees
@@ -70,10 +71,14 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     store.append(
         events.RoutePlanned(block, tuple(label_of_tag)),
         *(events.TreeListed(block, label) for label in new_trees),
-        *(events.TreeListed(block, label, True, successors.get(label)) for label in removed),
+        *(
+            events.TreeListed(block, label, is_removed=True, successor=successors.get(label))
+            for label in removed
+        ),
         *(events.TagAssigned(block, tag_id, is_removed=True) for tag_id in dropped_tags),
         *(events.TagAssigned(block, tag_id, label) for tag_id, label in label_of_tag.items()),
     )
+
     size = f"{format_count(len(label_of_tag), 'tag')} in {format_count(len(route_trees), 'tree')}"
     summary = [f"The route has {size}.", *route.notes]
     if removed:
@@ -84,6 +89,15 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
             " Finished scans stay in the forecast, unless you skip them."
         )
     return " ".join(summary)
+
+
+def _find_measured_tags(season: Season) -> set[int]:
+    """Return the tags that have a photo or a caliper entry on any visit."""
+    return {
+        tag_id
+        for tag_id, cluster in season.clusters.items()
+        if any(scan.captures or scan.caliper_sheet for scan in cluster.scans.values())
+    }
 
 
 def _match_renamed_trees(

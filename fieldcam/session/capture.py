@@ -67,48 +67,65 @@ class CaptureMachine:
     """The state machine of the camera and the hands-free walk, for use by one thread."""
 
     def __init__(self, route: WalkRoute) -> None:
+        self._orders: list[Order] = []
+        """The orders that `pop_orders` has not yielded yet."""
+
+        # A copy of the walk's state, which `note_walk` updates.
         self._route = route
+        self._tag_id: int | None = None
+        """The current cluster's tag, or None if there is none, as before a new tag is read."""
         self._listed = FruitletList()
         """The current cluster's fruitlet list."""
         self._analyzing = frozenset[int]()
         """The tags whose new views await their results."""
-        self._tag_id: int | None = None
-        self._orders: list[Order] = []
+        self._has_just_finished = False
+        """Whether the current scan was finished since the operator came to its cluster."""
+
+        # The camera and its photos.
         self._camera = CameraState.OPENING
-        self._is_live = False
-        self._is_automatic = False
-        self._is_previewing = False
-        """Whether a preview was ordered and has not arrived yet."""
         self._is_pressed = False
         """Whether the operator pressed the shutter, and that photo is not ordered yet."""
         self.in_flight: TakePhoto | None = None
         """The photo that was ordered and has no outcome yet."""
-        self._aim = Aim()
-        self._is_watching = False
+        self._failures = 0
+        """The number of photos in a row that failed."""
+
+        # The live preview.
+        self._is_live = False
+        """Whether the live preview is on."""
+        self._is_automatic = False
+        """Whether photos are taken without a press once the aim is good."""
+        self._is_awaiting_preview = False
+        """Whether a preview was ordered and has not arrived yet."""
+        self._has_tag_poses = False
         """Whether previews arrive with a calibration, so that tags have poses."""
+        self._missed_previews = 0
+        """The number of previews in a row that had no frame."""
+
+        # The camera's movement.
+        self._aim = Aim()
         self._orbit: Orbit | None = None
         """The path around the current cluster, while the camera is there."""
         self._pass: Pass | None = None
+        """The pass that is under way."""
         self._look: Look | None = None
-        self._passes = Counter[int | None]()
-        """The number of passes that each tag has had."""
-        self._looks = Counter[int | None]()
-        """The number of extra looks, which are single views after a pass, that each tag has had."""
-        self._failures = 0
-        """The number of photos in a row that failed."""
-        self._missed_previews = 0
-        self._dismissed: int | None = None
-        """The tag that the operator left with a key, while the camera still points at it."""
+        """The guidance to the scan's extra look, which is a single view after a pass."""
+
+        # Each cluster's history. These accept None, so that `_tag_id` needs no check before use.
+        self._passes_by_tag = Counter[int | None]()
+        self._looks_by_tag = Counter[int | None]()
         self._closed: set[int | None] = set()
         """The tags whose scan the operator has finished with a key."""
+
+        # Clusters that are treated specially for a while. Each is None if there is no such cluster.
+        self._dismissed: int | None = None
+        """The tag that the operator left with a key, while the camera still points at it."""
         self._false_start: int | None = None
         """The tag of the last pass, if that ended before the camera moved."""
         self._retaking: int | None = None
         """The tag whose pass the operator discarded, until the next one has begun."""
         self.reopened: int | None = None
         """The tag of which the operator last asked for another view, until a key finishes it."""
-        self._has_just_finished = False
-        """Whether the current scan was finished since the operator came to its cluster."""
 
     # What the machine knows.
 
@@ -137,7 +154,7 @@ class CaptureMachine:
         if self._orbit is not None and (self._pass or not self._orbit.has_panned):
             return self._orbit.tag_id
         aimed = self._aim.seen.aimed
-        return aimed.id if aimed is not None and self._is_watching else None
+        return aimed.id if aimed is not None and self._has_tag_poses else None
 
     @property
     def role(self) -> PhotoRole:
@@ -150,7 +167,7 @@ class CaptureMachine:
         is_first_view = self._pass is not None and not self._pass.views
         if is_first_view and self.passing != self._false_start:
             return PhotoRole.STARTS_PASS
-        return PhotoRole.JOINS_PASS if self._is_watching else PhotoRole.SINGLE
+        return PhotoRole.JOINS_PASS if self._has_tag_poses else PhotoRole.SINGLE
 
     @property
     def is_pressed_for_next(self) -> bool:
@@ -158,7 +175,7 @@ class CaptureMachine:
 
         It does if the current scan has just finished and no preview shows where the camera points.
         """
-        return self._has_just_finished and not self._is_watching
+        return self._has_just_finished and not self._has_tag_poses
 
     @property
     def is_busy(self) -> bool:
@@ -176,7 +193,7 @@ class CaptureMachine:
         no more views, and otherwise how to move from here to that look.
         """
         is_analyzed = self._tag_id not in self._analyzing and self._pass is None
-        has_had_look = self._looks[self._tag_id] > 0 and is_analyzed
+        has_had_look = self._looks_by_tag[self._tag_id] > 0 and is_analyzed
         return Advice(has_had_look, None if self._look is None else self._look.move)
 
     def pop_orders(self) -> Iterator[Order]:
@@ -190,8 +207,8 @@ class CaptureMachine:
             if self._is_pressed and is_camera_free:
                 self._is_pressed = False
                 self._order_photo(TakePhoto(self._tag_id))
-            if not self._orders and self._is_live and not self._is_previewing:
-                self._is_previewing = True
+            if not self._orders and self._is_live and not self._is_awaiting_preview:
+                self._is_awaiting_preview = True
                 self._orders.append(TakePreview())
             if not self._orders:
                 return
@@ -236,8 +253,9 @@ class CaptureMachine:
         self._end_pass()
         self._closed.discard(tag_id)
         self._retaking = None
-        self._passes[tag_id] = min(self._passes[tag_id], 1)  # This leaves one of `MAX_PASSES`.
-        self._looks[tag_id] = 0
+        # Count at most one pass, which leaves one of `MAX_PASSES`.
+        self._passes_by_tag[tag_id] = min(self._passes_by_tag[tag_id], 1)
+        self._looks_by_tag[tag_id] = 0
         self.reopened = tag_id
         self._has_just_finished = False
         self._failures = 0
@@ -247,7 +265,7 @@ class CaptureMachine:
     def repeat_pass(self, tag_id: int) -> None:
         """Take another pass of a cluster, even if an earlier one still counts."""
         self.reopen_scan(tag_id)
-        self._passes[tag_id] = 0
+        self._passes_by_tag[tag_id] = 0
         self._false_start = None
         self._retaking = tag_id
 
@@ -275,6 +293,7 @@ class CaptureMachine:
                 self._dismissed = self._orbit.tag_id
                 self._orbit = None
         elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
+            # The operator is still at the same cluster, and its scan's state has changed.
             self._has_just_finished = state.is_at_rest
         self._route = route
         self._tag_id = tag_id
@@ -311,14 +330,14 @@ class CaptureMachine:
         if self._pass is not None and self.passing == photo.tag_id:
             self._pass.note_view()
             if self._pass.views == 1:
-                self._passes[photo.tag_id] += 1
+                self._passes_by_tag[photo.tag_id] += 1
                 self._retaking = None
                 self._orders.append(PassStarted(self._pass.orbit.tag_id))
             if self._pass.is_complete:
                 self._end_pass()
         elif is_of_circled_cluster:
-            if self._passes[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
-                self._looks[photo.tag_id] += 1
+            if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
+                self._looks_by_tag[photo.tag_id] += 1
             self._false_start = None
             self._look = None
 
@@ -335,7 +354,7 @@ class CaptureMachine:
         Returns:
             The guidance to show with the frame, or None if there is no frame or the preview is off.
         """
-        self._is_previewing = False
+        self._is_awaiting_preview = False
         self._missed_previews = self._missed_previews + 1 if seen is None else 0
         if self._missed_previews >= MAX_MISSED_PREVIEWS:
             self._lose_sight()
@@ -346,7 +365,7 @@ class CaptureMachine:
         self._plan_look()
         guide = Guide.NOTHING
         coverage = None
-        if self._pass is None and self._is_watching:
+        if self._pass is None and self._has_tag_poses:
             guide = self._steer(seen, can_fire)
         if self._pass is not None:
             self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
@@ -359,7 +378,7 @@ class CaptureMachine:
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""
         self._aim.observe(seen, time_s)
-        self._is_watching = seen.calibration is not None
+        self._has_tag_poses = seen.calibration is not None
         if self._orbit is not None:
             self._orbit.advance(self._aim)
         if self._pass is not None:
@@ -395,27 +414,39 @@ class CaptureMachine:
         if orbit is None:
             needs_pass = self._tag_id is not None and self._needs_pass(self._tag_id)
             return Guide.FIND_TAG if needs_pass or self._needs_look() else Guide.NOTHING
-        may_fire_unasked = self._is_automatic and self._failures < MAX_FAILURES
         if self._needs_pass(orbit.tag_id):
-            tag = seen.find_tag(orbit.tag_id) or aimed
-            if tag is None or tag.id != orbit.tag_id:
-                return Guide.FIND_TAG
-            if (guide := _judge_range(tag, seen)) is not None:
-                return guide
-            if may_fire_unasked and can_fire and self._aim.is_steady and orbit.is_on_target:
-                self._pass = Pass(orbit)
-            return Guide.HOLD if may_fire_unasked else Guide.PRESS
+            return self._steer_to_pass(orbit, seen, can_fire)
         if not self._needs_look():
             # A cluster that lacks views here has had `MAX_PASSES`, so the operator must press.
             has_used_up_passes = self._lacks_views(orbit.tag_id)
             return Guide.PRESS if has_used_up_passes else Guide.NOTHING
+        return self._steer_to_look(orbit, can_fire)
+
+    @property
+    def _may_fire_unasked(self) -> bool:
+        """Whether automatic photos are on, and have not failed too often in a row."""
+        return self._is_automatic and self._failures < MAX_FAILURES
+
+    def _steer_to_pass(self, orbit: Orbit, seen: PreviewResult, can_fire: bool) -> Guide:
+        """Start a pass if the orbit's tag is in range and the aim is good; return the guidance."""
+        tag = seen.find_tag(orbit.tag_id) or self._aim.tag
+        if tag is None or tag.id != orbit.tag_id:
+            return Guide.FIND_TAG
+        if (guide := _judge_range(tag, seen)) is not None:
+            return guide
+        if self._may_fire_unasked and can_fire and self._aim.is_steady and orbit.is_on_target:
+            self._pass = Pass(orbit)
+        return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
+
+    def _steer_to_look(self, orbit: Orbit, can_fire: bool) -> Guide:
+        """Take the scan's extra look if the camera is in position for it; return the guidance."""
         self._plan_look()
         if self._look is not None and not self._look.is_due:
             return Guide.MOVE
         # A planned look is due by now. Without one, any steady aim will do.
         is_in_position = self._look is not None or self._aim.is_steady
-        self._fire(orbit, may_fire_unasked and can_fire and is_in_position)
-        return Guide.HOLD if may_fire_unasked else Guide.PRESS
+        self._fire(orbit, self._may_fire_unasked and can_fire and is_in_position)
+        return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
 
     def _plan_look(self) -> None:
         """Create, advance or drop `_look`, which guides the camera to the scan's extra view.
@@ -478,7 +509,8 @@ class CaptureMachine:
             return True
         is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
         had_false_start = tag_id == self._false_start and not is_settled
-        return (self._lacks_views(tag_id) or had_false_start) and self._passes[tag_id] < MAX_PASSES
+        has_pass_left = self._passes_by_tag[tag_id] < MAX_PASSES
+        return (self._lacks_views(tag_id) or had_false_start) and has_pass_left
 
     def _needs_look(self) -> bool:
         """Return whether the current scan should get one extra view after its pass.
@@ -489,7 +521,7 @@ class CaptureMachine:
         stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
         if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
             return False
-        if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks[stop.tag_id]:
+        if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks_by_tag[stop.tag_id]:
             return False
         asks_for_view = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
         return asks_for_view and bool(self._listed.used)
@@ -519,7 +551,7 @@ class CaptureMachine:
         self._end_pass()
         self._aim = Aim()
         self._orbit = None
-        self._is_watching = False
+        self._has_tag_poses = False
         self._look = None
 
 

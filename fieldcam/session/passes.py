@@ -424,11 +424,13 @@ class Pass:
         if self.is_complete:
             return False
         nearest_view_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
-        chord_deg = math.hypot(*orbit.direction_deg)
+        chord_deg = math.hypot(*orbit.direction_deg)  # The direct distance from the start.
         is_straight = chord_deg >= STRAIGHTNESS * self._length_deg
         if is_straight and self.views < ARC_VIEWS:
             is_reached = self._length_deg >= STEP_DEG * self.views
             return nearest_view_deg >= MIN_STEP_DEG and (is_reached or orbit.has_stopped)
+
+        # The path is treated as a loop, whose expected length shrinks if it is narrower than usual.
         loop_deg = LOOP_DEG * min(self._reach_deg / OVAL_DEG[0], 1.0)
         # The last view comes half a step before the expected end, in case the loop is shorter.
         step_deg = (loop_deg - self._viewed_deg) / (PASS_VIEWS - self.views + 0.5)

@@ -106,13 +106,17 @@ class LiveWalk:
         self._check_date = another_day
         self._visit = OpenVisit(store, visit)
         self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
+        """The tasks for the walk's thread. None stops that thread."""
         self._machine = CaptureMachine(self._visit.now.route)
         self._is_stale = False
         """Whether a task has run since the state was last published."""
         self._camera_error = ""
+        """Why the camera was last lost, or an empty string if it never was."""
         self._camera_notes: tuple[str, ...] = ()
         self._season_in_tables: object = None
         """The season for which the tables were last updated."""
+
+        # The analysis, which starts with the captures that are still pending.
         refresh = self.refresh
         self._analysis = start_analysis(lambda status: refresh())
         self._calibration = calibration
@@ -120,12 +124,16 @@ class LiveWalk:
             self._visit, self._analysis, self._inbox.put, listener, self._is_passing, calibration
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
+
+        # The services that run alongside the walk.
         preview_file = PreviewFile(get_preview_folder(store.folder.path))
         self._previews = PreviewFeed(preview_file, listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
         self._gps = GpsTracker(find_gps, refresh, listener)
+
+        # The camera thread, which reports through the inbox.
         callbacks = ShutterCallbacks(
             camera=lambda message: self._inbox.put(partial(self._handle_camera_message, message)),
             outcome=lambda message: self._inbox.put(partial(self._handle_outcome, message)),
@@ -137,6 +145,7 @@ class LiveWalk:
         self._shutter = Shutter(
             store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
         )
+
         self._thread = threading.Thread(target=self._run, name="walk", daemon=True)
         self._thread.start()
 
@@ -225,6 +234,7 @@ class LiveWalk:
         `task` returns a status message, or None or "" if it has none. If it needs confirmation, the
         listener gets a callback that runs it again with `confirmed` set.
         """
+        # Commands read these conditions from the visit. A photo of another cluster blocks none.
         photo = self._machine.in_flight
         visit = self._visit
         is_of_other_cluster = photo is not None and photo.tag_id != visit.now.tag_id
@@ -308,8 +318,9 @@ class LiveWalk:
         try:
             while (task := self._inbox.get()) is not None:
                 if isinstance(task, threading.Event):
-                    task.set()
+                    task.set()  # This tells the sender that all earlier tasks have run.
                 elif isinstance(task, _AnalyzedPreview):
+                    # Publishing also updates the capture machine, which acts on the preview.
                     if self._is_stale:
                         self._call_reporting_storage_error(self._publish)
                     self._call_reporting_any_error(partial(self._handle_preview, task))

@@ -59,28 +59,18 @@ def enter_caliper(
 
     scan = now.season.get_scan(sheet.tag_id, now.day)
     is_finished_by_camera = scan.state.is_finished and bool(scan.views)
-    stated: list[events.Event] = []
     if isinstance(value, Answer):
-        if not row.is_known:
-            raise CommandRefusedError(f"Fruitlet {number} is new, so it cannot be missing.")
-        stated.append(events.Missing(visit.id, sheet.tag_id, number=number, answer=value))
-        reason = "dropped" if value is Answer.FALLEN else "not found"
-        message = f"Fruitlet {number}: {reason}."
+        event, message = _plan_missing(visit, sheet.tag_id, row, value)
         if is_finished_by_camera and any(
             ref.view in now.load_list(now.tag_id).used for ref in row.refs
         ):
             message += " Today's photos show it, so it still counts."
     else:
-        check_diameter(value)
-        visit.confirm(_question_size(row, value, now.day))
-        visit_and_tag = visit.id, sheet.tag_id
-        stated.append(
-            events.Calipered(*visit_and_tag, number=number, diameter_mm=value, overrides=True)
-        )
-        message = f"Fruitlet {number}: {value:.2f} mm."
+        event, message = _plan_size(visit, sheet.tag_id, row, value)
         if is_from_inches:
             message += " The calipers are set to inches."
 
+    stated: list[events.Event] = [event]
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     stated += store_numbers(now.season, sheet.tag_id, now.day)
     stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)
@@ -135,6 +125,29 @@ def _load_sheet(visit: OpenVisit) -> CaliperSheet:
     if now.route.find_stop(now.tag_id) is None:
         raise CommandRefusedError("Go to a cluster on the route first.")
     return load_caliper_sheet(now.season, now.tag_id, now.day)
+
+
+def _plan_missing(
+    visit: OpenVisit, tag_id: int, row: SheetRow, answer: Answer
+) -> tuple[events.Event, str]:
+    """Return the event and the message for a known fruitlet that dropped or was not found."""
+    if not row.is_known:
+        raise CommandRefusedError(f"Fruitlet {row.number} is new, so it cannot be missing.")
+    event = events.Missing(visit.id, tag_id, number=row.number, answer=answer)
+    reason = "dropped" if answer is Answer.FALLEN else "not found"
+    return event, f"Fruitlet {row.number}: {reason}."
+
+
+def _plan_size(
+    visit: OpenVisit, tag_id: int, row: SheetRow, diameter_mm: float
+) -> tuple[events.Event, str]:
+    """Return the event and the message for a caliper size. A likely mistake needs confirmation."""
+    check_diameter(diameter_mm)
+    visit.confirm(_question_size(row, diameter_mm, visit.now.day))
+    event = events.Calipered(
+        visit.id, tag_id, number=row.number, diameter_mm=diameter_mm, overrides=True
+    )
+    return event, f"Fruitlet {row.number}: {diameter_mm:.2f} mm."
 
 
 def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:

@@ -33,7 +33,7 @@ def retake(visit: OpenVisit) -> Outcome:
     """
     last = visit.require_capture()
     now = visit.now
-    if (tag_id := now.tag_id) is None:
+    if (tag_id := now.tag_id) is None:  # The photo's tag is not known, so it is in no scan.
         if last.action is not Action.RETAKE:
             visit.store.append(events.Decided(last.id, Action.RETAKE))
         return Outcome("Retake the photo.")
@@ -78,11 +78,17 @@ def start_again(visit: OpenVisit) -> Outcome:
     tag_id = visit.require_tag()
     scan = visit.now.season.get_scan(tag_id, visit.now.day)
     name = cluster_name(tag_id)
-    corrections = len(scan.facts.all(events.FruitletEvent)) - len(scan.facts.all(events.Retracted))
-    if not (scan.kept or corrections):
+    # A `Retracted` is a `FruitletEvent` too, but it only cancels corrections, so it doesn't count.
+    statements = scan.facts.all(events.FruitletEvent)
+    corrections = [each for each in statements if not isinstance(each, events.Retracted)]
+    amounts = []
+    if scan.kept:
+        amounts.append(format_count(len(scan.kept), "view"))
+    if corrections:
+        amounts.append(format_count(len(corrections), "correction"))
+    if not amounts:
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
-    counts = {"view": len(scan.kept), "correction": corrections}
-    discarded = " and ".join(format_count(count, noun) for noun, count in counts.items() if count)
+    discarded = " and ".join(amounts)
     visit.confirm(f"Discard today's {discarded} of {name}?")
     rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
     visit.store.append(events.Restarted(visit.id, tag_id), *rejected)
@@ -112,13 +118,17 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
     if stop is None and now.route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
+
     keys = tuple(each.id for each in captures)
     visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted)
+    # The photos must now count in the new tag's scan, unless the operator had discarded them.
+    # Otherwise the command is refused, which rolls back its transaction with the events above.
     was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
     kept = visit.now.season.get_scan(tag_id, now.day).kept
     if not was_discarded_untagged and not any(each.id in keys for each in kept):
         raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
+
     what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
     message = f"{what} assigned to tag {tag_id}."
     if was_discarded_untagged:
@@ -215,20 +225,28 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
     replaced = [each for each in target if is_replaced(each, outlined)]
     if not is_span and any(each.diameter_mm is not None for each in replaced):
         raise CommandRefusedError("That fruitlet is already measured.")
-    if found.diameter_mm is None:
-        reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
-        if replaced:
-            message = f"That fruitlet has no size because {reason}."
-            raise CommandRefusedError(message, Alternative.MARK_EDGES)
-        message = f"Added a fruitlet without a size, because {reason}."
-    elif is_span and replaced:
-        size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
-        message = f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
-    else:
-        message = f"Added a fruitlet of {found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}."
+    message = _describe_outline(found, is_span, is_replacement=bool(replaced))
     visit.store.append(outlined)
     finish_if_done(visit)
     return message
+
+
+def _describe_outline(found: Detection, is_span: bool, is_replacement: bool) -> str:
+    """Return the status message for the fruit that was `found` at a point or a span.
+
+    `is_replacement` says whether its outline replaces one of the cluster's. Such an outline must
+    have a size, or CommandRefusedError is raised.
+    """
+    if found.diameter_mm is None:
+        reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
+        if is_replacement:
+            message = f"That fruitlet has no size because {reason}."
+            raise CommandRefusedError(message, Alternative.MARK_EDGES)
+        return f"Added a fruitlet without a size, because {reason}."
+    size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
+    if is_span and is_replacement:
+        return f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
+    return f"Added a fruitlet of {size}."
 
 
 def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, day: date) -> str:

@@ -149,14 +149,16 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
     """
     season = visit.now.season
     row = find_row(visit, pick)
-    if not row.refs and row.before is not None:
+    is_photographed = bool(row.refs)
+    is_known_from_earlier = row.before is not None
+    if is_known_from_earlier and not is_photographed:
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
     new_events: list[events.Event] = []
     for ref in row.refs:
         capture, at_px = locate_detection(season, ref)
         new_events.append(events.Struck(capture, at_px, row.number))
     statements = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
-    if not row.refs or any(each.number == row.number for each in statements):
+    if _is_only_by_hand(row) or any(each.number == row.number for each in statements):
         new_events.append(
             events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
         )
@@ -202,9 +204,7 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     """
     season = visit.now.season
     row = find_row(visit, pick)
-    tag_id = pick.tag_id
-    day = pick.day
-    listed = season.load_list(tag_id, day)
+    listed = season.load_list(pick.tag_id, pick.day)
     other = listed.find(number)
     if other is not None and other is not row:
         if _is_only_by_hand(row):
@@ -212,28 +212,43 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
         if _is_only_by_hand(other):
             return _merge_added(visit, pick, added=other, kept=row)
 
-    if number == 0 and row.refs and row.before:
-        # Today's detections become a new fruitlet.
-        unused_number = Pick.of_new(season, tag_id, day, listed).number
-        stated = _renumber(season, tag_id, day, row, {row.number: unused_number})
-    elif other is not None and (pair := _find_earlier_and_today(row, other)) is not None:
-        # Today's detections take the number of a fruitlet of an earlier visit.
-        earlier, today = pair
-        swap = {earlier.number: today.number, today.number: earlier.number}
-        stated = _renumber(season, tag_id, day, today, swap)
-        stated += confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
-    elif other is not None and other is not row and _may_be_same_fruit(row, other):
-        # Two of today's rows are one fruitlet, which keeps the lower number.
-        kept, merged = sorted((row, other), key=lambda each: each.number)
-        stated = _renumber(season, tag_id, day, merged, {merged.number: kept.number})
+    is_in_todays_photos = bool(row.refs)
+    is_known_from_earlier = row.before is not None
+    if number == 0 and is_in_todays_photos and is_known_from_earlier:
+        # Undo the match: today's detections become a new fruitlet.
+        unused_number = Pick.of_new(season, pick.tag_id, pick.day, listed).number
+        stated = _renumber(season, pick.tag_id, pick.day, row, {row.number: unused_number})
     else:
-        raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
-    is_already_stored = set(stated) <= set(season.get_cluster(tag_id).numbers)
+        stated = _plan_match(season, pick.tag_id, pick.day, row, other)
+
+    is_already_stored = set(stated) <= set(season.get_cluster(pick.tag_id).numbers)
     is_repeated_confirmation = row.number == number and is_already_stored
     if not is_repeated_confirmation:
         visit.store.append(*stated)
     finish_if_done(visit)
     return "Matched by hand." if number else "Unmatched by hand."
+
+
+def _plan_match(
+    season: StoredSeason, tag_id: int, day: date, row: ListedFruitlet, other: ListedFruitlet | None
+) -> list[events.Numbered]:
+    """Return the events that give two rows of a cluster's list on `day` the same number.
+
+    Raises:
+        CommandRefusedError: If `other` is None, because the requested number is not on the list,
+            or if the rows are not from two different photos.
+    """
+    if other is not None and (pair := _find_earlier_and_today(row, other)) is not None:
+        # Today's detections take the number of a fruitlet of an earlier visit.
+        earlier, today = pair
+        swap = {earlier.number: today.number, today.number: earlier.number}
+        stated = _renumber(season, tag_id, day, today, swap)
+        return stated + confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
+    if other is not None and other is not row and _may_be_same_fruit(row, other):
+        # Two of today's rows are one fruitlet, which keeps the lower number.
+        kept, merged = sorted((row, other), key=lambda each: each.number)
+        return _renumber(season, tag_id, day, merged, {merged.number: kept.number})
+    raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
 
 
 def _is_only_by_hand(row: ListedFruitlet) -> bool:
@@ -307,14 +322,18 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     row = find_row(visit, pick)
     tag_id = pick.tag_id
     day = pick.day
-    if not row.refs and number != row.number:
+    is_photographed = bool(row.refs)
+    if not is_photographed and number != row.number:
         raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
-    if not row.refs and diameter_mm is None:
+    if not is_photographed and diameter_mm is None:
         raise CommandRefusedError("Type the fruitlet's diameter.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
     listed = season.load_list(tag_id, day)
-    visit.confirm(" ".join(_iter_size_warnings(listed, row, number, diameter_mm)))
+    question = " ".join(_iter_size_warnings(listed, row, number, diameter_mm))
+    visit.confirm(question)  # An empty question needs no confirmation.
+
+    # The row takes `number`, and any fruitlet that had that number takes the row's.
     scans = season.get_cluster(tag_id).scans.values()
     was_calipered_before = any(number in each.caliper_sheet for each in scans if each.day < day)
     swap = {number: row.number, row.number: number}
