@@ -54,7 +54,7 @@ def _name_xlsx_color(kind: str, color: Any) -> set[str]:
 def _name_fonts(text: Any, *fonts: Any) -> set[str]:
     """Name the formats of some fonts, and of the runs of a text if it is rich text."""
     runs = [run.font for run in text if hasattr(run, "font")] if isinstance(text, list) else []
-    names = set()
+    names: set[str] = set()
     for font in (*fonts, *runs):
         styles = {STRUCK: font.strike, "bold": font.b, "italic": font.i, "underline": font.u}
         names.update(name for name, is_used in styles.items() if is_used)
@@ -105,7 +105,7 @@ def read_xlsx_texts(archive: ZipFile, part: str) -> tuple[str, ...]:
     """Read what a sheet shows outside its cells: text boxes, page headers and input prompts."""
     from defusedxml.ElementTree import fromstring
 
-    texts = []
+    texts: list[str] = []
     for root in _iter_linked(archive, part, "drawing"):
         texts += map(join_text, root.iterfind(".//{*}txBody/{*}p"))
         texts += [PICTURE for _ in root.iterfind(".//{*}pic")]

@@ -74,6 +74,7 @@ def test_json_has_counts_and_second_run_adds_nothing(
     assert clusters == [(stem[:10], int(stem[11:13]), "by_camera", 1) for stem in THREE]
     assert first == {
         "withdrawn": [],
+        "to_film_again": [],
         "block": "North",
         "pairs": 3,
         "added": 3,

@@ -15,7 +15,14 @@ import numpy as np
 import pytest
 from support.phones import encode
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer
-from support.recordings import FRAMES_PER_PASS, choose_views, disturb, read_frames, write_video
+from support.recordings import (
+    FRAMES_PER_PASS,
+    choose_views,
+    crash,
+    disturb,
+    read_frames,
+    write_video,
+)
 
 from fieldcam.camera import recording
 from fieldcam.camera.recording import Playback, RecordedCamera, read_video_info
@@ -264,7 +271,8 @@ def test_held_video_skips_no_frame(tmp_path: Path) -> None:
 
 def test_crash_of_the_decoder_is_an_error_about_the_file(monkeypatch: pytest.MonkeyPatch) -> None:
     assert read_video_info(DEMO).duration_s == 2 * FRAMES_PER_PASS / 8
-    monkeypatch.setattr(recording, "_read_preview", os.abort)
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]))
+    monkeypatch.setattr(recording, "_read_preview", crash)
     with RecordedCamera(DEMO, NOON) as camera, pytest.raises(VideoError, match="damaged"):
         camera.preview(0)
 

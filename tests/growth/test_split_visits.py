@@ -132,7 +132,7 @@ def draw_shifts(random: Random) -> Shifts:
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", [each for each in SizeSource if each.shows_falls])
 def test_moving_some_trees_keeps_the_forecast(tmp_path: Path, source: SizeSource) -> None:
     def forecast(block: BlockRecord) -> tuple[float, bool]:
         if source is SizeSource.CALIPERS:

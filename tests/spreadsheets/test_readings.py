@@ -1,6 +1,7 @@
 """Unread content withholds the advice only if it could change it."""
 
 from collections.abc import Callable
+from itertools import product
 from pathlib import Path
 from typing import Any
 from zipfile import ZipFile
@@ -37,7 +38,7 @@ def edit_control(tmp_path: Path, *edits: Edit) -> Path:
     return tmp_path / "edited.xlsx"
 
 
-def add_column(heading: str, value: Callable[[int], object]) -> Edit:
+def add_column(heading: str, value: Callable[[int], str | int | None]) -> Edit:
     def edit(sheet: Worksheet) -> None:
         sheet["F1"] = heading
         for row in ROWS:
@@ -47,7 +48,11 @@ def add_column(heading: str, value: Callable[[int], object]) -> Edit:
 
 
 def style(columns: str, rows: range, name: str, value: object) -> Edit:
-    return lambda sheet: [setattr(sheet[f"{k}{row}"], name, value) for k in columns for row in rows]
+    def edit(sheet: Worksheet) -> None:
+        for column, row in product(columns, rows):
+            setattr(sheet[f"{column}{row}"], name, value)
+
+    return edit
 
 
 def mark_with_x(sheet: Worksheet) -> None:

@@ -2,12 +2,13 @@
 
 import io
 import json
+import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, NoReturn
 
 import cv2
 import numpy as np
@@ -136,3 +137,8 @@ def disturb(frames: Iterable[ImageU8]) -> Iterator[ImageU8]:
         halves = [np.ascontiguousarray(each) for each in np.hsplit(frame, 2)]
         swap_tags(halves[0], index % FRAMES_PER_PASS)
         yield np.hstack(shake(halves, rng))
+
+
+def crash(*_: object) -> NoReturn:
+    """End the process, as a decoder's bug would."""
+    os.abort()

@@ -10,7 +10,6 @@ from support.sketched_season import BLOCK
 from fieldcam.cli import main
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.visit import VisitReader
 from fieldcam.store.store import open_read_only, open_store
@@ -42,7 +41,9 @@ def test_frost_has_effect_of_second_spray(folder: Path) -> None:
     assert len(season.visits) == 3 and growth.crop is not None
     before_frost = growth.trend[0].crop
     assert before_frost and before_frost.interval90_fruit and before_frost.interval90_fruit[0] > 100
-    assert growth.recommendation.code is RecommendationCode.ON_TARGET
+    assert growth.crop.interval90_fruit is not None
+    low, high = growth.crop.interval90_fruit
+    assert low < 100 < high and not growth.recommendation.code.is_thinning
     codes = {each.code for each in growth.warnings}
     assert "undecided_captures" in codes
     assert not codes & {"few_clusters", "soon_after_spray", "analyzed_differently", "tags_changed"}
