@@ -29,7 +29,7 @@ from fieldcam._util import system
 Result = TypeVar("Result")
 Arguments = TypeVarTuple("Arguments")
 
-IDLE_S = 0.5
+IDLE_S = 2.0
 """After this long without a request, as between two passes, a subprocess frees its memory."""
 PYTHON = (sys.executable, "-P")
 """The prefix of every command that runs Python. `-P` keeps the working directory off its path."""
