@@ -113,14 +113,15 @@ class PhoneLoop:
         """Return the (2, 3) affine map from the ideal image to the frame of the video."""
         hand = self.hand.at(time_s)
         center_px = self.camera.cx_px, self.camera.cy_px
-        warp = cv2.getRotationMatrix2D(center_px, STABILIZED_DEG * hand[4], 1.0)
+        rolling = cv2.getRotationMatrix2D(center_px, STABILIZED_DEG * hand[4], 1.0)
+        warp = np.array(rolling, dtype=np.float64)
         warp[:, 2] += STABILIZED_PX * hand[5:7]
         # The lower rows are read later, by when the aim has moved.
         pitch_deg, yaw_deg, _ = WANDER_DEG * (self.hand.at(time_s + READOUT_S) - hand)[:3]
         slope = np.radians((yaw_deg, -pitch_deg)) * self.camera.focal_px / self.camera.height_px
         warp[:, 1] += slope
         warp[:, 2] -= slope * self.camera.cy_px
-        return np.asarray(warp)
+        return warp
 
     def move_scene(self, time_s: float) -> Scene:
         """Return the scene as the wind leaves it. Its tag's pose stays that of still air."""
