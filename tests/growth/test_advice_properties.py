@@ -13,6 +13,7 @@ from benchmarks.advice import run_trial
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from support.factories.messy_blocks import Problem, format_table, simulate_block
+from support.factories.sources import SOURCES
 
 import fieldcam
 from fieldcam.cli.growth_text import format_growth
@@ -114,7 +115,7 @@ def test_printed_figures_imply_the_printed_advice(
         assert implied != "on_target" or high - low <= target / 2
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("problem", Problem)
 def test_simulated_field_problems_give_no_wrong_advice(
     problem: Problem, source: SizeSource
@@ -124,7 +125,7 @@ def test_simulated_field_problems_give_no_wrong_advice(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 def test_intervals_have_90_percent_coverage(source: SizeSource) -> None:
     trials = [run_trial(source, Problem.CLEAN, 70, seed) for seed in range(8_500_000, 8_500_200)]
     assert 0.85 <= sum(each.is_covered for each in trials) / len(trials) <= 0.98

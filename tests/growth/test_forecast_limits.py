@@ -8,6 +8,7 @@ import pytest
 from sample_records import NOT_SEEN, fast_ones, made_block, made_fruitlet, on
 from support.factories.blocks import get_reference
 from support.factories.messy_blocks import BLOOM_CLUSTERS, Problem, simulate_block
+from support.factories.sources import SOURCES
 from support.pinned import Row, check_pinned
 
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
@@ -131,7 +132,7 @@ def test_interval_needs_two_clusters(clusters: int) -> None:
     assert (forecast.interval90_pct is None) == (clusters == 1)
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 def test_a_second_miss_counts_like_the_first(source: SizeSource) -> None:
     seen = [made_fruitlet(1, str(k), {0: 8.0, 4: 12.0, 8: 16.0}) for k in range(20)]
     once = made_fruitlet(1, "once", {0: 8.0, 4: 12.0, 8: NOT_SEEN})
@@ -141,7 +142,7 @@ def test_a_second_miss_counts_like_the_first(source: SizeSource) -> None:
     assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([1, 1])
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 def test_forecasts_are_pinned(source: SizeSource, tmp_path: Path) -> None:
     rows: dict[str, Row] = {}
     for seed, problem in enumerate(Problem):

@@ -7,6 +7,7 @@ from datetime import timedelta
 import numpy as np
 import pytest
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
+from support.factories.sources import SOURCES
 
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice, Question
 from fieldcam.growth.crop import CropForecast, CropPlan
@@ -255,7 +256,7 @@ def make_two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:
 GROWING: dict[int, Known] = {0: 8.0, 4: 12.0, 8: 16.0}
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize(
     ("other", "fruit"),
     [
@@ -288,7 +289,7 @@ def test_a_fruitlet_without_a_rate_counts_like_others_of_its_size(
     assert make_report(fruitlets, CropPlan(100)).forecast.fruit_per_tree == pytest.approx(fruit)
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize("day", [4, 8])
 def test_skipped_clusters_do_not_change_the_crop_load(day: int, source: SizeSource) -> None:
     skipped = [
@@ -301,7 +302,7 @@ def test_skipped_clusters_do_not_change_the_crop_load(day: int, source: SizeSour
     assert (report.forecast.fruit_per_tree, report.recommendation.code) == (100, HAND_THIN)
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 def test_clusters_tagged_later_count_only_from_a_later_baseline(source: SizeSource) -> None:
     late = [
         made_fruitlet(tag, name, {4: 12.0, 8: 16.0}) for tag in range(50, 75) for name in "1234"
@@ -315,7 +316,7 @@ def test_clusters_tagged_later_count_only_from_a_later_baseline(source: SizeSour
     assert found == [(on(0), 100), (on(4), 200)]
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize(("short_day", "baseline", "start"), [(0, 4, 4), (4, 0, 0)])
 def test_a_short_visit_is_not_used(
     short_day: int, baseline: int, start: int, source: SizeSource
@@ -338,7 +339,7 @@ def make_stalled_block(growing: int, rate: float) -> list[FruitletRecord]:
     return [made_fruitlet(n % 75, str(n), {0: 8.0, 5: 8 + 5 * r}) for n, r in enumerate(rates)]
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 @pytest.mark.parametrize(("growing", "rate"), [(5, 0.8), (10, 0.7), (15, 1.1)])
 def test_an_overthinned_block_is_not_thinned_again(
     growing: int, rate: float, source: SizeSource

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 from sample_records import made_block, made_fruitlet, on
 from support.factories.blocks import Measuring, measured_block
+from support.factories.sources import SOURCES
 
 from export.simulator.plan import BlockPlan, Variety
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Question
@@ -64,7 +65,7 @@ def test_a_clean_simulated_block_has_no_certain_typos(persist_fraction: float) -
     assert len(typos) <= 2 * (persist_fraction < 0.1) and not any(each.is_certain for each in typos)
 
 
-@pytest.mark.parametrize("source", SizeSource)
+@pytest.mark.parametrize("source", SOURCES)
 def test_only_typos_of_the_interval_in_use_are_excluded(source: SizeSource) -> None:
     block = replace(block_with(made_fruitlet(9, "odd", {0: 2.8, 7: 17.7, 14: 22.6})), source=source)
     assert [len(compute_forecast(block, end=on(day)).typos) for day in (7, 14)] == [1, 0]

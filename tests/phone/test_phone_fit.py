@@ -83,6 +83,7 @@ def test_sizes_do_not_depend_on_the_guessed_focal_length(focal_px: float) -> Non
     assert judge_pass(views, fitted) is None
 
 
+@pytest.mark.integration
 def test_swing_of_the_card_is_estimated_and_widens_the_error() -> None:
     calm, _ = measure(film())
     fitted, sizes = measure(film(swing_mm=4))
@@ -92,12 +93,14 @@ def test_swing_of_the_card_is_estimated_and_widens_the_error() -> None:
         assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=2 * size.sd_mm)
 
 
+@pytest.mark.integration
 def test_error_of_a_one_way_arc_allows_for_the_drift_of_the_card() -> None:
     _, sizes = measure(film(np.linspace(-1.2, 1.2, 9), drift_mm=8))
     for size, true_mm in zip(sizes, DIAMETERS_MM, strict=True):
         assert size.sd_mm and size.diameter_mm == pytest.approx(true_mm, abs=2 * size.sd_mm)
 
 
+@pytest.mark.integration
 def test_uncertain_scale_gives_no_size() -> None:
     views = film(np.linspace(-0.35, 0.35, 4), swing_mm=5)
     fitted, sizes = measure(views)
@@ -105,6 +108,7 @@ def test_uncertain_scale_gives_no_size() -> None:
     assert all(each.diameter_mm is None for each in sizes)
 
 
+@pytest.mark.integration
 def test_views_without_a_tag_are_used_unless_too_few_have_it() -> None:
     fitted, sizes = measure(film(tagged=range(0, 12, 2)))
     assert [len(each.refs) for each in fitted.fruit] == [12] * 4
@@ -112,6 +116,7 @@ def test_views_without_a_tag_are_used_unless_too_few_have_it() -> None:
     assert judge_pass(film(tagged=[0, 6]), None) is ReasonCode.TAG_HIDDEN
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("stretch", [0.9, 1.12])
 def test_stretched_picture_gives_no_size(stretch: float) -> None:
     views = film(stretch=stretch)

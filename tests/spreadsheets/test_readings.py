@@ -14,6 +14,7 @@ from openpyxl.worksheet.worksheet import Worksheet
 
 import fieldcam
 
+pytestmark = pytest.mark.integration
 SAMPLES = Path(__file__).parents[1] / "samples" / "sheets"
 HARMLESS = SAMPLES / "harmless"
 ROWS = range(2, 352)
@@ -62,7 +63,6 @@ def mark_with_x(sheet: Worksheet) -> None:
             sheet.cell(row, 5, "x")
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("path", sorted(HARMLESS.iterdir()), ids=lambda path: path.stem)
 def test_harmless_sheet_gets_its_advice(path: Path) -> None:
     assert advise(path) == ("hand_thin", 97)
@@ -100,7 +100,6 @@ def test_content_that_changes_only_the_figures_gets_a_warning() -> None:
     assert table.forecast().to_dict()["provisional"]
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "edit",
     [
@@ -117,7 +116,6 @@ def test_other_harmless_additions(tmp_path: Path, edit: Edit) -> None:
     assert advise(edit_control(tmp_path, edit)) == ("hand_thin", 97)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "edit",
     [
@@ -139,7 +137,6 @@ def test_other_additions_that_single_out_many_sizes(tmp_path: Path, edit: Edit) 
     assert advise(path, ignore_unread=True) == ("hand_thin", 97)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     "edit",
     [

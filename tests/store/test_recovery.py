@@ -191,6 +191,7 @@ def test_forecast_says_if_synced_entries_were_lost(folder: Path, tmp_path: Path)
     assert "cut_log" in list_warnings(folder) and not verify_folder(folder).is_ok
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     "name",
     [
