@@ -184,8 +184,8 @@ class Pipeline:
         )
         with timer.stage("judge"):
             quality = add_fruit_quality(pair_quality.result(), pair.left, window, fruitlets)
-            # A scan that has located its cluster has read its tag before.
-            is_unread = not (tags or expected.untagged or expected.cluster_mm)
+            was_read = expected.is_followed or expected.cluster_mm is not None
+            is_unread = not (tags or expected.untagged or was_read)
             other_family = detect_other_family(pair.left) if is_unread else ""
             evidence = PhotoEvidence(
                 tag, right_tag.result(), tags, task.expectation, fruitlets, faint_px, window,

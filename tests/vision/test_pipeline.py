@@ -234,6 +234,15 @@ def test_neighbor_does_not_claim_a_cluster_that_the_live_preview_followed(
     assert (result.tag is None) == is_followed
 
 
+@pytest.mark.parametrize("is_followed", [False, True])
+def test_other_tag_families_are_sought_only_if_the_tag_was_never_read(
+    is_followed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.vision.pipeline.detect_other_family", lambda _: "tag25h9")
+    result = analyze_scene(NEAR, tags=[], expectation=Expectation(18, is_followed=is_followed))
+    assert any("tag25h9" in each.text for each in result.verdict.reasons) != is_followed
+
+
 def test_untagged_mode_targets_the_central_cluster() -> None:
     """The cluster's range is used in place of the tag's."""
     pipeline, matcher = opened(draw(NEAR + FAR))
