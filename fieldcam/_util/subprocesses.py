@@ -336,9 +336,10 @@ def run_task(
 
 
 def prepare_child(parent_pid: int) -> None:
-    """Make this process die with its parent, ignore Ctrl+C and write no core dumps."""
+    """Make this process die with its parent, ignore Ctrl+C, write no core dumps and stay small."""
     system.exit_with_parent(parent_pid)
     system.make_expendable()
+    system.share_one_heap()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 

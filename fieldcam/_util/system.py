@@ -321,6 +321,18 @@ def exit_with_parent(parent_pid: int, gracefully: bool = False) -> None:
     threading.Thread(target=watch, daemon=True).start()
 
 
+def share_one_heap() -> None:
+    """Make all threads that start from now on allocate from one heap.
+
+    The GNU C library otherwise gives each its own, which keeps up to 64 MB after the thread has
+    worked on a photo. Other C libraries do not.
+    """
+    m_arena_max = -8  # From malloc.h.
+    if sys.platform == "linux":
+        with suppress(AttributeError):  # musl has no such function.
+            ctypes.CDLL(None).mallopt(m_arena_max, 1)
+
+
 def release_memory() -> None:
     """Give freed memory back to the system. Only the GNU C library keeps it otherwise."""
     if sys.platform == "linux":

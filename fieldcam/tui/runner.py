@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
 
+from fieldcam._util import system
 from fieldcam._util.systemd import ServiceState, get_service_manager
 from fieldcam.session.setup import WalkSetup
 from fieldcam.tui import appearance, sound
@@ -75,6 +76,7 @@ def run_app(
         SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
+    system.share_one_heap()
     appearance = load_appearance()
     custom_keys = load_custom_keys(WALK_BINDINGS)
     app = create(

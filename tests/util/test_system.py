@@ -1,6 +1,7 @@
 """What must hold on every operating system. The portable tests run these on Windows too."""
 
 import os
+import platform
 import subprocess
 import sys
 import time
@@ -170,3 +171,36 @@ def test_machine_is_identified() -> None:
     assert system.read_boot_id()
     assert 0 < system.count_cores() <= (os.cpu_count() or 1)
     assert system.get_uptime_ns() <= system.get_uptime_ns()
+
+
+HOLDING_THREADS = """
+import psutil, threading
+from fieldcam._util import system
+
+def measure_mb():
+    return psutil.Process().memory_info().rss >> 20
+
+def work():
+    blocks = [b"x" * 50_000 for _ in range(600)]
+    kept.extend(blocks[::100] + blocks[-1:])  # These pin the rest of the heap.
+    del blocks
+    done.release()
+    threading.Event().wait()
+
+kept, done, before_mb = [], threading.Semaphore(0), measure_mb()
+system.share_one_heap()
+for _ in range(5):
+    threading.Thread(target=work, daemon=True).start()
+    done.acquire()
+print(measure_mb() - before_mb)
+system.release_memory()
+print(measure_mb() - before_mb)
+"""
+"""A program in which five threads each use 30 MB in turn. It prints what it holds afterward."""
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc has a heap per thread")
+def test_memory_that_threads_freed_is_reused_and_then_released() -> None:
+    printed = subprocess.check_output([sys.executable, "-c", HOLDING_THREADS])
+    reused_mb, released_mb = map(int, printed.split())
+    assert reused_mb < 60 and released_mb < 15
