@@ -235,3 +235,18 @@ def test_no_close_up_is_read_on_the_ui_thread(
     monkeypatch.setattr("fieldcam.tui.widgets.strip.load_rectified_region", load)
     drive(LARGE, script, PIXELS)
     assert threads and threading.current_thread() not in threads
+
+
+def test_live_view_is_coarse_until_the_last_view_is_analyzed(done: WalkState) -> None:
+    async def script(driven: AppDriver) -> None:
+        state = with_step(done, NextStep.LEFT)
+        steps = (Guide.HOLD, 0), (Guide.CIRCLE, 0), (Guide.NOTHING, 3), (Guide.NOTHING, 0)
+        found = []
+        for guide, waiting in steps:
+            await driven.send(replace(state, waiting=waiting), live_frame(guide, TAG))
+            sketch = get_sketch(driven, "#main")
+            assert isinstance(sketch, LiveSketch)
+            found.append(sketch.is_coarse)
+        assert found == [False, True, True, False]
+
+    drive(LARGE, script, PIXELS)

@@ -44,8 +44,7 @@ LEVELS = np.linspace(0, 255, 32).round().astype(np.uint8).repeat(8)
 """A quantization to 32 levels per channel, so that cells repeat and can be cached."""
 KITTY_CELL_PX = (8, 16)
 """The terminal scales these pictures, so no time is spent on the pixels of a sharp display."""
-PASS_ZOOM = 2
-"""During a pass, the live view has coarser pixels, because the networks need the processor."""
+COARSE_ZOOM = 2
 CONSOLE_DELAY_S = 0.05
 """How long the console takes to draw its text, which would erase a picture."""
 Cells = tuple[int, int]
@@ -335,7 +334,7 @@ class PixelPicture(DiagramPicture):
         """Render and encode the picture with all its marks."""
         if self._is_too_slow:
             return super().prepare(sketch, cells)
-        zoom = PASS_ZOOM if isinstance(sketch, LiveSketch) and sketch.is_circling else 1
+        zoom = COARSE_ZOOM if isinstance(sketch, LiveSketch) and sketch.is_coarse else 1
         width_px, height_px = self._measure_px(cells)
         size = width_px // zoom, height_px // zoom
         line_px = self._true_cell_px[1] / zoom

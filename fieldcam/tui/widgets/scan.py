@@ -232,7 +232,8 @@ class ScanPanel(Horizontal):
         main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)
         title = "Photo"
         if frame is not None and not is_checking:
-            main = _add_badge(LiveSketch(frame, mark_live(frame, state)), band)
+            is_busy = frame.cue.guide is Guide.CIRCLE or state.waiting > 0
+            main = _add_badge(LiveSketch(frame, mark_live(frame, state), is_busy), band)
             title = "Live"
         self._main.draw(main, "Waiting for the camera.")
         set_titles(self._main_panel, title, later)

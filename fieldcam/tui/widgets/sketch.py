@@ -30,7 +30,7 @@ from fieldcam.types import (
     Region,
     TagPose,
 )
-from fieldcam.types.aiming import Guide, compute_bearing, measure_angle_deg
+from fieldcam.types.aiming import compute_bearing, measure_angle_deg
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
 
@@ -135,16 +135,13 @@ class LiveSketch:
 
     frame: Previewed
     marks: Marks
+    is_coarse: bool = False
+    """Whether to draw it with larger pixels, which leaves the processor to the analysis."""
 
     @property
     def key(self) -> object:
         """A value that changes with each frame."""
         return self.frame, self.marks
-
-    @property
-    def is_circling(self) -> bool:
-        """Whether a pass is under way."""
-        return self.frame.cue.guide is Guide.CIRCLE
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the frame's center, which is as wide as a cluster with its tag needs."""
