@@ -86,6 +86,5 @@ def _settle_tag_size(
         size_mm = given_mm or find_tag_size_mm(store, block)
         yield size_mm
         store.ensure_block(BlockCreated(block))
-        # A size that was only printed must not pass for a measured one, which a phone needs.
         if size_mm != find_tag_size_mm(store, block):
             set_tag_size(store, BlockCreated(block), size_mm)

@@ -31,7 +31,12 @@ from fieldcam.dataset.withdrawal import (
 from fieldcam.errors import AnalysisError, ContradictionError, InputError, WorkerStoppedError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.io.capture_folders import CaptureFile, FolderProblem, recording_day
-from fieldcam.session.blocks import check_season, find_season, find_tag_size_mm, has_tag_size
+from fieldcam.session.blocks import (
+    check_season,
+    find_season,
+    find_tag_size_mm,
+    is_tag_size_measured,
+)
 from fieldcam.session.results import AnalysisService
 from fieldcam.store.folder import CALIBRATION_SUFFIX, Objects
 from fieldcam.store.store import Store
@@ -109,10 +114,10 @@ class ImportPlan:
             InputError: If the videos are unusable, or outside the block's season.
         """
         self._check_tag_size()
-        is_measured = self.options.tag_size_mm or has_tag_size(self.store, self.block)
+        is_measured = self.options.tag_size_mm or is_tag_size_measured(self.store, self.block)
         if videos[0].is_phone and not is_measured:
             raise InputError(
-                f"The size of the tags in block {self.block} is not known yet. {TAG_SIZE_REASON}",
+                f"The tags of block {self.block} have not been measured. {TAG_SIZE_REASON}",
                 "Measure the side of a tag's black square with calipers, and add --tag-size-mm.",
             )
         imported = list_imported(self.store)

@@ -214,17 +214,21 @@ def find_tag_size_mm(store: StoreReader, name: str) -> float:
 
 
 def needs_tag_size(data: Path, block: str) -> bool:
-    """Return whether the named block has no tag size yet, as when it or the folder is new."""
+    """Return whether a phone's import must ask for the tags' size. The folder may be new."""
     if not (data / LOG_NAME).exists():
         return True
     with open_read_only(data) as store:
-        return not has_tag_size(store, block)
+        return not is_tag_size_measured(store, block)
 
 
-def has_tag_size(store: StoreReader, name: str) -> bool:
-    """Return whether somebody has entered the size of a named block's tags."""
+def is_tag_size_measured(store: StoreReader, name: str) -> bool:
+    """Return whether a named block has a phone's views, whose import asked for the tags' size.
+
+    The block's setting does not show that, because it may be only the size sent to the printer.
+    """
     season = find_season(store, name)
-    return season is not None and Setting.TAG_SIZE_MM in season.get_settings()
+    captures = [] if season is None else [*season.captures.values(), *season.withdrawn.values()]
+    return any(each.taken.is_phone for each in captures)
 
 
 def set_tag_size(store: Store, block: events.BlockCreated, size_mm: float) -> None:

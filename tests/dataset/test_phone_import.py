@@ -147,6 +147,17 @@ def test_first_import_needs_the_tags_size(
     assert not list(tmp_path.rglob("*.jpg"))
 
 
+@pytest.mark.parametrize("size_mm", [TAG_SIZE_MM, 30])
+def test_printed_size_does_not_pass_for_a_measured_one(
+    phone_season: PhoneSeason, tmp_path: Path, capsys: Capture, size_mm: float
+) -> None:
+    block = "--block", BLOCK, "--data", tmp_path / "data"
+    printing = "tags-print", tmp_path / "tags.pdf", "--count", 1, "--tag-size-mm", size_mm
+    assert run(capsys, *printing, *block)[0] == ExitCode.OK
+    code, _, err = run(capsys, "import", phone_season.clips[0], "--phone", *block)
+    assert code == ExitCode.BAD_INPUT and "--tag-size-mm" in err
+
+
 def test_tags_to_film_again_are_listed_and_a_bad_file_is_skipped(
     tmp_path: Path, capsys: Capture
 ) -> None:
