@@ -17,6 +17,8 @@ SEGMENTS, SAMPLES_PER_SEGMENT = 48, 8
 JPEG_ROWS, VIDEO_ROWS = 8, 16
 NEIGHBORS = ((1, 2, 3), (-1, -2, -3), (JPEG_ROWS, -JPEG_ROWS), (VIDEO_ROWS, -VIDEO_ROWS))
 """The groups of rows that a seam must exceed. Codecs leave a slight seam between all blocks."""
+LARGE_BLOCK_ROWS = (32, 64, 128)
+"""The blocks of HEVC and AV1. Only their edges are compared, which keeps other rows sensitive."""
 NOISE_LEVEL = 0.3
 LOG_RATIO_LIMITS = (-0.2, 0.8)
 """These keep a few segments with a strong edge, such as a card's, from deciding."""
@@ -36,6 +38,11 @@ def has_seam(image: ImageU8) -> bool:
     parts = rows.astype(np.float32).reshape(height, SEGMENTS, SAMPLES_PER_SEGMENT)
     steps = np.diff(parts, axis=0).std(axis=2) + NOISE_LEVEL
     usual = np.max([np.mean([np.roll(steps, k, 0) for k in ks], 0) for ks in NEIGHBORS], axis=0)
+    for size in LARGE_BLOCK_ROWS:
+        edges = np.s_[size - 1 :: size]
+        if len(steps[edges]) > 1:
+            beside = (np.roll(steps[edges], 1, 0) + np.roll(steps[edges], -1, 0)) / 2
+            usual[edges] = np.maximum(usual[edges], beside)
     ratios = np.log(steps / usual).clip(*LOG_RATIO_LIMITS)
     # The edge of a uniform border is no seam. JPEG spreads the image into one block of the border.
     is_flat = np.ptp(rows[1:], axis=1) == 0

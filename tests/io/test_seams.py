@@ -5,11 +5,13 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
+from support.phones import encode
 from support.recordings import read_frames
 
 from export.simulator import BlockPlan, render_capture
 from fieldcam.io.images import find_damaged_sides, read_image
 from fieldcam.io.seams import has_seam
+from fieldcam.io.video import VideoReader
 from fieldcam.types import ImageU8
 
 
@@ -61,3 +63,12 @@ def test_blocks_of_a_video_are_no_seams() -> None:
     frames = list(read_frames(first=80, count=30))[::3]
     assert not any(has_seam(half) for each in frames for half in np.hsplit(each, 2))
     assert has_seam(tear(frames[0], 560, (0, 8)))
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("codec", ["libsvtav1", "libx265"])
+def test_large_blocks_of_newer_codecs_are_no_seams(tmp_path: Path, codec: str) -> None:
+    reader = VideoReader(encode(tmp_path / "a.mp4", read_frames(first=10, count=8), codec))
+    images = [image for _, image in iter(lambda: reader.read_preview(1), None)]
+    assert len(images) == 8 and not any(map(has_seam, images))
+    assert has_seam(tear(images[0], 576, (500, 0)))
