@@ -97,10 +97,10 @@ class LatestCalibration:
 
     def _load(self, path: Path | None) -> CalibrationState:
         """Validate a calibration file and copy it to the store, or return why it is unusable."""
-        content = None if path is None else _read(path)
-        if path is None or content is None:
+        if path is None:
             return CalibrationState(problem=UNCALIBRATED_MESSAGE)
         try:
+            content = read_untrusted(path, CALIBRATION)
             load_camera(path)
             serials = read_serials(path)
         except CalibrationError as error:

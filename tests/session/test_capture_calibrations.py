@@ -1,5 +1,6 @@
 """Every capture is stored with the calibration of the camera that took it."""
 
+import os
 import re
 from collections.abc import Iterator
 from datetime import date
@@ -11,6 +12,7 @@ from support.recorded_pairs import write_calibration
 from support.requests import SHOOT, START_PREVIEW, do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
+from fieldcam._util.limits import CALIBRATION
 from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.session.actions.scans import finish_scan
@@ -103,6 +105,14 @@ def test_the_doctor_and_the_app_agree_on_a_calibration(tmp_path: Path) -> None:
         file.write_text("P: [")
         assert LatestCalibration(walk.store).problem
         assert check_calibration(data).health is Health.BAD
+
+
+def test_unreadable_calibration_is_not_called_missing(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        calibrate(walk)
+        (file,) = walk.store.folder.path.glob("calibrations/*/calibration.yml")
+        os.truncate(file, CALIBRATION.max_bytes + 1)
+        assert LatestCalibration(walk.store).problem not in ("", UNCALIBRATED_MESSAGE)
 
 
 @pytest.mark.parametrize(
