@@ -8,8 +8,9 @@ Both match each view to the one of its visit that shows the most fruitlets, and 
 visit to visit. Neither can tell whether a missing fruitlet has fallen.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import date
+from itertools import count
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
@@ -51,28 +52,42 @@ def track_by_baseline(
     Returns:
         The tracks. A track has no entry for a visit that did not find its fruitlet.
     """
-    match = match_by_paper if method is Association.PAPER else match_by_size_order
-    tracks: list[dict[date, list[tuple[View, Detection]]]] = []
-    # The index of the track of each detection in the latest visit's fullest view.
-    anchors: dict[Detection, int] = {}
+    new_numbers = count(1)
+    anchors: dict[Detection, int] = {}  # The numbers in the latest visit's fullest view.
+    found: dict[int, dict[date, list[tuple[View, Detection]]]] = {}
     for visit in visits:
-        fullest_first = sorted(visit.views, key=lambda view: -len(_list_placed(view)))
-        for view in fullest_first:
-            known = list(anchors)
-            seen = _list_placed(view)
-            track_of = {seen[j]: anchors[known[i]] for i, j in match(known, seen)}
-            for fruitlet in seen:
-                if fruitlet not in track_of:
-                    track_of[fruitlet] = len(tracks)
-                    tracks.append({})
-                track = tracks[track_of[fruitlet]]
-                track.setdefault(visit.day, []).append((view, fruitlet))
-            if view is fullest_first[0]:
-                anchors = track_of
+        views = [view for view in visit.views if _list_placed(view)]
+        if not views:
+            continue
+        fullest, *others = sorted(views, key=lambda view: -len(_list_placed(view)))
+        anchors = _number_fruitlets(fullest, anchors, method, new_numbers)
+        numbered = {fullest: anchors}
+        for view in others:
+            numbered[view] = _number_fruitlets(view, anchors, method, new_numbers)
+        for view, numbers in numbered.items():
+            for fruitlet, number in numbers.items():
+                by_day = found.setdefault(number, {})
+                by_day.setdefault(visit.day, []).append((view, fruitlet))
     return tuple(
-        Track(number, {day: _combine(found, rule) for day, found in track.items()})
-        for number, track in enumerate(tracks, start=1)
+        Track(number, {day: _combine(detections, rule) for day, detections in by_day.items()})
+        for number, by_day in found.items()
     )
+
+
+def _number_fruitlets(
+    view: View, anchors: Mapping[Detection, int], method: Association, new_numbers: Iterator[int]
+) -> dict[Detection, int]:
+    """Give each fruitlet of a view the number of the anchor that it matches, or a new number."""
+    match = match_by_paper if method is Association.PAPER else match_by_size_order
+    known = list(anchors)
+    seen = _list_placed(view)
+    numbers = {}
+    for known_index, seen_index in match(known, seen):
+        numbers[seen[seen_index]] = anchors[known[known_index]]
+    for fruitlet in seen:
+        if fruitlet not in numbers:
+            numbers[fruitlet] = next(new_numbers)
+    return numbers
 
 
 def _list_placed(view: View) -> list[Detection]:

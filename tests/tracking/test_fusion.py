@@ -128,6 +128,11 @@ def test_size_rule_defaults_to_that_of_the_method(
     assert found.visits[FIRST_DAY].sighting.diameter_mm == pytest.approx(size_mm)
 
 
+def test_papers_method_keeps_its_tracks_across_a_visit_that_found_nothing() -> None:
+    scans = [made_scan(day, fruit, 0) for day, fruit in ((0, ring()), (2, []), (4, ring()))]
+    assert len(track_fruitlets(scans, Association.PAPER).tracks) == len(ring())
+
+
 def test_detection_with_a_grossly_wrong_depth_joins_its_fruitlet_without_a_size() -> None:
     side = made_view("side", ring(), Pose(orbit_deg=40))
     sound, *others = side.result.fruitlets
