@@ -369,7 +369,7 @@ class WalkSetup:
         return format_season_warning(season.block.name, self.today(), season.visits)
 
     def open_visit(self, day: date) -> None:
-        """Open the block's visit on this day, regardless of the clock."""
+        """Open or create the block's visit on this day, regardless of the clock."""
         self.visit = self._store.ensure_visit(self._require_block(), day)
         self._store.append(events.WalkOpened(self._require_block(), self.visit))
         self._opened_on = self.today()

@@ -158,7 +158,10 @@ def _choose_survey(one: Survey, other: Survey, views: Sequence[View]) -> Survey:
 
 
 def _fuse(views: Sequence[View]) -> Survey:
-    """Align the views one by one, then match each again with all others, and join duplicates."""
+    """Align the views one by one, then match each again with all others, and join duplicates.
+
+    A view that does not fit is left out.
+    """
     ordered = _sort_from_center(views)
     survey = _adopt_joint_fit(ordered)
     unplaced = [view for view in ordered if view not in dict(survey.poses)]
