@@ -339,7 +339,7 @@ def prepare_child(parent_pid: int) -> None:
     """Make this process die with its parent, ignore Ctrl+C, write no core dumps and stay small."""
     system.exit_with_parent(parent_pid)
     system.make_expendable()
-    system.share_one_heap()
+    system.keep_heap_small()
     signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 

@@ -43,6 +43,11 @@ RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS = Path("/proc/self/mounts")
+MALLOC_OPTIONS = {
+    -8: 1,  # M_ARENA_MAX, the number of heaps.
+    -3: 2_000_000,  # M_MMAP_THRESHOLD. A photo gets its own pages, and a preview does not.
+    -1: 16_000_000,  # M_TRIM_THRESHOLD. With less, each preview would shrink the heap again.
+}
 UNKNOWN_DISK = ""
 """Stands for memory, and for a view of other folders, which may be on any disk."""
 _WITHOUT_INODES = re.compile(r"fat|msdos|fuse|cifs|smb|udf|vboxsf|9p", re.IGNORECASE)
@@ -321,16 +326,16 @@ def exit_with_parent(parent_pid: int, gracefully: bool = False) -> None:
     threading.Thread(target=watch, daemon=True).start()
 
 
-def share_one_heap() -> None:
-    """Make all threads that start from now on allocate from one heap.
+def keep_heap_small() -> None:
+    """Make all threads that start from now on share one heap, and keep photos out of it.
 
-    The GNU C library otherwise gives each its own, which keeps up to 64 MB after the thread has
-    worked on a photo. Other C libraries do not.
+    The GNU C library otherwise gives each thread its own, which keeps up to 64 MB after the thread
+    has worked on a photo. Other C libraries do not.
     """
-    m_arena_max = -8  # From malloc.h.
     if sys.platform == "linux":
         with suppress(AttributeError):  # musl has no such function.
-            ctypes.CDLL(None).mallopt(m_arena_max, 1)
+            for option, value in MALLOC_OPTIONS.items():
+                ctypes.CDLL(None).mallopt(option, value)
 
 
 def release_memory() -> None:

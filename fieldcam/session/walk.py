@@ -15,6 +15,7 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
+from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
@@ -360,6 +361,7 @@ class LiveWalk:
             case messages.PassEnded():
                 self._notify(order)
                 self._store.transact(finish_if_done, self._visit)
+                system.release_memory()
 
     def _fire(self, photo: TakePhoto) -> None:
         """Ask the camera thread for a photo, or else tell the machine that the photo failed.

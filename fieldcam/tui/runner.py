@@ -76,7 +76,7 @@ def run_app(
         SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    system.share_one_heap()
+    system.keep_heap_small()
     appearance = load_appearance()
     custom_keys = load_custom_keys(WALK_BINDINGS)
     app = create(

@@ -188,7 +188,7 @@ def work():
     threading.Event().wait()
 
 kept, done, before_mb = [], threading.Semaphore(0), measure_mb()
-system.share_one_heap()
+system.keep_heap_small()
 for _ in range(5):
     threading.Thread(target=work, daemon=True).start()
     done.acquire()
