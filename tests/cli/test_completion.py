@@ -33,6 +33,7 @@ printf '%s\\n' "${COMPREPLY[@]}"
         ("fieldcam nothing-like-it", {""}),
     ],
 )
+@pytest.mark.integration
 def test_bash_completes(typed: str, offered: set[str], tmp_path: Path, capsys: Capture) -> None:
     _, script, _ = run(capsys, "completion", "bash")
     (tmp_path / "script").write_text(script)
@@ -43,6 +44,7 @@ def test_bash_completes(typed: str, offered: set[str], tmp_path: Path, capsys: C
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+@pytest.mark.integration
 def test_every_shell_script_lists_every_command(shell: str, capsys: Capture) -> None:
     code, script, narrated = run(capsys, "completion", shell)
     assert (code, narrated) == (0, "")

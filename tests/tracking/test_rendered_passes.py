@@ -48,6 +48,7 @@ def test_order_of_the_views_changes_no_fruitlet(clusters: list[PassedCluster]) -
         assert describe(replace(cluster, scans=tuple(scans))) == describe(cluster)
 
 
+@pytest.mark.integration
 def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> None:
     counts, lines = list(map(score_cluster, clusters)), list(format_report(clusters))
     lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))

@@ -61,6 +61,7 @@ def test_command_is_found_by_its_name() -> None:
     ("keys", "ended"),
     [(("q",), False), (("q", "x"), False), (("Q", "Y"), True), (("ctrl+q",), True)],
 )
+@pytest.mark.integration
 def test_quit_is_not_triggered_by_stray_key(keys: tuple[str, ...], ended: bool) -> None:
     exits: list[bool] = []
 

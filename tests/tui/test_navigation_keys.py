@@ -94,6 +94,7 @@ def test_every_key_of_every_screen(store: Store, state: WalkState, path: str) ->
     drive(SMALL, script, NO_IMAGES, setup)
 
 
+@pytest.mark.integration
 def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkState) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
