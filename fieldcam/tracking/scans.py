@@ -16,7 +16,7 @@ from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.surveys import TYPICAL_DIAMETER_MM, Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import Ellipse, Presence, Sighting
+from fieldcam.types import Ellipse, Presence, Sighting, TagPose
 from fieldcam.types.aiming import measure_angle_deg
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
@@ -236,9 +236,7 @@ def _locate_fruitlet_by_tag(
     for view, pose in reversed(survey.poses):
         tag = view.result.tag
         if tag is not None and tag.rotation is not None:
-            offset_mm = pose.apply(where.center_mm) - np.array(tag.translation_mm)
-            x, y, z = (offset_mm @ np.array(tag.rotation)).round(1).tolist()
-            return x, y, z
+            return _to_tag_frame(pose.apply(where.center_mm), tag)
     return None
 
 
@@ -405,6 +403,11 @@ def _locate_cluster_by_tag(
     """Return the center of the fruitlets' `places` in the tag's frame, or None without either."""
     if not places or survey.tag is None or survey.tag.rotation is None:
         return None
-    offset_mm = _find_center_mm(survey, places) - np.array(survey.tag.translation_mm)
-    x, y, z = (offset_mm @ np.array(survey.tag.rotation)).round(1).tolist()
+    return _to_tag_frame(_find_center_mm(survey, places), survey.tag)
+
+
+def _to_tag_frame(point_mm: F64, tag: TagPose) -> tuple[float, float, float]:
+    """Map a (3,) point from the frame in which a tag's pose is given to the tag's, to 0.1 mm."""
+    offset_mm = point_mm - np.array(tag.translation_mm)
+    x, y, z = (offset_mm @ np.array(tag.rotation)).round(1).tolist()
     return x, y, z
