@@ -135,12 +135,15 @@ def store_fixed_calibration(
 
     Returns the stored calibration, or None if `camera` is None or cannot be read as a single file.
     """
-    if isinstance(camera, Calibration):
-        content: bytes | None = format_rectified_calibration(camera)
-    else:
-        content = None if camera is None else _read(camera)
-    if content is None:
+    if camera is None:
         return None
+    if isinstance(camera, Calibration):
+        content = format_rectified_calibration(camera)
+    else:
+        try:
+            content = read_untrusted(camera, CALIBRATION)
+        except CalibrationError:
+            return None
     stored = store.save_calibration(content)
     return FixedCalibration(stored, store.objects.path(stored.name))
 
@@ -160,11 +163,3 @@ def _get_version(path: Path) -> FileVersion | None:
     except OSError:
         return None
     return path, found.st_mtime_ns, found.st_size
-
-
-def _read(path: Path) -> bytes | None:
-    """Return the content of a calibration file, or None if it cannot be read."""
-    try:
-        return read_untrusted(path, CALIBRATION)
-    except CalibrationError:
-        return None
