@@ -61,10 +61,10 @@ def enter_caliper(
     is_finished_by_camera = scan.state.is_finished and bool(scan.views)
     if isinstance(value, Answer):
         event, message = _plan_missing(visit, sheet.tag_id, row, value)
-        if is_finished_by_camera and any(
-            ref.view in now.load_list(now.tag_id).used for ref in row.refs
-        ):
-            message += " Today's photos show it, so it still counts."
+        if is_finished_by_camera:
+            todays_views = now.load_list(now.tag_id).used
+            if any(ref.view in todays_views for ref in row.refs):
+                message += " Today's photos show it, so it still counts."
     else:
         event, message = _plan_size(visit, sheet.tag_id, row, value)
         if is_from_inches:
