@@ -336,7 +336,7 @@ def run_task(
 
 
 def prepare_child(parent_pid: int) -> None:
-    """Make this process die with its parent, ignore Ctrl+C, write no core dumps and stay small."""
+    """Make this process exit with its parent, ignore Ctrl+C and skip core dumps; tune its heap."""
     system.exit_with_parent(parent_pid)
     system.make_expendable()
     system.keep_heap_small()

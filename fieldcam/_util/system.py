@@ -339,7 +339,7 @@ def keep_heap_small() -> None:
 
 
 def release_memory() -> None:
-    """Give freed memory back to the system. Only the GNU C library keeps it otherwise."""
+    """Return freed heap memory to the operating system. This does nothing without glibc."""
     if sys.platform == "linux":
         with suppress(AttributeError):  # musl has no such function.
             ctypes.CDLL(None).malloc_trim(0)

@@ -18,7 +18,10 @@ JPEG_ROWS, VIDEO_ROWS = 8, 16
 NEIGHBORS = ((1, 2, 3), (-1, -2, -3), (JPEG_ROWS, -JPEG_ROWS), (VIDEO_ROWS, -VIDEO_ROWS))
 """The groups of rows that a seam must exceed. Codecs leave a slight seam between all blocks."""
 LARGE_BLOCK_ROWS = (32, 64, 128)
-"""The blocks of HEVC and AV1. Only their edges are compared, which keeps other rows sensitive."""
+"""The block heights of HEVC and AV1. A seam on a block's edge must also exceed the adjacent edges.
+
+Other rows are not compared at these distances, because that would hide small tears.
+"""
 NOISE_LEVEL = 0.3
 LOG_RATIO_LIMITS = (-0.2, 0.8)
 """These keep a few segments with a strong edge, such as a card's, from deciding."""

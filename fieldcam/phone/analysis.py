@@ -48,8 +48,9 @@ MAX_SCALE_SD = 0.025
 MAX_SD = 0.05
 """The largest relative ± of a size that is reported, including the errors of its outlines."""
 STRETCHES = np.linspace(-0.3, 0.3, 31)
+"""The natural logs of the vertical scale factors that `estimate_stretch` tries."""
 MAX_STRETCH = 0.05
-"""A picture that is stretched by more gives wrong sizes. A rolling shutter causes less."""
+"""An image that is stretched by more gives wrong sizes. A rolling shutter causes less."""
 CALM_SWING_MM = 3.0
 """If a card swings by less, an uncertain scale has another cause."""
 

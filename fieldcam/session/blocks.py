@@ -222,9 +222,10 @@ def needs_tag_size(data: Path, block: str) -> bool:
 
 
 def is_tag_size_measured(store: StoreReader, name: str) -> bool:
-    """Return whether a named block has a phone's views, whose import asked for the tags' size.
+    """Return whether the size of a named block's tags is known to have been measured.
 
-    The block's setting does not show that, because it may be only the size sent to the printer.
+    The first phone import asks for that measurement, so any phone capture proves it. The block's
+    tag size setting does not, because `tags-print` stores the nominal size there too.
     """
     season = find_season(store, name)
     captures = [] if season is None else [*season.captures.values(), *season.withdrawn.values()]

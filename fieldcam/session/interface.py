@@ -33,8 +33,8 @@ class Walk(Protocol):
 
         Args:
             is_on: Whether to take preview frames.
-            is_automatic: Whether the walk takes photos by itself once the aim is good. If false, it
-                only guides the aim, and the operator presses the shutter.
+            is_automatic: Whether to take photos automatically once the aim is good. If false, the
+                walk only guides the aim, and the operator presses the shutter.
         """
 
     def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:

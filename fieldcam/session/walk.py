@@ -168,8 +168,8 @@ class LiveWalk:
 
         Args:
             is_on: Whether to take preview frames.
-            is_automatic: Whether the walk takes photos by itself once the aim is good. If false, it
-                only guides the aim, and the operator presses the shutter.
+            is_automatic: Whether to take photos automatically once the aim is good. If false, the
+                walk only guides the aim, and the operator presses the shutter.
         """
         self._submit(partial(self._machine.set_live, is_on, is_automatic))
         if not is_on:
