@@ -80,7 +80,6 @@ class Answers:
     bare_trees: Annotated[str | None, answer_to(Question.BARE_TREES)] = None
     suspect: Annotated[str | None, answer_to(Question.SUSPECT)] = None
     unseen: Annotated[str | None, answer_to(Question.UNSEEN)] = None
-    matches: Annotated[str | None, answer_to(Question.MATCHES)] = None
     reference: Annotated[str | None, answer_to(Question.REFERENCE)] = None
     odd_trees: Annotated[str | None, answer_to(Question.ODD_TREES)] = None
 

@@ -20,7 +20,6 @@ _QUESTIONS = {
     Question.BARE_TREES: "What happened to a tree that alone is marked as having lost all fruit.",
     Question.SUSPECT: "What to do with sizes that give unusual but possible growth.",
     Question.UNSEEN: "How often fruitlets set that were not found; weak is less than average.",
-    Question.MATCHES: "What to do with uncertain matches between photos.",
     Question.REFERENCE: "Which fruitlets set the reference rate: the 20 fastest, or only those"
     " that grow normally.",
     Question.ODD_TREES: "What to use for an unusual bloom count or trunk size.",

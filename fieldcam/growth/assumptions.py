@@ -19,7 +19,6 @@ class Question(StrEnum):
     BARE_TREES = "bare-trees"
     SUSPECT = "suspect"
     UNSEEN = "unseen"
-    MATCHES = "matches"
     REFERENCE = "reference"
     ODD_TREES = "odd-trees"
 
@@ -47,8 +46,6 @@ class Assumption(Enum):
     """Fruitlets that were not seen persist about half as often as others of their size."""
     UNSEEN_AVERAGE = Question.UNSEEN, "average"
     UNSEEN_FALLEN = Question.UNSEEN, "fallen"
-    MATCHES_KEEP = Question.MATCHES, "keep"
-    MATCHES_EXCLUDE = Question.MATCHES, "exclude"
     REFERENCE_TOP20 = Question.REFERENCE, "top20"
     """The published model: the 20 fastest fruitlets are growing normally."""
     REFERENCE_GROWING = Question.REFERENCE, "growing"

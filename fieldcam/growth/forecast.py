@@ -9,7 +9,7 @@ and, applied to each bootstrap resample, its confidence interval.
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
 from functools import cached_property
@@ -30,6 +30,7 @@ from fieldcam.growth.rates import (
     MAX_MM_PER_DAY,
     NOISE,
     REFERENCE_COUNT,
+    FlaggedSize,
     Growth,
     GrowthFlag,
 )
@@ -86,8 +87,9 @@ class FruitletForecast:
 
     fruitlet: FruitletRecord
     growth: Growth | None
-    """None unless it has two usable sizes."""
-    flags: tuple[GrowthFlag, ...]
+    """None unless its rate counts."""
+    flagged: tuple[FlaggedSize, ...]
+    """The reasons to distrust its growth."""
     state: FruitletState
     persistence: float | None
     """The probability that it persists: 0 or 1 if it has a rate, and None without a reference."""
@@ -97,8 +99,13 @@ class FruitletForecast:
     """The persisting fruitlets that it stands for, or None without a reference."""
 
     @property
+    def flags(self) -> tuple[GrowthFlag, ...]:
+        """The kinds of those reasons."""
+        return tuple(each.flag for each in self.flagged)
+
+    @property
     def rate_mm_per_day(self) -> float | None:
-        """The growth rate, or None if either size is unknown."""
+        """The growth rate, or None if it has none that counts."""
         return None if self.growth is None else self.growth.rate_mm_per_day
 
 
@@ -179,21 +186,21 @@ class _Sample:
         is_lost = np.array([each.history.recapture.is_lost for each in ordered])
         self._is_unseen_by_hand = (self.missed_visits > 0) & ~is_lost
         self._is_unsized = np.array([_is_unsized_by_camera(each) for each in ordered])
-        histories = [f.history if f.growth is None else f.history.as_match() for f in ordered]
+        histories = [each.history for each in ordered]
         self.errors = CameraErrors(histories, _is_on_tree(assumptions), source.shows_falls)
         self.mean_rows = self.errors.weigh_rows_on_average()
         self.growth = [each.growth for each in ordered if each.growth is not None]
         self.rates = np.array([each.rate_mm_per_day for each in self.growth])
         self.source = source
-        rng = np.random.default_rng(bootstrap.SEED)
-        self.true_rates = bootstrap.impute_true_rates(
-            rng, self.growth, self.cluster[self.is_rated], NOISE[source]
-        )
-        is_certain = np.array([GrowthFlag.MATCH not in f.flags for f in ordered])[self.is_rated]
-        self.in_reference = is_certain if is_certain.any() else ~is_certain
+        self.true_rates = np.zeros((bootstrap.IMPUTATIONS, 0))
+        if self.growth:
+            rng = np.random.default_rng(bootstrap.SEED)
+            self.true_rates = bootstrap.impute_true_rates(
+                rng, self.growth, self.cluster[self.is_rated], NOISE[source]
+            )
         # The fastest 20 of all fruitlets on the tree are faster than those of the rated ones.
         on_tree = sum(not (each.has_fallen or each.missed_visits) for each in ordered)
-        self.reference_weight = on_tree / self.in_reference.sum()
+        self.reference_weight = on_tree / max(len(self.growth), 1)
         self._imputations = list(_match_donors(ordered))
 
     def compute_reference(self, rule: Assumption) -> Reference | None:
@@ -203,15 +210,16 @@ class _Sample:
         With too few rates to select the fastest, there is no selection bias to correct.
 
         Returns:
-            None if only the growing fruitlets count, and they are too few or too slow to be told
-            from misread sizes.
+            None if no rate counts, or if only the growing fruitlets do, and they are too few or too
+            slow to be told from misread sizes.
         """
-        rates = self.rates[self.in_reference]
-        true_rates = self.true_rates[:, self.in_reference]
+        if not self.growth:
+            return None
+        rates = self.rates
         measured, count = compute_reference_rates(rates, np.ones(len(rates)), rule)
         is_group = count >= (LEADERS if measured >= SLOW_MM_PER_DAY else REFERENCE_COUNT)
-        weights = np.full(true_rates.shape, self.reference_weight)
-        imputed, counts = compute_reference_rates(true_rates, weights, rule)
+        weights = np.full(self.true_rates.shape, self.reference_weight)
+        imputed, counts = compute_reference_rates(self.true_rates, weights, rule)
         if rule is Assumption.REFERENCE_GROWING and not (is_group and counts.any()):
             return None
         corrected = round(float(np.nanmean(imputed)), 9)
@@ -253,10 +261,8 @@ class _Sample:
         for index, rates in enumerate(self.true_rates + errors):
             clusters = bootstrap.draw_cluster_weights(rng, len(self.is_baseline), count)
             weights = clusters[:, self.cluster]
-            in_reference = weights[:, self.is_rated][:, self.in_reference] * self.reference_weight
-            references, _ = compute_reference_rates(
-                rates[None, self.in_reference], in_reference, rule
-            )
+            in_reference = weights[:, self.is_rated] * self.reference_weight
+            references, _ = compute_reference_rates(rates[None], in_reference, rule)
             persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
             rows = self.errors.weigh_rows(slice(index * count, (index + 1) * count))
@@ -368,7 +374,9 @@ class Forecast:
 
     @property
     def days(self) -> float:
-        """The median number of days between a fruitlet's two sizes."""
+        """The median number of days between a fruitlet's two sizes, or else between the visits."""
+        if not self.growth:
+            return (self.end.first - self.start.first).days
         return median(each.days for each in self.growth)
 
     @cached_property
@@ -482,7 +490,7 @@ def compute_forecast(
         assumptions: The user's answers to what the measurements leave open.
 
     Raises:
-        InputError: If the visits do not exist or no fruitlet has a growth rate between them.
+        InputError: If the visits do not exist or no fruitlet has a possible size on both.
     """
     block, choices = fill_blanks(observed, assumptions)
     block, bare_trees, bare = exclude_bare_trees(block, assumptions)
@@ -490,15 +498,16 @@ def compute_forecast(
     baseline = select_baseline(block, before, assumptions.baseline)
     block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
     summary = summarize_interval(block, before, after)
-    if not any(each.growth for each in summary):
+    flags = {flagged.flag for each in summary for flagged in each.flags}
+    # A forecast without any rate has no figures, but it lists the matches that a person can settle.
+    if GrowthFlag.MATCH not in flags and not any(each.growth for each in summary):
         raise InputError(_explain_no_growth(block, summary, before, after))
-    summary, matches = _exclude_uncertain_matches(summary, assumptions)
     sample = _Sample(summary, baseline, block.source, assumptions)
     unseen = _choose_unseen(sample, choices, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
-    rules = list_plausible_rules(np.sort(sample.true_rates[:, sample.in_reference]).mean(axis=0))
-    is_small = len(baseline.clusters) < MIN_CLUSTERS
-    rules = [Assumption.REFERENCE_TOP20] if is_small else rules
+    rules = [Assumption.REFERENCE_TOP20]
+    if sample.growth and len(baseline.clusters) >= MIN_CLUSTERS:
+        rules = list_plausible_rules(np.sort(sample.true_rates).mean(axis=0))
     rule = assumptions.choose(rules, count=int(Assumption.REFERENCE_GROWING in rules))
     reference = sample.compute_reference(rule.chosen)
     plan, odd_trees = choose_plan(plan, assumptions)
@@ -510,11 +519,7 @@ def compute_forecast(
         plan,
         reference,
         _predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
-        tuple(
-            each
-            for each in (*choices, bare, suspect, matches, unseen, rule, odd_trees)
-            if each.count
-        ),
+        tuple(each for each in (*choices, bare, suspect, unseen, rule, odd_trees) if each.count),
         tuple(typos),
         tuple(trees),
         tuple(bare_trees),
@@ -538,18 +543,6 @@ def _exclude_suspect_sizes(
         typos = [each for each in typos if each.is_certain]
     cleaned = exclude_sizes(block, [*on_trees, *(each.size for each in typos)])
     return cleaned, typos, sorted(trees), choice
-
-
-def _exclude_uncertain_matches(
-    summary: list[FruitletInterval], assumptions: Assumptions
-) -> tuple[list[FruitletInterval], Choice]:
-    """Remove the growth of uncertain matches, unless the user keeps it or no other is known."""
-    is_uncertain = [GrowthFlag.MATCH in each.flags for each in summary if each.growth]
-    count = 0 if all(is_uncertain) else sum(is_uncertain)
-    choice = assumptions.choose([Assumption.MATCHES_EXCLUDE, Assumption.MATCHES_KEEP], count)
-    if count and choice.chosen is Assumption.MATCHES_EXCLUDE:
-        summary = [replace(f, growth=None) if GrowthFlag.MATCH in f.flags else f for f in summary]
-    return summary, choice
 
 
 def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assumptions) -> Choice:
@@ -615,7 +608,7 @@ def _explain_no_growth(
     block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
 ) -> str:
     """Return an error message on why no fruitlet has a usable rate between two visits."""
-    if any(GrowthFlag.GROWTH in each.flags for each in summary):
+    if any(each.flags for each in summary):
         return (
             f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
             f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
@@ -637,9 +630,8 @@ class UncertainMatch:
     tag_id: int
     tree: str | None
     fruitlet: str
-    state: FruitletState
     certainty: float
-    """The lowest match confidence over its visits, from 0 to 1."""
+    """The confidence of the weakest link between its two sizes, from 0 to 1."""
     day: date
     """The date of that visit."""
 
@@ -651,23 +643,12 @@ class UncertainMatch:
 
 def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
     """List the fruitlets that may be mismatched between visits, least certain first."""
-    matches = (
-        _make_uncertain_match(each, forecast)
-        for each in forecast.fruitlets
-        if GrowthFlag.MATCH in each.flags
-    )
+    matches = []
+    for each in forecast.fruitlets:
+        tag_id = each.fruitlet.tag_id
+        tree = forecast.block.tree_of.get(tag_id)
+        for flagged in each.flagged:
+            if flagged.flag is GrowthFlag.MATCH:
+                name = each.fruitlet.fruitlet
+                matches.append(UncertainMatch(tag_id, tree, name, flagged.value, flagged.day))
     return tuple(sorted(matches, key=lambda each: each.rank))
-
-
-def _make_uncertain_match(each: FruitletForecast, forecast: Forecast) -> UncertainMatch:
-    """Describe a possibly mismatched fruitlet by its least confident sighting."""
-    record = each.fruitlet
-    day, seen = min(record.sightings.items(), key=lambda visit: visit[1].confidence)
-    return UncertainMatch(
-        record.tag_id,
-        forecast.block.tree_of.get(record.tag_id),
-        record.fruitlet,
-        each.state,
-        seen.confidence,
-        day,
-    )

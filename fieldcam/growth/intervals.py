@@ -4,14 +4,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from fieldcam.growth.rates import (
-    NOISE,
+    FlaggedSize,
     Growth,
-    GrowthFlag,
-    compute_growth,
+    JudgedGrowth,
     find_endpoints,
-    flag_growth,
     is_present,
-    is_uncertain_match,
+    judge_growth,
 )
 from fieldcam.growth.recapture import History, summarize_history
 from fieldcam.growth.visits import BlockVisit, group_visits
@@ -24,8 +22,8 @@ class FruitletInterval:
 
     fruitlet: FruitletRecord
     growth: Growth | None
-    """Set if both sizes are known and the rate is possible."""
-    flags: tuple[GrowthFlag, ...]
+    """Set if its rate counts."""
+    flags: tuple[FlaggedSize, ...]
     """Flags on its growth, whether or not the growth is used."""
     has_fallen: bool
     missed_visits: int | None
@@ -43,8 +41,7 @@ class FruitletInterval:
         growth = self.growth
         known = () if growth is None else (growth.rate_mm_per_day, growth.days, growth.sd_mm or 0)
         missed = -1 if self.missed_visits is None else self.missed_visits
-        is_uncertain = GrowthFlag.MATCH in self.flags
-        return *self.sizes_mm, self.has_fallen, missed, is_uncertain, *self.history, *known
+        return *self.sizes_mm, self.has_fallen, missed, *self.history, *known
 
 
 def summarize_interval(
@@ -62,13 +59,9 @@ def summarize_interval(
         has_fallen = any(seen and seen[1].presence is Presence.FALLEN for seen in sightings[last:])
         missed = sum(fruitlet.tag_id in visit.clusters for visit in visits[last + 1 :])
         first, ended = find_endpoints(fruitlet, between)
-        growth = compute_growth(first, ended)
-        flags = []
-        if growth is not None and first is not None:
-            since = (seen[1] for seen in sightings if seen and seen[0] > first[0])
-            if any(map(is_uncertain_match, since)):
-                flags.append(GrowthFlag.MATCH)
-            flags += filter(None, [flag_growth(growth, NOISE[block.source])])
+        judged = JudgedGrowth()
+        if first is not None and ended is not None:
+            judged = judge_growth(fruitlet.sightings, first[0], ended[0], block.source)
         scans = [
             None if seen is None else seen[1]
             for visit, seen in zip(visits, sightings, strict=True)
@@ -77,8 +70,8 @@ def summarize_interval(
         summary.append(
             FruitletInterval(
                 fruitlet,
-                None if GrowthFlag.GROWTH in flags else growth,
-                tuple(flags),
+                judged.growth,
+                judged.flags,
                 has_fallen,
                 None if has_fallen or last == len(visits) - 1 else missed,
                 tuple((seen and seen[1].diameter_mm) or 0.0 for seen in sightings),

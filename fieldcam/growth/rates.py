@@ -1,4 +1,4 @@
-"""Fruitlet growth rates, their measurement error and the reference rate.
+"""Fruitlet growth rates, their measurement error, and the rule for whether a rate counts.
 
 The camera's error model was fitted to two rendered blocks (docs/explanation/forecast-accuracy.md).
 Most sizes are within 0.2 mm, with a heavy tail from partly occluded fruitlets. The caliper error
@@ -8,10 +8,11 @@ deviations.
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
+from itertools import pairwise
 
 import numpy as np
 
@@ -60,18 +61,6 @@ class Growth:
         return round((self.end_mm - self.start_mm) / self.days, _DIGITS)
 
 
-def compute_growth(before: Measured | None, after: Measured | None) -> Growth | None:
-    """Return the growth between two sightings, or None if either has no size."""
-    if before is None or after is None:
-        return None
-    start, one = before
-    end, other = after
-    if one.diameter_mm is None or other.diameter_mm is None or end <= start:
-        return None
-    sd_mm = sd_of_difference(one.sd_mm, other.sd_mm)
-    return Growth(one.diameter_mm, other.diameter_mm, (end - start).days, sd_mm)
-
-
 def find_endpoints(
     fruitlet: FruitletRecord, visits: Sequence[BlockVisit]
 ) -> tuple[Measured | None, Measured | None]:
@@ -87,11 +76,6 @@ def find_endpoints(
 def is_present(seen: Measured | None) -> bool:
     """Return whether a fruitlet was seen on the tree, with or without a size."""
     return seen is not None and seen[1].is_present
-
-
-def sd_of_difference(one_mm: float | None, other_mm: float | None) -> float | None:
-    """Return the standard deviation of a difference, or None if either input is unknown."""
-    return None if one_mm is None or other_mm is None else math.hypot(one_mm, other_mm)
 
 
 def sample_reported_sds_mm(rng: np.random.Generator, count: int) -> Floats:
@@ -172,6 +156,17 @@ def flag_growth(growth: Growth, noise: SizingNoise) -> GrowthFlag | None:
     return GrowthFlag.SHRUNK if growth.grown_mm < -SHRUNK_SD * sd_mm else None
 
 
+def find_weakest_link(
+    sightings: Mapping[date, Sighting], start: date, end: date
+) -> tuple[float, date]:
+    """Return the confidence and the day of a fruitlet's least certain match between two days.
+
+    Each sighting is matched only to the one before it, so every day after `start` and up to `end`
+    is a link, even if its size is not used. There must be a sighting on `end`.
+    """
+    return min((seen.confidence, day) for day, seen in sightings.items() if start < day <= end)
+
+
 @dataclass(frozen=True, slots=True)
 class FlaggedSize:
     """A suspicious size of a fruitlet."""
@@ -182,22 +177,60 @@ class FlaggedSize:
     """The match confidence (0 to 1), the growth in mm/day or the shrinkage in mm, by flag."""
 
 
+@dataclass(frozen=True, slots=True)
+class JudgedGrowth:
+    """A fruitlet's growth between two days, if it counts, and the reasons to distrust it."""
+
+    growth: Growth | None = None
+    """None if a size is missing, a match is uncertain, or the rate is impossible."""
+    flags: tuple[FlaggedSize, ...] = ()
+
+
+def judge_growth(
+    sightings: Mapping[date, Sighting], start: date, end: date, source: SizeSource
+) -> JudgedGrowth:
+    """Decide whether a fruitlet has a growth rate between two days.
+
+    The fruitlet lists, and with them the screens and the tables, and the forecast all ask here. A
+    rate counts if both days have a size, the weakest link between them is certain enough, and the
+    rate is possible. A fruitlet that shrank is flagged, but keeps its rate, because it will drop.
+
+    Args:
+        sightings: All of the fruitlet's sightings, including those between the two days.
+        start: The earlier day.
+        end: The later day.
+        source: The instrument, whose errors apply to sizes without a standard deviation.
+    """
+    before = sightings.get(start)
+    after = sightings.get(end)
+    if before is None or after is None or end <= start:
+        return JudgedGrowth()
+    if before.diameter_mm is None or after.diameter_mm is None:
+        return JudgedGrowth()
+    sd_mm = None
+    if before.sd_mm is not None and after.sd_mm is not None:
+        sd_mm = math.hypot(before.sd_mm, after.sd_mm)
+    growth = Growth(before.diameter_mm, after.diameter_mm, (end - start).days, sd_mm)
+
+    flags = []
+    confidence, linked_on = find_weakest_link(sightings, start, end)
+    if confidence < MIN_MATCH_CONFIDENCE:
+        flags.append(FlaggedSize(GrowthFlag.MATCH, linked_on, confidence))
+    flag = flag_growth(growth, NOISE[source])
+    if flag is GrowthFlag.GROWTH:
+        flags.append(FlaggedSize(flag, end, growth.rate_mm_per_day))
+    if flags:
+        return JudgedGrowth(None, tuple(flags))
+    if flag is GrowthFlag.SHRUNK:
+        flags.append(FlaggedSize(flag, end, -growth.grown_mm))
+    return JudgedGrowth(growth, tuple(flags))
+
+
 def find_flagged_sizes(
     fruitlet: FruitletRecord, days: Sequence[date], source: SizeSource = SizeSource.CAMERA
 ) -> Iterator[FlaggedSize]:
-    """Yield a fruitlet's uncertain matches and implausible growth on the given days.
-
-    Each size is compared with the previous one.
-    """
-    seen_on = [(day, seen) for day in days if (seen := fruitlet.sightings.get(day)) is not None]
-    before: Measured | None = None
-    for day, seen in seen_on:
-        if seen.diameter_mm is None:
-            continue
-        if is_uncertain_match(seen):
-            yield FlaggedSize(GrowthFlag.MATCH, day, seen.confidence)
-        growth = compute_growth(before, (day, seen))
-        if growth is not None and (flag := flag_growth(growth, NOISE[source])):
-            value = growth.rate_mm_per_day if flag is GrowthFlag.GROWTH else -growth.grown_mm
-            yield FlaggedSize(flag, day, value)
-        before = day, seen
+    """Yield the reasons to distrust a fruitlet's growth from each size on some days to the next."""
+    sightings = fruitlet.sightings
+    sized_days = [day for day in days if day in sightings and sightings[day].diameter_mm]
+    for start, end in pairwise(sized_days):
+        yield from judge_growth(sightings, start, end, source).flags

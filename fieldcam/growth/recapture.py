@@ -103,12 +103,6 @@ class History(NamedTuple):
     listings: int
     """How many scans list it as on the tree. A scan in which a person saw it counts twice."""
 
-    def as_match(self) -> "History":
-        """Return the history of the row if its match is accepted, however uncertain it is."""
-        if self.recapture is Recapture.PAIRED:
-            return History(Recapture.BOTH, self.listings)
-        return self
-
 
 def summarize_history(
     scans: Sequence[Sighting | None], has_fallen: bool, source: SizeSource

@@ -208,8 +208,9 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
         yield ForecastWarning(WarningCode.TOO_FEW_CLUSTERS, value=judged, limit=MIN_CLUSTERS)
     elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
-    start_mm = fmean(each.start_mm for each in rated)
-    yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
+    if rated:
+        start_mm = fmean(each.start_mm for each in rated)
+        yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
 
 
 def _could_reach_target(forecast: Forecast) -> bool:

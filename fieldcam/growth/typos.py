@@ -16,10 +16,17 @@ from itertools import combinations
 
 import numpy as np
 
-from fieldcam.growth.rates import MAX_MM_PER_DAY, NOISE, PLAUSIBLE_MM_PER_DAY, REFERENCE_COUNT
+from fieldcam.growth.rates import (
+    MAX_MM_PER_DAY,
+    MIN_MATCH_CONFIDENCE,
+    NOISE,
+    PLAUSIBLE_MM_PER_DAY,
+    REFERENCE_COUNT,
+    find_weakest_link,
+)
 from fieldcam.growth.reference import SLOW_MM_PER_DAY
 from fieldcam.growth.visits import BlockVisit, group_visits
-from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence, Sighting
+from fieldcam.types import BlockRecord, Floats, FruitletRecord, Presence
 
 MIN_SAMPLE = 10
 """Fewer sizes than this do not describe a distribution."""
@@ -141,22 +148,28 @@ def find_suspect_trees(
 
 def exclude_sizes(block: BlockRecord, sizes: Iterable[Size]) -> BlockRecord:
     """Return the block with each of these sizes replaced by "seen, but not measured"."""
-    excluded: dict[tuple[int, str], dict[date, Sighting]] = {}
+    excluded: dict[tuple[int, str], list[date]] = {}
     for size in sizes:
-        excluded.setdefault((size.tag_id, size.fruitlet), {})[size.day] = Sighting(Presence.SEEN)
-    fruitlets = (
-        replace(each, sightings={**each.sightings, **excluded[key]})
-        if (key := (each.tag_id, each.fruitlet)) in excluded
-        else each
-        for each in block.fruitlets
-    )
+        excluded.setdefault((size.tag_id, size.fruitlet), []).append(size.day)
+    fruitlets = []
+    for each in block.fruitlets:
+        sightings = dict(each.sightings)
+        for day in excluded.get((each.tag_id, each.fruitlet), ()):
+            # The sighting remains a link between the days before and after it.
+            sightings[day] = replace(
+                sightings[day], presence=Presence.SEEN, diameter_mm=None, sd_mm=None
+            )
+        fruitlets.append(replace(each, sightings=sightings))
     return replace(block, fruitlets=tuple(fruitlets))
 
 
 def pair_sizes(
     block: BlockRecord, start: BlockVisit, end: BlockVisit
 ) -> Sequence[tuple[FruitletRecord, Size, Size]]:
-    """List the fruitlets that have a size on both visits, with those sizes."""
+    """List the fruitlets that have a size on both visits, with those sizes.
+
+    Those with an uncertain match are left out, because their sizes may be of two fruitlets.
+    """
     pairs = []
     for each in block.fruitlets:
         sizes = [
@@ -164,7 +177,10 @@ def pair_sizes(
             for seen in (start.sighting(each), end.sighting(each))
             if seen is not None and seen[1].diameter_mm is not None
         ]
-        if len(sizes) == 2 and sizes[0].day < sizes[1].day:
+        if len(sizes) < 2 or sizes[0].day >= sizes[1].day:
+            continue
+        confidence, _ = find_weakest_link(each.sightings, sizes[0].day, sizes[1].day)
+        if confidence >= MIN_MATCH_CONFIDENCE:
             pairs.append((each, sizes[0], sizes[1]))
     return pairs
 

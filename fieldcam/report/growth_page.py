@@ -8,7 +8,6 @@ from fieldcam._util.text import format_count
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.growth.visits import BlockVisit
-from fieldcam.report.growth_text import STATE_LABELS
 from fieldcam.report.page import (
     Html,
     bullet_list,
@@ -120,10 +119,7 @@ def _match_section(matches: Sequence[UncertainMatch]) -> Html:
 
     The entries are brief enough to fit in columns.
     """
-    items = [
-        f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure, {STATE_LABELS[each.state]}"
-        for each in matches
-    ]
+    items = [f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure" for each in matches]
     if not items:
         return Html("")
     about = (

@@ -15,7 +15,6 @@ from fieldcam.growth.rates import (
     GrowthFlag,
     Measured,
     find_endpoints,
-    find_flagged_sizes,
     is_present,
 )
 from fieldcam.growth.recommendation import (
@@ -264,7 +263,7 @@ def format_fruitlet(
     later = began is not None and began[0] not in forecast.start.days
     since = f" ({began[0]:%d %b})" if began is not None and later else ""
     grown = f"{_format_size(began)}{since} \N{RIGHTWARDS ARROW} {_format_size(ended)}"
-    flag_note = f" (check: {_format_flags(each, forecast, began, ended)})" if each.flags else ""
+    flag_note = f" (check: {'; '.join(map(format_flag, each.flagged))})" if each.flagged else ""
     return f"{each.fruitlet.fruitlet}: {grown} {_format_state(each, ended)}{flag_note}"
 
 
@@ -279,18 +278,6 @@ def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
         return "excluded"
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"
-
-
-def _format_flags(
-    each: FruitletForecast, forecast: Forecast, began: Measured | None, ended: Measured | None
-) -> str:
-    """Describe a fruitlet's warning flags on the days of its first and last sighting.
-
-    `began` and `ended` are (day, sighting) pairs, or None.
-    """
-    days = [known[0] for known in (began, ended) if known is not None]
-    flagged = find_flagged_sizes(each.fruitlet, days, forecast.block.source)
-    return "; ".join(map(format_flag, flagged))
 
 
 def _format_size(known: Measured | None) -> str:
@@ -324,8 +311,8 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
         )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
-            f"Matches with less than {MIN_MATCH_CONFIDENCE * 100:.0f}% confidence are excluded"
-            " from the reference rate."
+            f"A fruitlet has no growth rate if any match between its two sizes has less than"
+            f" {MIN_MATCH_CONFIDENCE:.0%} confidence."
         )
     if forecast.reference is None:
         return

@@ -174,9 +174,6 @@ QUESTIONS = {
     Question.UNSEEN: QuestionText(
         "Not found ({fruitlets})", "What happened to the fruitlets that were not found?"
     ),
-    Question.MATCHES: QuestionText(
-        "Uncertain matches ({fruitlets})", "Are the uncertain matches between visits right?"
-    ),
     Question.REFERENCE: QuestionText(
         "Reference rate", "Few fruitlets grew at a normal rate. Was the weather cold?"
     ),
@@ -197,8 +194,6 @@ ANSWERS = {
     Assumption.UNSEEN_WEAK: "some fell and some are hidden",
     Assumption.UNSEEN_AVERAGE: "they were overlooked",
     Assumption.UNSEEN_FALLEN: "they fell",
-    Assumption.MATCHES_KEEP: "they are right",
-    Assumption.MATCHES_EXCLUDE: "they are unreliable",
     Assumption.REFERENCE_TOP20: "cold weather slowed all fruitlets",
     Assumption.REFERENCE_GROWING: "most fruitlets have stopped, so only the growing ones count",
     Assumption.ODD_TREES_KEEP: "they are right",

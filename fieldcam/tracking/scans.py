@@ -10,7 +10,7 @@ from datetime import date
 
 import numpy as np
 
-from fieldcam.growth.rates import NOISE, GrowthFlag, compute_growth, flag_growth, is_uncertain_match
+from fieldcam.growth.rates import judge_growth
 from fieldcam.tracking.fusion import list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.surveys import TYPICAL_DIAMETER_MM, Survey
@@ -149,7 +149,7 @@ def _list_fruitlet(
     had_fallen = before is Presence.FALLEN
     absent = TrackedVisit(Sighting(Presence.FALLEN if had_fallen else Presence.NOT_SEEN))
     today = track.visits.get(scan.day, absent)
-    last_mm, rate_mm_per_day, is_uncertain = _measure_growth(track, scan, today.sighting)
+    last_mm, rate_mm_per_day, is_uncertain = _measure_growth(track, scan)
     source = None
     if today.sighting.diameter_mm is not None:
         source = today.sighting.source or scan.source
@@ -178,30 +178,22 @@ def _list_fruitlet(
     )
 
 
-def _measure_growth(
-    track: Track, scan: ScanInput, today: Sighting
-) -> tuple[float | None, float | None, bool]:
-    """Compare a fruitlet's sighting `today`, in `scan`, with its latest earlier size.
+def _measure_growth(track: Track, scan: ScanInput) -> tuple[float | None, float | None, bool]:
+    """Compare a fruitlet's size in a scan with its latest earlier size.
 
     Returns:
-        The earlier size in mm, the growth rate in mm/day, and whether the match is uncertain. It is
-        uncertain if the growth is implausible, or if any match since the earlier size has low
-        confidence. The rate is then None, as it is if either size is missing.
+        The earlier size in mm, the growth rate in mm/day if it counts, and whether there are two
+        sizes whose rate does not count.
     """
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
     sized_days = [day for day, each in sightings.items() if day < scan.day and each.diameter_mm]
     if not sized_days:
         return None, None, False
-    last_day = sized_days[-1]
-    last = sightings[last_day]
-    growth = compute_growth((last_day, last), (scan.day, today))
-    if growth is None:
-        return last.diameter_mm, None, False
-    since = [each for day, each in sightings.items() if last_day < day <= scan.day]
-    is_impossible = flag_growth(growth, NOISE[scan.source]) is GrowthFlag.GROWTH
-    if is_impossible or any(is_uncertain_match(each) for each in since):
-        return last.diameter_mm, None, True
-    return last.diameter_mm, growth.rate_mm_per_day, False
+    last_mm = sightings[sized_days[-1]].diameter_mm
+    judged = judge_growth(sightings, sized_days[-1], scan.day, scan.source)
+    if judged.growth is None:
+        return last_mm, None, bool(judged.flags)
+    return last_mm, judged.growth.rate_mm_per_day, False
 
 
 def _predict_outline(

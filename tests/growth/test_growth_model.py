@@ -17,6 +17,7 @@ from support.factories.blocks import (
 )
 
 from export.simulator.plan import BlockPlan
+from fieldcam.cli.growth_text import format_growth
 from fieldcam.errors import InputError
 from fieldcam.growth.crop import CropPlan, trunk_cm2
 from fieldcam.growth.forecast import (
@@ -28,8 +29,12 @@ from fieldcam.growth.forecast import (
 from fieldcam.growth.rates import GrowthFlag, find_flagged_sizes
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.report.documents.growth import growth_document
+from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import basis_lines
-from fieldcam.types import BlockRecord, FruitletRecord, SizeSource
+from fieldcam.report.summary import summarize_forecast
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
 
 
 def state_of(found: Forecast, name: str) -> FruitletState:
@@ -326,15 +331,37 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     assert (match.tag_id, match.fruitlet, match.certainty, match.day) == (2, "fast", 0.53, on(4))
 
 
-def test_reference_uses_uncertain_matches_if_all_are_uncertain() -> None:
-    found = compute_forecast(
-        made_block(
-            [with_match_confidence(each, 4, 0.5) for each in fast_ones()], SizeSource.CAMERA
-        ),
-        on(0),
-        on(4),
-    )
-    assert get_reference(found).measured_mm_per_day == pytest.approx(1.0)
+@pytest.mark.parametrize("certain", [0, 1])
+def test_uncertain_matches_give_no_rates_even_if_there_are_no_others(certain: int) -> None:
+    fruitlets = [made_fruitlet(tag, "1", {0: 8.0, 4: 12.0}) for tag in range(40)]
+    fruitlets[certain:] = [with_match_confidence(each, 4, 0.5) for each in fruitlets[certain:]]
+    report = compute_growth_report(made_block(fruitlets, SizeSource.CAMERA), plan=CropPlan(100, 50))
+    summary = summarize_forecast(report)
+    assert len(report.forecast.growth) == certain
+    assert len(summary.uncertain_matches) == 40 - certain
+    assert summary.advice.cause is WarningCode.TOO_FEW_RATES
+    assert (growth_document(summary)["set_pct_of_initial"] is None) == (not certain)
+    assert render_forecast_page(summary) and list(format_growth(summary, details=True))
+
+
+@pytest.mark.parametrize("day_4", [11.0, Presence.SEEN, Presence.NOT_SEEN])
+def test_scanning_again_the_next_day_does_not_hide_an_uncertain_match(day_4: Known) -> None:
+    others = [made_fruitlet(tag, "1", {0: 8.0, 4: 12.0}) for tag in range(30)]
+    again = with_match_confidence(made_fruitlet(99, "1", {0: 8.0, 4: day_4, 5: 12.0}), 4, 0.0)
+    found = compute_forecast(made_block([*others, again], SizeSource.CAMERA))
+    assert found.by_tag[99][0].growth is None
+    assert [(each.tag_id, each.day) for each in find_uncertain_matches(found)] == [(99, on(4))]
+
+
+def test_an_uncertain_match_before_the_interval_costs_no_rate() -> None:
+    known: dict[int, Known] = {0: 8.0, 4: 11.0, 8: 14.0}
+    fruitlets = [with_match_confidence(made_fruitlet(k, "1", known), 4, 0.0) for k in range(5)]
+    assert len(compute_forecast(made_block(fruitlets, SizeSource.CAMERA)).growth) == 5
+
+
+def test_an_uncertain_match_shows_no_typo() -> None:
+    other_fruit = with_match_confidence(made_fruitlet(2, "other", {0: 5.0, 4: 14.0}), 4, 0.0)
+    assert not compute_forecast(made_block([*fast_ones(), other_fruit], SizeSource.CAMERA)).typos
 
 
 def test_implausible_growth_is_flagged() -> None:

@@ -24,7 +24,7 @@ from fieldcam.growth.warnings import ForecastWarning, WarningCode
 from fieldcam.growth.warnings import WarningCode as Code
 from fieldcam.report.growth_text import HEADLINES
 from fieldcam.report.summary import summarize_forecast
-from fieldcam.types import FruitletRecord, Presence, Setting, Sighting, SizeSource, SprayRecord
+from fieldcam.types import FruitletRecord, Setting, SizeSource, SprayRecord
 
 THIN, HAND_THIN, ON_TARGET, DO_NOT_THIN, NONE = RecommendationCode
 CAMERA = SizeSource.CAMERA
@@ -365,14 +365,6 @@ def test_a_block_in_which_nothing_grows_normally_raises_the_question_of_the_weat
 
 def test_a_cold_week_with_two_groups_gets_advice() -> None:
     assert advise(make_clusters(50, rate=0.4, days=5), CropPlan(100, 60)) is THIN
-
-
-def test_uncertain_matches_withhold_advice_that_depends_on_them() -> None:
-    sightings = {on(0): Sighting(Presence.SIZED, 5.0), on(4): Sighting(Presence.SIZED, 8.0, 0.5)}
-    fruitlets = make_clusters(40) + [FruitletRecord(tag, "3", sightings) for tag in range(40)]
-    assert advise(fruitlets, CropPlan(100, 150), CAMERA) is Question.MATCHES
-    assert advise(fruitlets, CropPlan(100, 150), CAMERA, Assumption.MATCHES_KEEP) is THIN
-    assert advise(fruitlets, CropPlan(100, 50), CAMERA) is THIN
 
 
 def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:

@@ -100,7 +100,7 @@ def test_uncertain_fruitlet_is_flagged_next_to_its_sizes() -> None:
     text = extract_page_text(
         render_forecast_page(summarize_forecast(small(sure, replace(other, sightings=seen), leaf)))
     )
-    assert f"2: 8.0 → 11.0 excluded (check: 53% sure on {day_date(0)}; 53% sure" in text
+    assert f"2: 8.0 → 11.0 excluded (check: 53% sure on {day_date(4)})" in text
     assert "Excluded 1 size as implausible (tag 6 fruitlet 1)" in text
     assert "1: 8.0 → 10.0 will set" in text and "10.0 will set (" not in text
 

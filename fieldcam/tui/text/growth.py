@@ -6,7 +6,7 @@ from dataclasses import replace
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.growth.assumptions import Assumptions, Choice
 from fieldcam.growth.bootstrap import Interval
-from fieldcam.growth.forecast import FruitletState, UncertainMatch
+from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
 from fieldcam.report.growth_warnings import (
@@ -22,7 +22,7 @@ from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import Cell
 
 CLUSTER_HEADINGS = ("tag", "<tree", "first", "set", "drop", "unsized")
-MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "<", "sure")
+MATCH_HEADINGS = ("tag", "<tree", "fruitlet", "sure")
 BAR_CELLS, MAX_TREE_CHARS = 15, 6
 TREE_HEADINGS = ("<tree", "set", "likely", "<0%         100%")
 VISIT_HEADINGS = ("<", "clusters", "sizes", "mm", "crop")
@@ -144,5 +144,4 @@ def list_cluster_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
 
 def format_match_row(match: UncertainMatch) -> tuple[str, ...]:
     """Return an uncertain match's cells under `MATCH_HEADINGS`."""
-    fate = {FruitletState.PERSIST: "sets", FruitletState.ABSCISE: "drops"}.get(match.state, "")
-    return str(match.tag_id), match.tree or "", match.fruitlet, fate, f"{match.certainty:.0%}"
+    return str(match.tag_id), match.tree or "", match.fruitlet, f"{match.certainty:.0%}"
