@@ -1,7 +1,7 @@
 """The misses and strays of rendered clusters' lists, by their ground truth.
 
-The forecast's priors (`fieldcam.growth.recapture`) and the simulated blocks that test its coverage
-(`tests/support/factories/list_errors.py`) use these rates.
+The simulated blocks that test the crop load (`tests/support/factories/list_errors.py`) use these
+rates.
 """
 
 from bisect import bisect_right
@@ -35,7 +35,7 @@ Event = tuple[str, bool]
 
 
 def format_list_errors(clusters: Sequence[PassedCluster]) -> Iterator[str]:
-    """Yield the lines of a Markdown table of `RATES`, and then of the priors' medians."""
+    """Yield the lines of a Markdown table of `RATES`."""
     events = Counter(event for cluster in clusters for event in list_events(cluster))
     events["strays", False] = events["fruitlets", True] - events["strays", True]
     yield "| error of the lists | rate | count | of |\n| --- | ---: | ---: | --- |"
@@ -44,30 +44,6 @@ def format_list_errors(clusters: Sequence[PassedCluster]) -> Iterator[str]:
         trials = events[name, True] + events[name, False]
         rate = f"{errors / trials:.3f}" if trials else "unknown"
         yield f"| {name} | {rate} | {errors} | {trials} {whole} |"
-    yield "\n| prior | median | ratio |\n| --- | ---: | ---: |"
-    for name, (part, rest) in _count_priors(events).items():
-        median = f"{part / rest:.3f}" if rest else "unknown"
-        yield f"| {name} | {median} | {part:g} to {rest} |"
-
-
-def _count_priors(events: Counter[Event]) -> dict[str, tuple[float, int]]:
-    """Return the numerator and the denominator of the median of each of the forecast's priors."""
-    matched = events["renumbered", False]
-    missed_before = events["missed_before", True]
-    falls = events["fall_called_not_seen", True] + events["fall_called_not_seen", False]
-    strays_once = events["strays", True] / len(DAYS) - events["stray_again", True]
-    ratios = {
-        "MISSED_BEFORE": (missed_before, matched),
-        "MISSED_AFTER": (events["unlisted_again", False], matched),
-        "STRAYS": (strays_once, matched),
-        "RENUMBERED": (events["renumbered", True], matched),
-        "FALLS": (falls, matched),
-        "MISSED_TWICE": (events["unlisted_again", True], missed_before),
-        "STRAY_TWICE": (events["stray_again", True], events["stray_again", False]),
-    }
-    for name in ("miss_called_fallen", "fall_called_not_seen", "stray_called_not_seen"):
-        ratios[name.upper()] = events[name, True], events[name, False]
-    return ratios
 
 
 def list_events(cluster: PassedCluster) -> Iterator[Event]:
@@ -84,8 +60,8 @@ def list_events(cluster: PassedCluster) -> Iterator[Event]:
         if fruitlet in hanging and after is None:
             yield "unlisted_again", before is None
         if before is None:
-            yield "missed_before", after is not None
-        elif after is not None:
+            continue
+        if after is not None:
             yield "renumbered", after.number != before.number
             if after.number == before.number and before.diameter_mm and after.diameter_mm:
                 yield "uncertain", after.rate_mm_per_day is None

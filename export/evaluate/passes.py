@@ -34,7 +34,7 @@ from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Count, PositiveCount, Switch
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import compute_forecast, sum_fruit
+from fieldcam.growth.forecast import compute_forecast
 from fieldcam.io.images import read_pair
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -144,7 +144,8 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
     if found.persisting is None or not true.persisting:
         return "No forecast: too few fruitlets have a rate."
     found_fruit, true_fruit = (
-        [sum_fruit(each.by_tag.get(tag, ()))[0] for tag in lists] for each in (found, true)
+        [each.sum_fruit({tag} & each.baseline.clusters)[0] for tag in lists]
+        for each in (found, true)
     )
     ratio, low, high = estimate_ratio(found_fruit, true_fruit)
     return (
@@ -187,7 +188,7 @@ def evaluate_passes(
 
     `python -m export evaluate-passes --seed N` renders one loop of nine views around each cluster
     on two days, analyzes each view, and scores the tracker and the crop load. It also prints the
-    rates of misses and strays on which the forecast's priors rest. Images and results are cached,
+    rates of misses and strays that the simulated blocks use. Images and results are cached,
     so that a change to the tracker is judged in seconds. An interrupted run resumes.
 
     Each cached view was searched in full. A walk searches most views only around the cluster, so

@@ -103,6 +103,7 @@ def _format_histogram(rates: GrowthRates) -> Iterator[str]:
 
 def _format_details(summary: ForecastSummary) -> Iterator[str]:
     yield from _format_section("Details", [*_add_periods(summary.basis_lines)])
+    yield from _format_section("From the lists to the crop load", summary.calculation_lines)
     rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
     for each in summary.clusters:
         rows.append((str(each.tag_id), each.tree or "", *map(str, astuple(each.counts))))

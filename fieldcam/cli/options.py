@@ -19,7 +19,8 @@ _QUESTIONS = {
     " means those that the drop rate cannot explain.",
     Question.BARE_TREES: "What happened to a tree that alone is marked as having lost all fruit.",
     Question.SUSPECT: "What to do with sizes that give unusual but possible growth.",
-    Question.UNSEEN: "How often fruitlets set that were not found; weak is less than average.",
+    Question.UNSEEN: "How often fruitlets set that a visit with calipers did not find; weak is"
+    " less than average.",
     Question.REFERENCE: "Which fruitlets set the reference rate: the 20 fastest, or only those"
     " that grow normally.",
     Question.ODD_TREES: "What to use for an unusual bloom count or trunk size.",

@@ -2,13 +2,14 @@
 
 As in Greene et al. 2013 and the paper's "Growth Rate Tracking", a fruitlet persists if it grows
 faster than half the mean rate of the block's 20 fastest fruitlets. A fruitlet without a growth rate
-persists as often as others of its size, and each row of a camera's lists is weighted for its misses
-and strays (`fieldcam.growth.recapture`). The same rule gives the estimate from the measured rates
-and, applied to each bootstrap resample, its confidence interval.
+persists as often as others of its size. Of a camera's lists, only the rows that the later visit saw
+on the tree count (`fieldcam.growth.tally`). The same rule gives the estimate from the measured
+rates and, applied to each bootstrap resample, its confidence interval.
 """
 
+import math
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
@@ -16,7 +17,6 @@ from functools import cached_property
 from statistics import median
 
 import numpy as np
-import numpy.typing as npt
 
 from fieldcam.errors import InputError
 from fieldcam.growth import bootstrap
@@ -34,7 +34,6 @@ from fieldcam.growth.rates import (
     Growth,
     GrowthFlag,
 )
-from fieldcam.growth.recapture import CameraErrors, Recapture, RowWeights
 from fieldcam.growth.reference import (
     LEADERS,
     SLOW_MM_PER_DAY,
@@ -42,9 +41,17 @@ from fieldcam.growth.reference import (
     compute_reference_rates,
     list_plausible_rules,
 )
+from fieldcam.growth.size_classes import classify_present, classify_unseen
+from fieldcam.growth.tally import Tally, UnratedFruitlets, find_source, weigh_clusters
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
-from fieldcam.growth.visits import MIN_CLUSTERS, BlockVisit, select_baseline, select_interval
-from fieldcam.types import BlockRecord, BoolMask, Floats, FruitletRecord, SizeSource
+from fieldcam.growth.visits import (
+    MIN_CLUSTERS,
+    BlockVisit,
+    group_visits,
+    select_baseline,
+    select_interval,
+)
+from fieldcam.types import BlockRecord, BoolMask, Floats, FruitletRecord
 
 UNSEEN_FACTORS = {
     Assumption.UNSEEN_AVERAGE: (1.0, 1.0),
@@ -53,19 +60,14 @@ UNSEEN_FACTORS = {
 }
 """The range of how often unseen fruitlets persist, relative to others of their size.
 
-This is for calipers. What became of a fruitlet that a camera lost is estimated from the block.
+This is for calipers. A fruitlet that a camera did not find does not count.
 """
-MAX_LOST_FRACTION = 0.1
-"""The interval allows for the rows that a camera lost. If there are more, the user may be asked."""
-MAX_LOST_OR_FALLEN_FRACTION = 0.3
-"""The same for a camera that cannot tell the two apart."""
 SIZE_ORDER_FACTORS = (1.0, 1.3)
 """The range of the true crop load, relative to the forecast from fruitlets matched by size order.
 
 A growing fruitlet that takes the rank of a larger one seems slow. The factor was 1.1 and 1.3 in two
 simulations, in which size predicted a fruitlet's fate well and poorly.
 """
-MAX_SIZE_CLASSES, MIN_CLASS_FRUITLETS = 8, 20
 
 
 class FruitletState(StrEnum):
@@ -92,11 +94,10 @@ class FruitletForecast:
     """The reasons to distrust its growth."""
     state: FruitletState
     persistence: float | None
-    """The probability that it persists: 0 or 1 if it has a rate, and None without a reference."""
-    weight: float
-    """The initial fruitlets that it stands for, which is 1 unless a camera has made errors."""
-    fruit: float | None
-    """The persisting fruitlets that it stands for, or None without a reference."""
+    """The probability that it persists, which is 0 or 1 if it has a rate.
+
+    None without a reference, or if its cluster is left out because no camera scanned it.
+    """
 
     @property
     def flags(self) -> tuple[GrowthFlag, ...]:
@@ -131,34 +132,6 @@ def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     return Counts(initial, states[FruitletState.PERSIST], abscise, fallen, not_seen)
 
 
-@dataclass(frozen=True, slots=True)
-class Completeness:
-    """How complete a camera's lists are, in the baseline's clusters that the later visit measured.
-
-    All but `rated` are estimates.
-    """
-
-    rated: int
-    """The fruitlets with a usable growth rate."""
-    on_tree: float
-    """The fruitlets on the tree, whether or not they are listed."""
-    missed: float
-    """Those of them that the later visit did not find."""
-    strays: float
-    """The rows of the later visit that are not fruitlets of their cluster."""
-
-    @property
-    def rated_pct(self) -> float:
-        """The percentage of the fruitlets on the tree that have a rate."""
-        return 100 * self.rated / self.on_tree
-
-
-def sum_fruit(fruitlets: Sequence[FruitletForecast]) -> tuple[float, float]:
-    """Return the expected numbers of persisting and of initial fruitlets, excluding new ones."""
-    counted = [each for each in fruitlets if each.state is not FruitletState.NEW]
-    return sum(filter(None, (each.fruit for each in counted))), sum(e.weight for e in counted)
-
-
 class _Sample:
     """A block's fruitlets as arrays, in an order that depends only on their measurements.
 
@@ -168,9 +141,9 @@ class _Sample:
     def __init__(
         self,
         fruitlets: Sequence[FruitletInterval],
+        block: BlockRecord,
         baseline: BlockVisit,
-        source: SizeSource,
-        assumptions: Assumptions,
+        end: BlockVisit,
     ) -> None:
         clusters: dict[int, list[FruitletInterval]] = {tag: [] for tag in baseline.clusters}
         for each in sorted(fruitlets, key=lambda each: each.rank):
@@ -180,28 +153,28 @@ class _Sample:
         )
         self.fruitlets = ordered = [each for tag in tags for each in clusters[tag]]
         self.cluster = np.repeat(np.arange(len(tags)), [len(clusters[tag]) for tag in tags])
-        self.is_baseline = np.array([tag in baseline.clusters for tag in tags])
+        self.later_source = find_source(block, end)
+        self.weight_of = dict.fromkeys(baseline.clusters, 1.0)
+        self.size_classes = classify_present(ordered)
+        if self.later_source.is_camera:
+            self.weight_of = weigh_clusters(ordered, baseline, end)
+        else:
+            self.size_classes += classify_unseen(ordered)
+        self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])
         self.is_rated = np.array([each.growth is not None for each in ordered])
         self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
-        is_lost = np.array([each.history.recapture.is_lost for each in ordered])
-        self._is_unseen_by_hand = (self.missed_visits > 0) & ~is_lost
-        self._is_unsized = np.array([_is_unsized_by_camera(each) for each in ordered])
-        histories = [each.history for each in ordered]
-        self.errors = CameraErrors(histories, _is_on_tree(assumptions), source.shows_falls)
-        self.mean_rows = self.errors.weigh_rows_on_average()
         self.growth = [each.growth for each in ordered if each.growth is not None]
         self.rates = np.array([each.rate_mm_per_day for each in self.growth])
-        self.source = source
-        self.true_rates = np.zeros((bootstrap.IMPUTATIONS, 0))
+        self.source = block.source
+        self.true_rates: Floats = np.zeros((bootstrap.IMPUTATIONS, 0))
         if self.growth:
             rng = np.random.default_rng(bootstrap.SEED)
             self.true_rates = bootstrap.impute_true_rates(
-                rng, self.growth, self.cluster[self.is_rated], NOISE[source]
+                rng, self.growth, self.cluster[self.is_rated], NOISE[self.source]
             )
         # The fastest 20 of all fruitlets on the tree are faster than those of the rated ones.
         on_tree = sum(not (each.has_fallen or each.missed_visits) for each in ordered)
         self.reference_weight = on_tree / max(len(self.growth), 1)
-        self._imputations = list(_match_donors(ordered))
 
     def compute_reference(self, rule: Assumption) -> Reference | None:
         """Compute the reference rate, corrected for measurement error only for a camera.
@@ -227,28 +200,21 @@ class _Sample:
         used = corrected if is_corrected else float(measured)
         return Reference(int(count), used, float(measured), corrected)
 
-    def estimate_persistence(
-        self, persists: BoolMask, weights: Floats, unseen: Floats, rows: RowWeights
-    ) -> Floats:
+    def estimate_persistence(self, persists: BoolMask, weights: Floats, unseen: Floats) -> Floats:
         """Return each fruitlet's probability of persisting in R samples, as (R, N).
-
-        For a camera's row, it assumes that the row is a real fruitlet and was not lost by falling.
 
         Args:
             persists: (R, rated) whether each fruitlet with a rate grows faster than the cutoff.
             weights: (R, N) sampling weights.
             unseen: (R, 1) how often unseen fruitlets persist, relative to others of their size.
-            rows: The camera's errors in each sample.
         """
         probabilities = np.zeros(weights.shape)
         probabilities[:, self.is_rated] = persists
-        for recipients, groups, donors in self._imputations:
-            means = (weights * probabilities) @ donors / (weights @ donors)
-            probabilities[:, recipients] = means[:, groups]
-        probabilities[:, self._is_unseen_by_hand] *= unseen
-        usual = probabilities[:, self._is_unsized]
-        weakened = usual * rows.odds_ratio
-        probabilities[:, self._is_unsized] = weakened / (weakened + 1 - usual)
+        for each in self.size_classes:
+            donor_weights = weights[:, each.donors]
+            persisting = (donor_weights * probabilities[:, each.donors]).sum(axis=1)
+            probabilities[:, each.recipients] = (persisting / donor_weights.sum(axis=1))[:, None]
+        probabilities[:, self.missed_visits > 0] *= unseen
         return probabilities
 
     def resample(self, rule: Assumption, unseen: Assumption) -> tuple[Floats, Floats]:
@@ -258,80 +224,19 @@ class _Sample:
         per_cluster = []
         errors = bootstrap.draw_shared_errors(rng, self.growth, NOISE[self.source])
         count = bootstrap.RESAMPLES_PER_IMPUTATION
-        for index, rates in enumerate(self.true_rates + errors):
-            clusters = bootstrap.draw_cluster_weights(rng, len(self.is_baseline), count)
+        for rates in self.true_rates + errors:
+            clusters = bootstrap.draw_cluster_weights(rng, len(self.cluster_weights), count)
             weights = clusters[:, self.cluster]
             in_reference = weights[:, self.is_rated] * self.reference_weight
             references, _ = compute_reference_rates(rates[None], in_reference, rule)
             persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
-            rows = self.errors.weigh_rows(slice(index * count, (index + 1) * count))
-            probabilities = self.estimate_persistence(persists, weights, factors, rows)
-            probabilities *= rows.on_tree
-            weights *= self.is_baseline[self.cluster]
+            probabilities = self.estimate_persistence(persists, weights, factors)
+            weights *= self.cluster_weights[self.cluster]
             fruit = (weights * probabilities).sum(axis=1)
-            weights *= rows.initial
             sets_pct.append(100 * fruit / weights.sum(axis=1))
-            per_cluster.append(fruit / (clusters @ self.is_baseline))
+            per_cluster.append(fruit / (clusters @ self.cluster_weights))
         return np.concatenate(sets_pct), np.concatenate(per_cluster)
-
-
-def _is_unsized_by_camera(fruitlet: FruitletInterval) -> bool:
-    """Return whether the camera looked for a fruitlet on the later visit, and gave it no size."""
-    is_cameras = fruitlet.history.recapture not in (Recapture.NO_EVIDENCE, Recapture.ANSWERED)
-    return is_cameras and fruitlet.missed_visits != 0 and not fruitlet.sizes_mm[-1]
-
-
-def _is_on_tree(assumptions: Assumptions) -> bool | None:
-    """Return whether the fruitlets that were not found are on the tree, if the user has said so."""
-    if Assumption.UNSEEN_AVERAGE in assumptions.answers:
-        return True
-    return False if Assumption.UNSEEN_FALLEN in assumptions.answers else None
-
-
-def _match_donors(
-    fruitlets: Sequence[FruitletInterval],
-) -> Iterator[tuple[BoolMask, npt.NDArray[np.intp], Floats]]:
-    """Match the fruitlets without a rate with donors, whose mean outcome they get.
-
-    Both were in the same size class when the former were last sized. Fruitlets that are still on
-    the tree are compared with the rated ones, as are those that a camera lost, whose weights allow
-    for a fall. The rest may have fallen since, so they come second and are compared with all
-    fruitlets of known status. A skipped cluster has no donors: only its losses are known, and
-    counting them without its survivors would lower the fruit set.
-
-    Yields:
-        The (N,) mask of M recipients, their (M,) groups, and the (N, groups) mask of donors.
-    """
-    sizes_mm = np.array([each.sizes_mm for each in fruitlets])
-    is_rated = np.array([each.growth is not None for each in fruitlets])
-    has_fallen = np.array([each.has_fallen for each in fruitlets])
-    is_unknown = np.array([each.missed_visits is not None for each in fruitlets])
-    tags = np.array([each.fruitlet.tag_id for each in fruitlets])
-    is_skipped = np.isin(tags, tags[[each.missed_visits == 0 for each in fruitlets]])
-    is_known = is_rated | ~(is_unknown | is_skipped)
-    is_lost = np.array([each.history.recapture.is_lost for each in fruitlets])
-    is_on_tree = ~(is_rated | has_fallen | is_unknown) | is_lost
-    stages = (is_on_tree, is_rated), (is_unknown & ~is_lost, is_known)
-    for recipients, known in stages:
-        is_shared = (sizes_mm > 0) & (sizes_mm[known] > 0).any(axis=0)
-        last_visit = sizes_mm.shape[1] - 1 - is_shared[:, ::-1].argmax(axis=1)
-        # Group 0 ignores the size.
-        groups = np.zeros(len(fruitlets), np.intp)
-        donors = [known]
-        for visit in np.unique(last_visit[recipients]):
-            size_mm = sizes_mm[:, visit]
-            if not (sized := known & (size_mm > 0)).any():
-                continue
-            count = np.clip(sized.sum() // MIN_CLASS_FRUITLETS, 1, MAX_SIZE_CLASSES)
-            fractions = np.arange(1, count + 1) / count
-            limits_mm = np.unique(np.quantile(size_mm[sized], fractions, method="lower"))
-            classes = np.searchsorted(limits_mm[:-1], size_mm)
-            own = (last_visit == visit) & (size_mm > 0)
-            groups[own] = len(donors) + classes[own]
-            donors += [sized & (classes == k) for k in range(len(limits_mm))]
-        if recipients.any():
-            yield recipients, groups[recipients], np.array(donors, np.float64).T
 
 
 @dataclass(frozen=True, eq=False)
@@ -396,36 +301,69 @@ class Forecast:
             for tag in self.baseline.clusters
         )
 
+    @property
+    def cluster_weights(self) -> Mapping[int, float]:
+        """How much each baseline cluster counts, which is 1 unless a camera skipped any."""
+        return self._sample.weight_of
+
+    @cached_property
+    def clusters(self) -> float:
+        """The number of clusters that bear the `persisting` fruitlets, including bare ones."""
+        return math.fsum(self.cluster_weights.values())
+
+    def sum_fruit(self, tags: Iterable[int]) -> tuple[float, float]:
+        """Return the numbers of persisting and of initial fruitlets in some baseline clusters."""
+        persisting = []
+        initial = []
+        for tag_id in tags:
+            fruitlets = self.by_tag[tag_id]
+            persisting += [each.persistence for each in fruitlets if each.persistence]
+            initial.append(self.cluster_weights[tag_id] * len(fruitlets))
+        return math.fsum(persisting), math.fsum(initial)
+
     @cached_property
     def persisting(self) -> float | None:
         """The expected number of persisting fruitlets, or None if none can be judged."""
         rated = (each.fruitlet for each in self.fruitlets if each.growth is not None)
         if self.reference is None or not any(map(self.baseline.sighting, rated)):
             return None
-        return round(sum_fruit(self.fruitlets)[0], 9)
+        persisting, _ = self.sum_fruit(self.baseline.clusters)
+        return round(persisting, 9)
 
     @cached_property
     def initial(self) -> float:
-        """The expected number of initial fruitlets, allowing for a camera's misses and strays."""
-        return sum_fruit(self.fruitlets)[1]
+        """The number of fruitlets that the counted clusters have had."""
+        _, initial = self.sum_fruit(self.baseline.clusters)
+        return initial
 
     @cached_property
-    def completeness(self) -> Completeness | None:
-        """How complete the lists are, or None unless a camera looked for most of the rows."""
+    def tally(self) -> Tally | None:
+        """How the lists add up, or None unless the later visit was mostly by camera."""
         sample = self._sample
-        tags = self.baseline.clusters & self.end.clusters
-        is_counted = np.array([f.fruitlet.tag_id in tags for f in sample.fruitlets])
-        is_counted &= [not each.has_fallen for each in sample.fruitlets]
-        is_scanned = [f.history.recapture is not Recapture.NO_EVIDENCE for f in sample.fruitlets]
-        is_listed = is_counted & (sample.missed_visits == 0)
-        if 2 * (is_counted & is_scanned).sum() <= is_counted.sum():
+        if not sample.later_source.is_camera:
             return None
-        rows = sample.mean_rows
-        rated = int((sample.is_rated & is_counted).sum())
-        on_tree = float(rows.on_tree[0, is_counted].sum())
-        found = float(np.minimum(rows.presence, rows.on_tree)[0, is_listed].sum())
-        strays = int(is_listed.sum()) - found
-        return Completeness(rated, max(on_tree, rated), on_tree - found, strays)
+        is_counted = sample.cluster_weights[sample.cluster] > 0
+        is_setting = np.zeros(len(sample.fruitlets), bool)
+        unrated = []
+        if self.reference is not None:
+            is_setting[sample.is_rated] = sample.rates > self.reference.cutoff_mm_per_day
+            visits = group_visits(self.block)
+            for each in sample.size_classes:
+                count = int(is_counted[each.recipients].sum())
+                sized_on = None if each.sizes is None else visits[each.sizes.visit].first
+                setting = int(is_setting[each.donors].sum())
+                unrated.append(
+                    UnratedFruitlets(count, each.sizes, sized_on, len(each.donors), setting)
+                )
+        return Tally(
+            listed=int(is_counted[[each.is_present for each in sample.fruitlets]].sum()),
+            rated=int(is_counted[sample.is_rated].sum()),
+            setting=int(is_counted[is_setting].sum()),
+            unrated=tuple(each for each in unrated if each.count),
+            not_seen=int(is_counted[sample.missed_visits > 0].sum()),
+            source=sample.later_source,
+            unscanned=list(self.cluster_weights.values()).count(0.0),
+        )
 
     @property
     def set_pct(self) -> float | None:
@@ -458,7 +396,7 @@ class Forecast:
         """
         if self.plan is None or self.persisting is None:
             return None
-        return self.plan.bloom_clusters * self.persisting / len(self.baseline.clusters)
+        return self.plan.bloom_clusters * self.persisting / self.clusters
 
     @cached_property
     def crop(self) -> CropForecast | None:
@@ -467,7 +405,7 @@ class Forecast:
             return None
         if self.judged_clusters < 2:
             return CropForecast(self.plan, fruit, None)
-        full = self.plan.bloom_clusters * self.initial / len(self.baseline.clusters)
+        full = self.plan.bloom_clusters * self.initial / self.clusters
         interval = interval90(self.plan.bloom_clusters * self._resampled[1], fruit)
         widened = widen_to_one_cluster(interval, fruit, full, self.judged_clusters)
         return CropForecast.round_outward(self.plan, fruit, widened)
@@ -502,7 +440,7 @@ def compute_forecast(
     # A forecast without any rate has no figures, but it lists the matches that a person can settle.
     if GrowthFlag.MATCH not in flags and not any(each.growth for each in summary):
         raise InputError(_explain_no_growth(block, summary, before, after))
-    sample = _Sample(summary, baseline, block.source, assumptions)
+    sample = _Sample(summary, block, baseline, after)
     unseen = _choose_unseen(sample, choices, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
     rules = [Assumption.REFERENCE_TOP20]
@@ -546,15 +484,12 @@ def _exclude_suspect_sizes(
 
 
 def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assumptions) -> Choice:
-    """Choose how often fruitlets persist that a visit to their cluster failed to find."""
+    """Choose how often fruitlets persist that a visit with calipers failed to find."""
     count = int(np.count_nonzero(sample.missed_visits))
     plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
-    if sample.source.is_camera:
-        limit = MAX_LOST_FRACTION if sample.source.shows_falls else MAX_LOST_OR_FALLEN_FRACTION
-        is_unusual = count > limit * len(sample.fruitlets)
-        plausible = [Assumption.UNSEEN_WEAK, *plausible] if is_unusual else [Assumption.UNSEEN_WEAK]
-    elif any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks):
-        count = 0  # That would repeat the question about blank cells.
+    repeats_blanks = any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks)
+    if sample.later_source.is_camera or repeats_blanks:
+        count = 0
     return assumptions.choose(plausible, count)
 
 
@@ -566,24 +501,18 @@ def _predict_fruitlets(
     unseen: Assumption,
 ) -> tuple[FruitletForecast, ...]:
     """Classify the fruitlets by their measured rates, keeping the order of `summary`."""
-    rows = sample.mean_rows
-    keys = [id(each) for each in sample.fruitlets]
-    weights = dict(zip(keys, rows.initial[0].tolist(), strict=True))
     persistence: dict[int, float] = {}
-    fruit: dict[int, float] = {}
     if reference is not None:
-        probabilities = sample.estimate_persistence(
+        (probabilities,) = sample.estimate_persistence(
             sample.rates[None] > reference.cutoff_mm_per_day,
             np.ones((1, len(summary))),
             np.full((1, 1), np.mean(UNSEEN_FACTORS[unseen])),
-            rows,
-        )
-        persistence = dict(zip(keys, (probabilities * rows.presence)[0].tolist(), strict=True))
-        fruit = dict(zip(keys, (probabilities * rows.on_tree)[0].tolist(), strict=True))
+        ).tolist()
+        persistence = dict(zip(map(id, sample.fruitlets), probabilities, strict=True))
     fruitlets = []
     for each in summary:
-        key = id(each)
-        probability = persistence.get(key)
+        is_left_out = sample.weight_of.get(each.fruitlet.tag_id) == 0
+        probability = None if is_left_out else persistence.get(id(each))
         if each.fruitlet.tag_id not in baseline.clusters:
             state = FruitletState.NEW
         elif each.growth is not None and probability is not None:
@@ -591,15 +520,7 @@ def _predict_fruitlets(
         else:
             state = FruitletState.FALLEN if each.has_fallen else FruitletState.NOT_SEEN
         fruitlets.append(
-            FruitletForecast(
-                each.fruitlet,
-                each.growth,
-                each.flags,
-                state,
-                probability,
-                weights[key],
-                fruit.get(key),
-            )
+            FruitletForecast(each.fruitlet, each.growth, each.flags, state, probability)
         )
     return tuple(fruitlets)
 

@@ -11,7 +11,6 @@ from fieldcam.growth.rates import (
     is_present,
     judge_growth,
 )
-from fieldcam.growth.recapture import History, summarize_history
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, SizeSource
 
@@ -33,7 +32,13 @@ class FruitletInterval:
     """
     sizes_mm: tuple[float, ...]
     """Its diameter on each of the block's visits up to the later one, or 0 if it has none."""
-    history: History
+    was_present: bool
+    """Whether it was seen on the tree when its cluster was last measured before the later visit."""
+
+    @property
+    def is_present(self) -> bool:
+        """Whether the later visit saw it on the tree."""
+        return not self.has_fallen and self.missed_visits is None
 
     @property
     def rank(self) -> tuple[float, ...]:
@@ -41,7 +46,7 @@ class FruitletInterval:
         growth = self.growth
         known = () if growth is None else (growth.rate_mm_per_day, growth.days, growth.sd_mm or 0)
         missed = -1 if self.missed_visits is None else self.missed_visits
-        return *self.sizes_mm, self.has_fallen, missed, *self.history, *known
+        return *self.sizes_mm, self.has_fallen, missed, *known
 
 
 def summarize_interval(
@@ -62,11 +67,7 @@ def summarize_interval(
         judged = JudgedGrowth()
         if first is not None and ended is not None:
             judged = judge_growth(fruitlet.sightings, first[0], ended[0], block.source)
-        scans = [
-            None if seen is None else seen[1]
-            for visit, seen in zip(visits, sightings, strict=True)
-            if fruitlet.tag_id in visit.clusters
-        ]
+        earlier = [k for k, visit in enumerate(visits[:-1]) if fruitlet.tag_id in visit.clusters]
         summary.append(
             FruitletInterval(
                 fruitlet,
@@ -75,7 +76,7 @@ def summarize_interval(
                 has_fallen,
                 None if has_fallen or last == len(visits) - 1 else missed,
                 tuple((seen and seen[1].diameter_mm) or 0.0 for seen in sightings),
-                summarize_history(scans, has_fallen, block.source),
+                was_present=bool(earlier) and is_present(sightings[earlier[-1]]),
             )
         )
     return summary

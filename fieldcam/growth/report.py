@@ -199,7 +199,7 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
     judged = forecast.judged_clusters
     rated = forecast.growth
     yield from check_date_order(forecast)
-    lists = forecast.completeness
+    lists = forecast.tally
     if forecast.set_pct is None and forecast.reference is not None:
         yield ForecastWarning(WarningCode.NO_FORECAST)
     elif tagged >= MIN_CLUSTERS and lists and round(lists.rated_pct) < MIN_RATED_PCT:

@@ -7,7 +7,7 @@ from scipy.special import gammaincinv
 
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
-from fieldcam.growth.forecast import Counts, Forecast, count_states, sum_fruit
+from fieldcam.growth.forecast import Counts, Forecast, count_states
 from fieldcam.types import TreeLocation
 
 DISPERSION = 0.75
@@ -55,13 +55,14 @@ def compute_tree_forecasts(
     for label, tags in tags_of.items():
         fruitlets = [each for tag in tags for each in forecast.by_tag[tag]]
         counts = count_states(fruitlets)
-        persisting, initial = sum_fruit(fruitlets)
+        persisting, initial = forecast.sum_fruit(tags)
+        weights = [forecast.cluster_weights[tag] for tag in tags]
         is_judged = forecast.set_pct is not None and counts.not_seen < max(counts.initial, 1)
         crop = set_pct = interval_pct = None
-        if is_judged:
+        if is_judged and max(weights) == 1:  # A smaller weight is that of a cluster without a scan.
             low, high = _compute_interval(persisting, counts)
             if (plan := plans.get(label)) is not None:
-                scale = plan.bloom_clusters / len(tags)
+                scale = plan.bloom_clusters / sum(weights)
                 crop = CropForecast.round_outward(
                     plan, scale * persisting, (scale * low, scale * high)
                 )

@@ -53,6 +53,7 @@ def render_forecast_page(summary: ForecastSummary) -> str:
             "Details: warnings, counts, assumptions, clusters and method",
             _list_section("Warnings", [each.text for each in summary.warnings]),
             _list_section("Counts", summary.basis_lines),
+            _list_section("From the lists to the crop load", summary.calculation_lines),
             _list_section("Assumptions", summary.assumption_lines + summary.notes),
             _match_section(summary.uncertain_matches),
             _cluster_section(summary.clusters),

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from fieldcam._util.text import format_count, format_interval, format_sd
 from fieldcam.growth.crop import CropForecast
-from fieldcam.growth.forecast import Completeness, Forecast, FruitletForecast, FruitletState
+from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.rates import (
     CUTOFF_FRACTION,
     MIN_MATCH_CONFIDENCE,
@@ -24,6 +24,7 @@ from fieldcam.growth.recommendation import (
     RecommendationCode,
 )
 from fieldcam.growth.report import GrowthReport
+from fieldcam.growth.tally import UnratedFruitlets
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import (
@@ -40,6 +41,7 @@ from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
 
 MAX_PART_LINES = 10
+TIMES = "\N{MULTIPLICATION SIGN}"
 MARK_MEANINGS = {
     Presence.FALLEN: "dropped",
     Presence.NOT_SEEN: "not measured",
@@ -138,18 +140,10 @@ def key_figures(report: GrowthReport) -> dict[str, str]:
         f"Predicted fruit set{provisional}": _format_set(report.forecast),
         "Thinning window": _format_window(report.recommendation.evidence),
     }
-    if report.forecast.completeness is not None:
-        figures["Growth rates"] = _format_completeness(report.forecast.completeness)
+    if (tally := report.forecast.tally) is not None:
+        sought = format_count(tally.sought, "fruitlet")
+        figures["Growth rates"] = f"{tally.rated} of {sought} ({tally.rated_pct:.0f}%)"
     return figures
-
-
-def _format_completeness(lists: Completeness) -> str:
-    on_tree = round(lists.on_tree)
-    missed = round(lists.missed)
-    strays = round(lists.strays)
-    about = "about " if missed or strays else ""
-    rated = f"{lists.rated} of {about}{format_count(on_tree, 'fruitlet')} ({lists.rated_pct:.0f}%)"
-    return f"{rated}; {missed} missed, {format_count(strays, 'stray')}" if about else rated
 
 
 def _format_crop_load(crop: CropForecast | None) -> str:
@@ -169,6 +163,8 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
     reference = report.forecast.reference
     fallen = f" ({counts.fallen} already fallen)" if counts.fallen else ""
     estimated = "unknown" if reference is None else "estimated from their size"
+    if report.forecast.tally is not None:
+        estimated = "without a rate"
     unknown = f", {counts.not_seen} {estimated}" if counts.not_seen else ""
     yield (
         f"{format_count(counts.initial, 'fruitlet')}: {counts.persist} set,"
@@ -181,6 +177,59 @@ def basis_lines(report: GrowthReport) -> Iterator[str]:
         )
     if report.crop is not None and (area_cm2 := report.crop.plan.trunk_cm2) is not None:
         yield f"{report.crop.fruit / area_cm2:.1f} fruit per cm\N{SUPERSCRIPT TWO} TCSA"
+
+
+def calculation_lines(forecast: Forecast) -> Iterator[str]:
+    """Yield each step from a camera's lists to the crop load, with its arithmetic."""
+    tally = forecast.tally
+    if tally is None or forecast.persisting is None:
+        return
+    listed = f"Listed on {forecast.end}: {format_count(tally.listed, 'fruitlet')} on the tree"
+    if tally.not_seen:
+        listed += f", without {tally.not_seen} that the camera did not find again"
+    yield listed
+    yield f"With a rate: {tally.rated}, of which {tally.setting} will set"
+    for each in tally.unrated:
+        product = f"{each.count} {TIMES} {each.setting}/{each.rated}"
+        yield f"No rate, {_name_size_class(each)}: {product} = {each.expected:.1f}"
+    if tally.unrated:
+        yield "Each fraction is how many fruitlets of that size will set, of those with a rate"
+    yield f"Expected to set: {tally.expected:.1f} of the {tally.listed} listed"
+    clusters = f"{round(forecast.clusters, 1):g}"
+    if tally.unscanned:
+        yield _explain_clusters(forecast, tally.unscanned)
+    if forecast.plan is not None:
+        yield (
+            f"Crop load: {forecast.persisting:.1f} / {clusters} clusters {TIMES}"
+            f" {forecast.plan.bloom_clusters:.5g} flower clusters/tree"
+            f" = {forecast.fruit_per_tree:.0f} fruit/tree"
+        )
+
+
+def _name_size_class(unrated: UnratedFruitlets) -> str:
+    """Return a label such as "over 7.10 up to 8.25 mm on May 14"."""
+    sizes = unrated.sizes
+    if sizes is None or unrated.sized_on is None:
+        return "no size"
+    limits = []
+    if sizes.above_mm is not None:
+        limits.append(f"over {sizes.above_mm:.2f}")
+    if sizes.up_to_mm is not None:
+        limits.append(f"up to {sizes.up_to_mm:.2f}")
+    label = f"{' '.join(limits)} mm" if limits else "sized"
+    return f"{label} on {format_day(unrated.sized_on)}"
+
+
+def _explain_clusters(forecast: Forecast, unscanned: int) -> str:
+    """Say how many clusters count, given that some that had fruit were not scanned."""
+    weights = list(forecast.cluster_weights.values())
+    scanned = weights.count(1.0)
+    bare = len(weights) - scanned - unscanned
+    text = f"Clusters: {scanned} scanned, and {unscanned} left out because they were not"
+    if not bare:
+        return text
+    fraction = f"{scanned}/{scanned + unscanned}"
+    return f"{text}; the {bare} that were already bare count as {bare} {TIMES} {fraction}"
 
 
 def assumption_lines(report: GrowthReport) -> Iterator[str]:
@@ -303,11 +352,10 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
         "The confidence interval is for the whole block. It includes measurement error and"
         " the sampling error from the choice of clusters."
     )
-    if forecast.completeness is not None:
+    if forecast.tally is not None:
         yield (
-            "The camera misses some fruitlets, and lists some strays, such as a neighbor's fruit."
-            " Both are estimated from the fruitlets that only one of two visits lists. The forecast"
-            " and its interval allow for them."
+            "Only the fruitlets that the camera listed on the later visit count as on the tree."
+            " Clusters that it did not scan are left out."
         )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (

@@ -19,7 +19,6 @@ from fieldcam.growth.assumptions import Assumption, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.crop import CropForecast, CropPlan
 from fieldcam.growth.forecast import (
-    Completeness,
     Counts,
     Forecast,
     FruitletForecast,
@@ -32,6 +31,7 @@ from fieldcam.growth.intervals import visits_between
 from fieldcam.growth.recommendation import CropEvidence, Recommendation, RecommendationCode
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.report import GrowthReport
+from fieldcam.growth.tally import Tally
 from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report import growth_text
@@ -226,12 +226,14 @@ class ForecastSummary:
     warnings: tuple[WarningSummary, ...]
 
     counts: Counts
-    completeness: Completeness | None
+    tally: Tally | None
     """None unless a camera scanned most of the fruit on the later visit."""
     rates: GrowthRates | None
     """None if the reference rate is unknown."""
     basis_lines: tuple[str, ...]
     """The counts and rates in words."""
+    calculation_lines: tuple[str, ...]
+    """The steps from a camera's lists to the crop load, which a reader can repeat by hand."""
     assumptions: tuple[AssumptionSummary, ...]
     assumption_lines: tuple[str, ...]
     """The baseline visit and each assumption, with the results of its alternatives."""
@@ -304,9 +306,10 @@ def summarize_forecast(
         figures=growth_text.key_figures(report),
         warnings=tuple(_summarize_warnings(report)),
         counts=forecast.counts,
-        completeness=forecast.completeness,
+        tally=forecast.tally,
         rates=_collect_rates(forecast),
         basis_lines=tuple(growth_text.basis_lines(report)),
+        calculation_lines=tuple(growth_text.calculation_lines(forecast)),
         assumptions=tuple(_summarize_assumptions(report.recommendation)),
         assumption_lines=tuple(growth_text.assumption_lines(report)),
         notes=tuple(notes),

@@ -274,7 +274,9 @@ def build_block_record(
     fruitlets = []
     sources: Counter[SizeSource] = Counter()
     visited: dict[date, set[int]] = {}
-    for tag_id, lists in clusters.items():
+    for tag_id, all_lists in clusters.items():
+        # A scan whose views are all unusable or unreadable says nothing about the cluster's fruit.
+        lists = {day: listed for day, listed in all_lists.items() if not listed.is_blank}
         for day, listed in lists.items():
             sources[listed.source] += 1
             visited.setdefault(day, set()).add(tag_id)

@@ -56,8 +56,6 @@ class Sighting:
     """The standard deviation of the diameter, or None if it is unknown."""
     source: SizeSource | None = field(default=None, compare=False)
     """The instrument that gave the diameter or the state, if that can differ from the block's."""
-    is_confirmed: bool = field(default=False, compare=False)
-    """Whether the operator stated or checked it, so that it is not an error of the camera."""
 
     @property
     def is_present(self) -> bool:

@@ -113,12 +113,7 @@ class ListedFruitlet:
     @property
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
-        is_added = self.presence is Presence.SEEN and not self.refs
-        is_stated = self.is_confirmed or self.answer is not None or is_added
-        is_confirmed = is_stated and self.presence is not Presence.NOT_SEEN
-        return Sighting(
-            self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source, is_confirmed
-        )
+        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source)
 
     @property
     def is_listed(self) -> bool:
@@ -170,6 +165,14 @@ class FruitletList:
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
         is_unexpected = self.source.is_camera and self.source.shows_falls
         return self.ambiguity is not None or (is_lost and is_unexpected)
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether neither a view nor a person has said anything about the cluster on this visit."""
+        if self.used or not self.source.is_camera:
+            return False
+        rows = (each for each in self.fruitlets if each.is_listed)
+        return all(each.presence is Presence.NOT_SEEN and not each.answer for each in rows)
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""

@@ -71,7 +71,7 @@ def run_trial(errors: ListErrors | None, seed: int) -> Trial:
     truth = compute_true_crop(variety, CLUSTERS)
     plan = CropPlan(BLOOM_CLUSTERS, round(truth * rng.uniform(0.5, 1.5)))
     report = compute_growth_report(block, plan=plan)
-    crop, lists = report.crop, report.forecast.completeness
+    crop, lists = report.crop, report.forecast.tally
     assert crop and crop.interval90_fruit and lists  # These blocks grow normally.
     low, high = crop.interval90_fruit
     is_given = report.recommendation.code is not RecommendationCode.NONE

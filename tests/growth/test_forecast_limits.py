@@ -132,14 +132,14 @@ def test_interval_needs_two_clusters(clusters: int) -> None:
     assert (forecast.interval90_pct is None) == (clusters == 1)
 
 
-@pytest.mark.parametrize("source", SOURCES)
-def test_a_second_miss_counts_like_the_first(source: SizeSource) -> None:
+@pytest.mark.parametrize(("source", "chance"), [(SizeSource.CALIPERS, 1), (SizeSource.CAMERA, 0)])
+def test_a_second_miss_counts_like_the_first(source: SizeSource, chance: float) -> None:
     seen = [made_fruitlet(1, str(k), {0: 8.0, 4: 12.0, 8: 16.0}) for k in range(20)]
     once = made_fruitlet(1, "once", {0: 8.0, 4: 12.0, 8: NOT_SEEN})
     twice = made_fruitlet(1, "twice", {0: 8.0, 4: NOT_SEEN, 8: NOT_SEEN})
     answers = NO_ASSUMPTIONS.with_answers(Assumption.UNSEEN_AVERAGE)
     forecast = compute_forecast(made_block([*seen, once, twice], source), assumptions=answers)
-    assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([1, 1])
+    assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([chance] * 2)
 
 
 @pytest.mark.parametrize("source", SOURCES)

@@ -20,7 +20,7 @@ from fieldcam.growth.recommendation import (
     recommend,
 )
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.growth.warnings import ForecastWarning, WarningCode
+from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
 from fieldcam.report.growth_text import HEADLINES
 from fieldcam.report.summary import summarize_forecast
@@ -234,13 +234,13 @@ def test_unreliable_data_gives_no_advice(
 def test_unseen_fruitlets_withhold_advice_until_the_question_is_answered() -> None:
     unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
     fruitlets = make_clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
-    outcomes = [advise(fruitlets, CropPlan(100, target), CAMERA) for target in (80, 115, 180)]
+    outcomes = [advise(fruitlets, CropPlan(100, target)) for target in (80, 115, 180)]
     assert outcomes == [THIN, Question.UNSEEN, DO_NOT_THIN]
     answered = {
-        name: advise(fruitlets, CropPlan(100, 115), CAMERA, each)
+        name: advise(fruitlets, CropPlan(100, 115), CALIPERS, each)
         for name, each in Question.UNSEEN.answers.items()
     }
-    assert answered == {"weak": WarningCode.WIDE_INTERVAL, "average": THIN, "fallen": DO_NOT_THIN}
+    assert answered == {"weak": ON_TARGET, "average": THIN, "fallen": DO_NOT_THIN}
 
 
 def make_two_fallen(*others: dict[int, Known]) -> list[FruitletRecord]:

@@ -261,7 +261,10 @@ def score_results(
     for cluster in clusters:
         fruit = get_caliper_fruit(calipers, cluster.tag_id)
         known += build_ground_truth_records(cluster, fruit)
-        visited[cluster.tag_id] = {visit.day: FruitletList() for visit in cluster.visits}
+        visited[cluster.tag_id] = {
+            visit.day: FruitletList(used=tuple(view.id for view in visit.views))
+            for visit in cluster.visits
+        }
         unnamed += cluster.unnamed
         for run in runs:
             run.add(cluster, fruit)

@@ -7,6 +7,7 @@ from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import Forecast, FruitletForecast
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
+from fieldcam.growth.tally import Tally
 from fieldcam.growth.trees import TreeForecast
 from fieldcam.io.output import Json, round_optional
 from fieldcam.report.summary import (
@@ -91,7 +92,8 @@ def growth_document(summary: ForecastSummary) -> Json:
         "cutoff_mm_per_day": reference and reference.cutoff_mm_per_day,
         **asdict(summary.counts),
         **_fruit_set(prediction),
-        "completeness": summary.completeness and asdict(summary.completeness),
+        "completeness": summary.tally and _completeness(summary.tally),
+        "calculation": list(summary.calculation_lines),
         "warnings": [{"code": each.code, "text": each.text} for each in summary.warnings],
         "assumptions": [_assumption(each) for each in summary.assumptions],
         "notes": list(summary.notes),
@@ -126,6 +128,15 @@ def _recommendation(advice: Advice) -> Json:
         "condition": advice.condition,
         "cause": advice.cause,
         "question": advice.question,
+    }
+
+
+def _completeness(tally: Tally) -> Json:
+    return {
+        "rated": tally.rated,
+        "on_tree": tally.listed,
+        "not_seen": tally.not_seen,
+        "unscanned_clusters": tally.unscanned,
     }
 
 

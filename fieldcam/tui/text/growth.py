@@ -101,6 +101,8 @@ def list_visit_rows(summary: ForecastSummary) -> Iterator[tuple[str, ...]]:
 def format_details(summary: ForecastSummary) -> Iterator[str]:
     """Yield the counts behind the forecast, its assumptions, and every warning in full."""
     yield from (*summary.figure_lines, "", *summary.basis_lines)
+    if summary.calculation_lines:
+        yield from ("", *summary.calculation_lines)
     for line in (*summary.assumption_lines, *(f"! {each.text}" for each in summary.warnings)):
         yield from ("", line)
 

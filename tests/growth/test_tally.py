@@ -1,7 +1,9 @@
-"""The forecast allows for a camera's misses and strays, and for nobody else's."""
+"""A camera's crop load comes from the later visit's lists."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import replace
+from datetime import date
 from random import Random
 
 import numpy as np
@@ -23,7 +25,6 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import (
-    Answer,
     BlockRecord,
     DetectionRef,
     FruitletRecord,
@@ -62,96 +63,97 @@ def get_interval(forecast: Forecast) -> tuple[float, float]:
     return forecast.crop.interval90_fruit
 
 
-def test_scans_that_agree_are_not_corrected() -> None:
-    forecast = forecast_with()
-    assert (forecast.persisting, forecast.initial) == (120, 140)
+@pytest.mark.parametrize("source", [SizeSource.CAMERA, SizeSource.PHONE])
+def test_only_the_rows_of_the_later_visit_count(source: SizeSource) -> None:
+    block = make_block(*make_rows(NEW, 12, "new"), *make_rows(LOST, 50, "lost"))
+    forecast = compute_forecast(replace(block, source=source), plan=PLAN)
+    assert (forecast.fruit_per_tree, forecast.initial) == (132, 202)
+    assert not forecast.choices
 
 
-def test_rows_that_one_scan_lists_may_all_be_strays_or_all_be_real() -> None:
-    forecast = forecast_with(*make_rows(NEW, 12, "new"), *make_rows(LOST, 12, "lost"))
-    low, high = get_interval(forecast)
-    assert forecast.persisting is not None and 124 < forecast.persisting < 140
-    assert low <= 120 and high >= 144
-
-
-def test_new_rows_without_as_many_lost_ones_may_be_strays() -> None:
-    new = make_rows(NEW, 20, "new")
-    alone, with_lost = forecast_with(*new), forecast_with(*new, *make_rows(LOST, 20, "lost"))
-    low, high = get_interval(alone)
-    assert low <= 120 and high >= 140
-    assert sum_persistence(alone, "new") < 18
-    assert with_lost.persisting is not None and alone.persisting is not None
-    assert with_lost.persisting > alone.persisting
-
-
-def test_a_later_visit_may_have_missed_far_more_than_the_earlier_one() -> None:
-    low, high = get_interval(forecast_with(*make_rows(LOST, 40, "lost")))
-    assert low < 130 and high >= 160
-
-
-def sum_persistence(forecast: Forecast, name: str) -> float:
-    named = (each for each in forecast.fruitlets if each.fruitlet.fruitlet.startswith(name))
-    return sum(each.persistence or 0 for each in named)
-
-
-def test_a_third_visit_tells_misses_from_strays() -> None:
-    growing: dict[int, Known] = {0: 8.0, 4: 12.0, 8: 16.0}
-    lost = make_rows({0: 8.0, 4: 12.0, 8: NOT_SEEN}, 20, "lost")
-    found_again = make_rows({0: 8.0, 4: NOT_SEEN, 8: 16.0}, 20, "again")
-    new = make_rows({8: 16.0}, 20, "new")
-    with_misses, with_strays = (
-        forecast_with(*lost, *e, growing=growing) for e in (found_again, new)
-    )
-    assert sum_persistence(with_misses, "again") == 20
-    assert sum_persistence(with_misses, "lost") > 1.3 * sum_persistence(with_strays, "lost")
-    assert sum_persistence(with_strays, "new") < 10
-
-
-def test_a_lost_row_joined_with_a_new_one_may_be_no_fruitlet_or_two() -> None:
-    joined = {on(0): Sighting(Presence.SIZED, 8.0), on(4): Sighting(Presence.SIZED, 12.0, 0.0)}
-    low, high = get_interval(forecast_with(*(FruitletRecord(k, "x", joined) for k in range(20))))
-    assert low < 128 and high > 155
+def test_a_row_without_a_rate_gets_the_chance_of_its_size_class() -> None:
+    stalled = make_rows({0: 6.0, 4: 6.2}, 30, "stalled")
+    small = make_rows({0: 6.0, 4: 9.0}, 10, "small")
+    unrated = make_rows({0: 6.0, 4: SEEN}, 8, "unsized"), make_rows({4: SEEN}, 16, "never sized")
+    forecast = forecast_with(*stalled, *small, *unrated[0], *unrated[1])
+    assert forecast.persisting == pytest.approx(130 + 8 * 10 / 40 + 16 * 130 / 160)
+    assert forecast.tally is not None
+    assert [(e.count, e.setting, e.rated) for e in forecast.tally.unrated] == [
+        (8, 10, 40),
+        (16, 130, 160),
+    ]
 
 
 def list_cluster(
-    first: Sequence[ListedFruitlet], second: Sequence[ListedFruitlet], source: SizeSource
-) -> list[FruitletRecord]:
-    lists = {on(0): FruitletList(tuple(first)), on(4): FruitletList(tuple(second), source=source)}
-    return list(build_block_record("Gala", {0: lists}).fruitlets)
+    first: Sequence[ListedFruitlet], second: Sequence[ListedFruitlet]
+) -> dict[date, FruitletList]:
+    return {
+        on(0): FruitletList(tuple(first), used=("a",)),
+        on(4): FruitletList(tuple(second), used=("b",)),
+    }
 
 
 PHOTOGRAPHED = ListedFruitlet(1, Presence.SIZED, 12.0, refs=(DetectionRef("view", 1),))
 
 
-@pytest.mark.parametrize(
-    "row",
-    [
-        replace(PHOTOGRAPHED, is_confirmed=True),
-        replace(PHOTOGRAPHED, source=SizeSource.CALIPERS),
-        ListedFruitlet(1, Presence.SEEN),
-        ListedFruitlet(1, Presence.SEEN, answer=Answer.HIDDEN),
-    ],
-    ids=["confirmed", "sized by hand", "added by hand", "still there"],
-)
-@pytest.mark.parametrize("before", [[], [replace(PHOTOGRAPHED, diameter_mm=8.0)]])
-def test_the_operators_word_is_no_error(row: ListedFruitlet, before: list[ListedFruitlet]) -> None:
-    forecast = forecast_with(*list_cluster(before, [row], SizeSource.CAMERA))
-    assert (forecast.persisting, forecast.initial) == (121, 141)
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_confirming_the_matches_changes_nothing(is_confirmed: bool) -> None:
+    first = [replace(PHOTOGRAPHED, diameter_mm=8.0, is_confirmed=is_confirmed)]
+    second = [replace(PHOTOGRAPHED, is_confirmed=is_confirmed), replace(PHOTOGRAPHED, number=2)]
+    clusters = dict.fromkeys(range(CLUSTERS), list_cluster(first, second))
+    assert compute_forecast(build_block_record("Gala", clusters), plan=PLAN).fruit_per_tree == 80
 
 
-def test_a_caliper_sheet_has_no_strays_but_a_photo_may() -> None:
-    by_hand, by_camera = (
-        forecast_with(*list_cluster([], [PHOTOGRAPHED], source)).persisting
-        for source in (SizeSource.CALIPERS, SizeSource.CAMERA)
-    )
-    assert by_hand == 121 and by_camera is not None and by_camera < 120.9
+def test_a_scan_without_a_usable_view_is_no_cluster_without_fruit() -> None:
+    lists = list_cluster([replace(PHOTOGRAPHED, diameter_mm=8.0)], [PHOTOGRAPHED])
+    blank = {**lists, on(4): FruitletList((ListedFruitlet(1, NOT_SEEN, before=Presence.SIZED),))}
+    clusters = dict.fromkeys(range(30), lists) | dict.fromkeys(range(30, 40), blank)
+    assert compute_forecast(build_block_record("Gala", clusters), plan=PLAN).fruit_per_tree == 40
 
 
-def test_a_skipped_cluster_is_no_evidence_of_misses() -> None:
+def test_clusters_that_were_not_scanned_are_left_out() -> None:
     skipped = [made_fruitlet(100 + k, "1", {0: 8.0}) for k in range(20)]
-    forecast = forecast_with(*skipped)
-    assert forecast.persisting == pytest.approx(120 + 20 * 120 / 140)
-    assert forecast.completeness == forecast_with().completeness
+    forecast, without = forecast_with(*skipped), forecast_with()
+    assert (forecast.fruit_per_tree, forecast.set_pct) == (120, without.set_pct)
+    assert forecast.by_tag[100][0].persistence is None
+
+
+@pytest.mark.parametrize(("scanned", "scanned_bare"), [(40, 0), (40, 10), (20, 0), (20, 5)])
+def test_bare_clusters_count_whether_or_not_they_are_scanned_again(
+    scanned: int, scanned_bare: int
+) -> None:
+    rows = [
+        made_fruitlet(k, "1", {0: 6.0, 4: 9.0, 8: 12.0 if k < scanned else None}) for k in range(40)
+    ]
+    for k in range(10):
+        last = FALLEN if k < scanned_bare else None
+        rows.append(made_fruitlet(100 + k, "1", {0: 6.0, 4: FALLEN, 8: last}))
+    forecast = compute_forecast(made_block(rows, SizeSource.CAMERA), plan=CropPlan(50))
+    assert (forecast.fruit_per_tree, forecast.set_pct) == pytest.approx((40, 80))
+
+
+def test_the_instrument_of_the_later_visit_decides_what_an_unseen_fruitlet_means() -> None:
+    def measure(later: SizeSource, block: SizeSource) -> float | None:
+        rows = [
+            replace(e, sightings={**e.sightings, on(4): replace(e.sightings[on(4)], source=later)})
+            for e in (*make_rows(GROWING, 120, "growing"), *make_rows(LOST, 20, "lost"))
+        ]
+        return compute_forecast(made_block(rows, block)).persisting
+
+    assert measure(SizeSource.CAMERA, SizeSource.CALIPERS) == 120
+    assert measure(SizeSource.CALIPERS, SizeSource.CAMERA) == 140
+
+
+def test_the_reports_arithmetic_gives_the_crop_load() -> None:
+    measuring = Measuring(SizeSource.CAMERA, (0, 4), errors=DAYLIGHT.multiply(2))
+    report = compute_growth_report(measured_block(BlockPlan.plan(3, 70), measuring, 3), plan=PLAN)
+    text = "\n".join(summarize_forecast(report).calculation_lines)
+    listed, rated, setting = map(int, re.findall(r"(?:: |of which )(\d+)", text)[:3])
+    classes = [list(map(int, each)) for each in re.findall(r": (\d+) . (\d+)/(\d+) =", text)]
+    assert len(classes) > 3 and rated + sum(count for count, _, _ in classes) == listed
+    expected = setting + sum(count * part / whole for count, part, whole in classes)
+    assert report.forecast.fruit_per_tree == pytest.approx(expected / 70 * CLUSTERS)
+    assert text.endswith(f"= {expected / 70 * CLUSTERS:.0f} fruit/tree")
 
 
 @pytest.mark.parametrize(("unsized", "cause"), [(180, None), (190, WarningCode.TOO_FEW_RATES)])
@@ -171,7 +173,7 @@ def test_only_a_cameras_report_counts_the_rates() -> None:
         for source in (SizeSource.CAMERA, SizeSource.CALIPERS)
     )
     assert "Growth rates: 120 of 150 fruitlets (80%)" in format_growth(camera)
-    expected = {"rated": 120, "on_tree": 150, "missed": 0, "strays": 0}
+    expected = {"rated": 120, "on_tree": 150, "not_seen": 0, "unscanned_clusters": 0}
     assert growth_document(camera)["completeness"] == expected
     assert growth_document(calipers)["completeness"] is None
     assert "Growth rates" not in calipers.figures
@@ -213,4 +215,4 @@ def test_sizes_by_hand_do_not_hide_what_the_camera_lost() -> None:
     ]
     rows += make_rows({0: 8.0, 4: NOT_SEEN}, 150, "lost")
     report = compute_growth_report(made_block(rows, SizeSource.CAMERA), plan=PLAN)
-    assert report.forecast.completeness is not None
+    assert summarize_forecast(report).advice.cause is WarningCode.TOO_FEW_RATES
