@@ -25,7 +25,10 @@ def format_growth(summary: ForecastSummary, details: bool = False) -> Iterator[s
     yield crop_load
     if summary.gauge is not None:
         yield from (f"  {line}" for line in format_gauge(summary.gauge, WIDTH))
-    yield from (*other_figures, "", _format_subject(summary))
+    yield from other_figures
+    if summary.count_line is not None:
+        yield f"{summary.count_line}."
+    yield from ("", _format_subject(summary))
     warnings = [
         f"! {each.text if details else each.brief}"
         for each in summary.warnings

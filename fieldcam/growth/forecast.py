@@ -23,6 +23,7 @@ from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
 from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
+from fieldcam.growth.counts import VisitCounts
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
@@ -42,7 +43,7 @@ from fieldcam.growth.reference import (
     list_plausible_rules,
 )
 from fieldcam.growth.size_classes import classify_present, classify_unseen
-from fieldcam.growth.tally import Tally, UnratedFruitlets, find_source, weigh_clusters
+from fieldcam.growth.tally import Tally, UnratedFruitlets, find_count, find_source, weigh_clusters
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
 from fieldcam.growth.visits import (
     MIN_CLUSTERS,
@@ -161,6 +162,12 @@ class _Sample:
         else:
             self.size_classes += classify_unseen(ordered)
         self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])
+        self.is_present = np.array([each.is_present for each in ordered])
+        self.counts = None
+        if self.later_source.is_camera:
+            listed = np.bincount(self.cluster, self.is_present, len(tags)).astype(float)
+            counts = [find_count(block, end, tag) for tag in tags]
+            self.counts = VisitCounts(counts, listed, self.cluster_weights)
         self.is_rated = np.array([each.growth is not None for each in ordered])
         self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
         self.growth = [each.growth for each in ordered if each.growth is not None]
@@ -234,7 +241,9 @@ class _Sample:
             probabilities = self.estimate_persistence(persists, weights, factors)
             weights *= self.cluster_weights[self.cluster]
             fruit = (weights * probabilities).sum(axis=1)
-            sets_pct.append(100 * fruit / weights.sum(axis=1))
+            if self.counts is not None:
+                fruit *= self.counts.compute_factors(clusters)
+            sets_pct.append(np.minimum(100 * fruit / weights.sum(axis=1), 100.0))
             per_cluster.append(fruit / (clusters @ self.cluster_weights))
         return np.concatenate(sets_pct), np.concatenate(per_cluster)
 
@@ -312,14 +321,19 @@ class Forecast:
         return math.fsum(self.cluster_weights.values())
 
     def sum_fruit(self, tags: Iterable[int]) -> tuple[float, float]:
-        """Return the numbers of persisting and of initial fruitlets in some baseline clusters."""
+        """Return the numbers of persisting and of initial fruitlets in some baseline clusters.
+
+        Counts by eye scale the former by the same factor in all clusters.
+        """
         persisting = []
         initial = []
         for tag_id in tags:
             fruitlets = self.by_tag[tag_id]
             persisting += [each.persistence for each in fruitlets if each.persistence]
             initial.append(self.cluster_weights[tag_id] * len(fruitlets))
-        return math.fsum(persisting), math.fsum(initial)
+        tally = self.tally
+        factor = tally.total.fruitlets / tally.listed if tally and tally.listed else 1.0
+        return factor * math.fsum(persisting), math.fsum(initial)
 
     @cached_property
     def persisting(self) -> float | None:
@@ -340,7 +354,7 @@ class Forecast:
     def tally(self) -> Tally | None:
         """How the lists add up, or None unless the later visit was mostly by camera."""
         sample = self._sample
-        if not sample.later_source.is_camera:
+        if sample.counts is None:
             return None
         is_counted = sample.cluster_weights[sample.cluster] > 0
         is_setting = np.zeros(len(sample.fruitlets), bool)
@@ -356,19 +370,22 @@ class Forecast:
                     UnratedFruitlets(count, each.sizes, sized_on, len(each.donors), setting)
                 )
         return Tally(
-            listed=int(is_counted[[each.is_present for each in sample.fruitlets]].sum()),
+            listed=int(is_counted[sample.is_present].sum()),
             rated=int(is_counted[sample.is_rated].sum()),
             setting=int(is_counted[is_setting].sum()),
             unrated=tuple(each for each in unrated if each.count),
             not_seen=int(is_counted[sample.missed_visits > 0].sum()),
             source=sample.later_source,
             unscanned=list(self.cluster_weights.values()).count(0.0),
+            total=sample.counts.total,
         )
 
     @property
     def set_pct(self) -> float | None:
         """The predicted percentage of the initial fruitlets that persist, or None if unknown."""
-        return None if self.persisting is None else 100 * self.persisting / self.initial
+        if self.persisting is None:
+            return None
+        return min(100 * self.persisting / self.initial, 100.0)  # Counts can exceed the rows.
 
     @cached_property
     def _resampled(self) -> tuple[Floats, Floats]:

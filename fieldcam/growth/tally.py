@@ -2,7 +2,7 @@
 
 Every row that the visit saw on the tree counts, with its chance to persist, and no other does. Two
 scans cannot tell a missed fruitlet from a fallen one, or a stray from one that was hidden before,
-so nothing is inferred about the camera's errors.
+so nothing is inferred about the camera's errors. Only counts by eye show them (`growth.counts`).
 """
 
 from collections import Counter
@@ -10,10 +10,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import date
 
+from fieldcam.growth.counts import CountedTotal
 from fieldcam.growth.intervals import FruitletInterval
 from fieldcam.growth.size_classes import SizeRange
 from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlockRecord, SizeSource
+from fieldcam.types import BlockRecord, ClusterCount, SizeSource
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +53,7 @@ class Tally:
     source: SizeSource
     unscanned: int
     """The clusters that are left out, because they had fruit but were not scanned."""
+    total: CountedTotal
 
     @property
     def expected(self) -> float:
@@ -77,6 +79,12 @@ def find_source(block: BlockRecord, visit: BlockVisit) -> SizeSource:
     sightings = filter(None, map(visit.sighting, block.fruitlets))
     sources = Counter(seen.source or block.source for _, seen in sightings)
     return max(SizeSource, key=lambda source: sources[source]) if sources else block.source
+
+
+def find_count(block: BlockRecord, visit: BlockVisit, tag_id: int) -> ClusterCount | None:
+    """Return a cluster's last count on a visit, or None if nobody counted it."""
+    counts = (block.counts.get((tag_id, day)) for day in reversed(visit.days_of.get(tag_id, ())))
+    return next(filter(None, counts), None)
 
 
 def weigh_clusters(

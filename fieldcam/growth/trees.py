@@ -67,9 +67,9 @@ def compute_tree_forecasts(
                     plan, scale * persisting, (scale * low, scale * high)
                 )
             if initial:
-                set_pct = 100 * persisting / initial
+                set_pct = min(100 * persisting / initial, 100.0)
                 scale = 100 / initial
-                interval_pct = scale * low, min(scale * high, 100.0)
+                interval_pct = min(scale * low, 100.0), min(scale * high, 100.0)
         ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
         location = locations.get(label)

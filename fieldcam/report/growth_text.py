@@ -6,6 +6,7 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 from collections.abc import Iterator, Sequence
 
 from fieldcam._util.text import format_count, format_interval, format_sd
+from fieldcam.growth.counts import DIFFERENCE_SE, MIN_CHECKED_CLUSTERS, CountCheck
 from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
 from fieldcam.growth.rates import (
@@ -24,7 +25,7 @@ from fieldcam.growth.recommendation import (
     RecommendationCode,
 )
 from fieldcam.growth.report import GrowthReport
-from fieldcam.growth.tally import UnratedFruitlets
+from fieldcam.growth.tally import Tally, UnratedFruitlets
 from fieldcam.growth.visits import BlockVisit
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_warnings import (
@@ -39,6 +40,7 @@ from fieldcam.spreadsheets.ledger import LeftOut, Omission
 from fieldcam.spreadsheets.sheets import quote
 from fieldcam.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
+from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 
 MAX_PART_LINES = 10
 TIMES = "\N{MULTIPLICATION SIGN}"
@@ -146,6 +148,24 @@ def key_figures(report: GrowthReport) -> dict[str, str]:
     return figures
 
 
+def format_count_check(check: CountCheck) -> str:
+    """Return one line on whether counts by eye have checked the camera, and with what result."""
+    if check.ratio is None:
+        wanted = f"at least {MIN_CHECKED_CLUSTERS} of the {CLUSTERS_TO_COUNT} clusters"
+        so_far = f" ({check.clusters} so far)" if check.clusters else ""
+        return (
+            "The camera's misses are unchecked. To check them, count the fruitlets of"
+            f" {wanted} that Route marks with #{so_far}"
+        )
+    counted = (
+        f"Counts by eye found {format_count(check.counted, 'fruitlet')} in {check.clusters}"
+        f" clusters, and the camera {check.listed}"
+    )
+    if check.is_applied:
+        return f"{counted}, so the other clusters are scaled by {check.ratio:.2f}"
+    return f"{counted}, so the other clusters need no correction"
+
+
 def _format_crop_load(crop: CropForecast | None) -> str:
     """Return the predicted fruit per tree with its confidence interval and the target."""
     if crop is None:
@@ -195,6 +215,7 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
     if tally.unrated:
         yield "Each fraction is how many fruitlets of that size will set, of those with a rate"
     yield f"Expected to set: {tally.expected:.1f} of the {tally.listed} listed"
+    yield from _count_lines(tally)
     clusters = f"{round(forecast.clusters, 1):g}"
     if tally.unscanned:
         yield _explain_clusters(forecast, tally.unscanned)
@@ -204,6 +225,31 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
             f" {forecast.plan.bloom_clusters:.5g} flower clusters/tree"
             f" = {forecast.fruit_per_tree:.0f} fruit/tree"
         )
+
+
+def _count_lines(tally: Tally) -> Iterator[str]:
+    """Yield the steps by which counts by eye change the number of fruitlets that will set."""
+    total = tally.total
+    check = total.check
+    if not total.clusters:
+        return
+    others = f"{total.uncounted} listed in the others"
+    if check.standard_error is not None:
+        relation = "more" if check.is_applied else "no more"
+        yield (
+            f"Check: {check.counted} counted and {check.listed} listed before any repair, in"
+            f" {check.clusters} chosen clusters; they differ by {relation} than"
+            f" {DIFFERENCE_SE:g} standard errors of {check.standard_error:.1f}"
+        )
+        if check.is_applied:
+            others += f" {TIMES} {check.counted}/{check.listed}"
+    yield (
+        f"On the tree: {round(total.counted, 1):g} counted in"
+        f" {format_count(total.clusters, 'cluster')} + {others} = {total.fruitlets:.1f}"
+    )
+    product = f"{tally.expected:.1f} {TIMES} {total.fruitlets:.1f}/{tally.listed}"
+    scaled = tally.expected * total.fruitlets / tally.listed
+    yield f"Expected to set, with the counts: {product} = {scaled:.1f}"
 
 
 def _name_size_class(unrated: UnratedFruitlets) -> str:
@@ -355,7 +401,8 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
     if forecast.tally is not None:
         yield (
             "Only the fruitlets that the camera listed on the later visit count as on the tree."
-            " Clusters that it did not scan are left out."
+            " Clusters that it did not scan are left out. A count by eye replaces the length of its"
+            " cluster's list. If the counts check the camera, the interval includes their error."
         )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (

@@ -228,6 +228,8 @@ class ForecastSummary:
     counts: Counts
     tally: Tally | None
     """None unless a camera scanned most of the fruit on the later visit."""
+    count_line: str | None
+    """Whether counts by eye have checked that camera, and with what result."""
     rates: GrowthRates | None
     """None if the reference rate is unknown."""
     basis_lines: tuple[str, ...]
@@ -290,6 +292,7 @@ def summarize_forecast(
     """
     forecast = report.forecast
     evidence = report.recommendation.evidence
+    tally = forecast.tally
     return ForecastSummary(
         report=report,
         block_name=forecast.block.name,
@@ -306,7 +309,8 @@ def summarize_forecast(
         figures=growth_text.key_figures(report),
         warnings=tuple(_summarize_warnings(report)),
         counts=forecast.counts,
-        tally=forecast.tally,
+        tally=tally,
+        count_line=None if tally is None else growth_text.format_count_check(tally.total.check),
         rates=_collect_rates(forecast),
         basis_lines=tuple(growth_text.basis_lines(report)),
         calculation_lines=tuple(growth_text.calculation_lines(forecast)),

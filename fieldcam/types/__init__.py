@@ -20,6 +20,7 @@ from fieldcam.types.blocks import (
 )
 from fieldcam.types.fruitlets import (
     BlockRecord,
+    ClusterCount,
     FruitletRecord,
     Presence,
     Sighting,

@@ -11,6 +11,9 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 
+CLUSTERS_TO_COUNT = 20
+"""The number of clusters that the app chooses for a count by eye on a later visit."""
+
 
 class Presence(StrEnum):
     """The state of a fruitlet on one visit."""
@@ -94,6 +97,17 @@ _NUMBERED = re.compile(r"(?:fl[._ ]?)?(\d{1,9})(?:\.0)?", re.ASCII | re.IGNORECA
 
 
 @dataclass(frozen=True, slots=True)
+class ClusterCount:
+    """A person's count of the fruitlets that one cluster has on the tree on one visit."""
+
+    fruitlets: int
+    listed: int | None = None
+    """The length of the camera's list at that moment, or None if there was no such list."""
+    is_chosen: bool = False
+    """Whether the app chose the cluster for counting, so that it is part of a random sample."""
+
+
+@dataclass(frozen=True, slots=True)
 class TableCells:
     """What is known about the caliper table from which a block was read."""
 
@@ -128,6 +142,8 @@ class BlockRecord:
     """The number of clusters whose scan was not finished, by date."""
     analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
+    counts: Mapping[tuple[int, date], ClusterCount] = field(default_factory=dict)
+    """The counts by eye or by caliper sheet, by tag and day."""
     table: TableCells = field(default_factory=TableCells, compare=False)
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:

@@ -93,6 +93,7 @@ def growth_document(summary: ForecastSummary) -> Json:
         **asdict(summary.counts),
         **_fruit_set(prediction),
         "completeness": summary.tally and _completeness(summary.tally),
+        "counts": _counts(summary),
         "calculation": list(summary.calculation_lines),
         "warnings": [{"code": each.code, "text": each.text} for each in summary.warnings],
         "assumptions": [_assumption(each) for each in summary.assumptions],
@@ -138,6 +139,14 @@ def _completeness(tally: Tally) -> Json:
         "not_seen": tally.not_seen,
         "unscanned_clusters": tally.unscanned,
     }
+
+
+def _counts(summary: ForecastSummary) -> Json | None:
+    if summary.tally is None:
+        return None
+    check = summary.tally.total.check
+    derived = {"ratio": check.ratio, "is_applied": check.is_applied, "text": summary.count_line}
+    return asdict(check) | derived
 
 
 def _reading(table: TableSummary) -> Json:
