@@ -1,46 +1,64 @@
-"""How well the crop load's interval allows for a camera's misses and strays, on simulated blocks.
+"""The crop load from a camera's lists, with and without counts by eye, on simulated blocks.
 
-`make measure-misses` prints the table in docs/explanation/forecast-accuracy.md. Every row has
-the same blocks of 70 clusters, half of them with two visits and half with three. The target is
-anywhere from 50% below to 50% above the true crop load. Seeds below `FIRST_SEED` are for
-development.
+`make measure-misses` prints the table in docs/explanation/forecast-accuracy.md. Every row has the
+same blocks of 70 clusters on two visits, whose sizes have a camera's errors. The bias and the RMS
+error are against the forecast from the same block's exact sizes. An interval is judged against the
+crop load of the whole orchard, and the target is anywhere from 50% below to 50% above that. Counts
+are right, and no list is repaired. Seeds below `FIRST_SEED` are for development.
 """
 
 import argparse
 import sys
+from collections import Counter
+from collections.abc import Collection
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import astuple, dataclass, replace
 from functools import partial
 
 import numpy as np
 from support.factories.blocks import Measuring, measured_block
-from support.factories.list_errors import DAYLIGHT, FLASH, ListErrors
+from support.factories.list_errors import (
+    DAYLIGHT,
+    FLASH,
+    ListErrors,
+    add_list_errors,
+    without_falls,
+)
 from support.factories.messy_blocks import BLOOM_CLUSTERS, compute_true_crop
 
 from export.simulator.plan import BlockPlan, Variety
 from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.forecast import FruitletState, compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
-from fieldcam.growth.report import compute_growth_report
-from fieldcam.types import SizeSource
+from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.types import BlockRecord, ClusterCount, Presence, Sighting, SizeSource
+from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 
-FIRST_SEED = 9_400_000
+FIRST_SEED = 9_700_000
 CLUSTERS = 70
-_MISSES = ListErrors(unlisted=(0.15, 0.15, 0.15), fall_called_not_seen=0.15)
-_SMALL = (0.61, 0.2, 0.2)
-"""The losses of a single photo in daylight."""
+DAYS = 2, 6
+HEAVY_DROP = 0.7
+"""The fraction of the doomed fruitlets that has fallen by the later visit in a heavy drop."""
+
+
+@dataclass(frozen=True, slots=True)
+class Case:
+    """A camera and its errors."""
+
+    source: SizeSource
+    errors: ListErrors
+    is_heavy_drop: bool = False
+
+
+_MISSES = ListErrors(unlisted=(0.15,) * 3, miss_called_fallen=0.25, fall_called_not_seen=0.33)
 CASES = {
-    "exact sizes": None,
-    "flash": FLASH,
-    "daylight": DAYLIGHT,
-    "flash, twice": FLASH.multiply(2),
-    "daylight, twice": DAYLIGHT.multiply(2),
-    "daylight, four times": DAYLIGHT.multiply(4),
-    "15% strays": ListErrors(strays=0.15, stray_called_not_seen=0.5),
-    "15% unlisted, at random": _MISSES,
-    "15% unlisted, always the same": replace(_MISSES, unlisted_again=1.0),
-    "small ones unsized": ListErrors(unsized=_SMALL),
-    "small ones unlisted, at random": replace(_MISSES, unlisted=_SMALL),
-    "small ones unlisted, always the same": replace(_MISSES, unlisted=_SMALL, unlisted_again=1.0),
+    "flash": Case(SizeSource.CAMERA, FLASH),
+    "daylight": Case(SizeSource.CAMERA, DAYLIGHT),
+    "phone": Case(SizeSource.PHONE, without_falls(DAYLIGHT)),
+    "phone, heavy drop": Case(SizeSource.PHONE, without_falls(DAYLIGHT), True),
+    "15% unlisted": Case(SizeSource.CAMERA, _MISSES),
+    "phone, 15% unlisted, heavy drop": Case(SizeSource.PHONE, without_falls(_MISSES), True),
+    "10% strays": Case(SizeSource.CAMERA, ListErrors(strays=0.1)),
 }
 
 
@@ -48,62 +66,91 @@ CASES = {
 class Trial:
     """The outcome for one block."""
 
-    rated_fraction: float
-    is_given: bool
-    is_covered: bool
-    """Whether the 90% interval contains the true crop load."""
-    is_safe: bool
-    """Whether it does, or the advice is withheld."""
-    half_width: float
-    """Like `error`, this is relative to the true crop load."""
     error: float
+    """The relative error of the crop load."""
+    is_safe: bool
+    """Whether the 90% interval contains the true crop load, or the advice is withheld."""
+    advice_change: int
+    """1 if only this forecast gets advice, and -1 if only that from the exact sizes does."""
 
 
-def run_trial(errors: ListErrors | None, seed: int) -> Trial:
-    """Simulate and forecast a block, whose lists and sizes are exact if there are no `errors`."""
+def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
+    """Simulate a block, and return the outcomes of its forecast without and with counts."""
     rng = np.random.default_rng([seed, 42])
     # Two days later, on the first visit, these fruitlets are 7 to 11 mm wide.
     variety = replace(Variety.draw(rng), mean_diameter_mm=rng.uniform(6.0, 10.0))
-    days = (2, 6, 10) if seed % 2 else (2, 6)
-    is_noisy = errors is not None
-    measuring = Measuring(SizeSource.CAMERA, days, is_noisy, is_noisy, errors)
-    block = measured_block(BlockPlan.plan(seed, CLUSTERS, variety), measuring, seed)
+    planned = BlockPlan.plan(seed, CLUSTERS, variety)
     truth = compute_true_crop(variety, CLUSTERS)
     plan = CropPlan(BLOOM_CLUSTERS, round(truth * rng.uniform(0.5, 1.5)))
-    report = compute_growth_report(block, plan=plan)
-    crop, lists = report.crop, report.forecast.tally
-    assert crop and crop.interval90_fruit and lists  # These blocks grow normally.
-    low, high = crop.interval90_fruit
-    is_given = report.recommendation.code is not RecommendationCode.NONE
-    is_covered = low <= truth <= high
-    return Trial(
-        lists.rated_pct / 100,
-        is_given,
-        is_covered,
-        is_safe=is_covered or not is_given,
-        half_width=(high - low) / 2 / truth,
-        error=crop.fruit / truth - 1,
+    chosen = rng.permutation([each.tag_id for each in planned.clusters])[:CLUSTERS_TO_COUNT]
+
+    exact = measured_block(planned, Measuring(SizeSource.CALIPERS, DAYS, noisy=False), seed)
+    sized = measured_block(planned, Measuring(case.source, DAYS, True, True, ListErrors()), seed)
+    if case.is_heavy_drop:
+        fates = enumerate(compute_forecast(exact).fruitlets)
+        doomed = [index for index, each in fates if each.state is FruitletState.ABSCISE]
+        fallen = {index for index in doomed if rng.random() < HEAVY_DROP}
+        exact, sized = drop_fruitlets(exact, fallen), drop_fruitlets(sized, fallen)
+    listed = add_list_errors(sized, case.errors, seed)
+    on_tree, on_list = count_present(exact), count_present(listed)
+    counts = {
+        (tag, exact.visits[-1]): ClusterCount(on_tree[tag], on_list[tag], is_chosen=True)
+        for tag in chosen.tolist()
+    }
+    best = compute_growth_report(exact, plan=plan)
+    without = compute_growth_report(listed, plan=plan)
+    counted = compute_growth_report(replace(listed, counts=counts), plan=plan)
+    return judge(without, best, truth), judge(counted, best, truth)
+
+
+def drop_fruitlets(block: BlockRecord, indices: Collection[int]) -> BlockRecord:
+    """Return a block in which some fruitlets have fallen by the last visit."""
+    fall = {block.visits[-1]: Sighting(Presence.FALLEN)}
+    fruitlets = (
+        replace(each, sightings={**each.sightings, **fall}) if index in indices else each
+        for index, each in enumerate(block.fruitlets)
     )
+    return replace(block, fruitlets=tuple(fruitlets))
+
+
+def count_present(block: BlockRecord) -> Counter[int]:
+    """Count each cluster's fruitlets on the tree on the last visit."""
+    last = ((each.tag_id, each.sightings.get(block.visits[-1])) for each in block.fruitlets)
+    return Counter(tag for tag, seen in last if seen is not None and seen.is_present)
+
+
+def judge(report: GrowthReport, best: GrowthReport, truth: float) -> Trial:
+    """Compare a report with the `best` one, from exact sizes, and with the true crop load."""
+    assert report.crop and report.crop.interval90_fruit and best.crop  # These blocks grow normally.
+    low, high = report.crop.interval90_fruit
+    is_given = report.recommendation.code is not RecommendationCode.NONE
+    was_given = best.recommendation.code is not RecommendationCode.NONE
+    is_safe = low <= truth <= high or not is_given
+    return Trial(report.crop.fruit / best.crop.fruit - 1, is_safe, is_given - was_given)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--blocks", type=int, default=200, help="of each kind")
+    parser.add_argument("--blocks", type=int, default=60, help="of each kind")
     parser.add_argument("--seed", type=int, default=FIRST_SEED)
     parser.add_argument("--cases", nargs="+", choices=CASES, default=list(CASES))
     parser.add_argument("--processes", type=int, default=2)
     options = parser.parse_args()
     sys.stdout.write(
-        "| Errors | With a rate | Advice given | Coverage | Or withheld | Half-width | Bias |\n"
-        "| --- | ---: | ---: | ---: | ---: | ---: | ---: |\n"
+        "| Errors | Counts | Bias | RMS error | Covered or withheld | Advice, points |\n"
+        "| --- | ---: | ---: | ---: | ---: | ---: |\n"
     )
     seeds = range(options.seed, options.seed + options.blocks)
     with ProcessPoolExecutor(options.processes) as pool:
         for name in options.cases:
-            trials = pool.map(partial(run_trial, CASES[name]), seeds)
-            *fractions, error = np.mean([astuple(each) for each in trials], axis=0)
-            cells = " | ".join(f"{each:.0%}" for each in fractions)
-            sys.stdout.write(f"| {name} | {cells} | {error:+.1%} |\n")
+            both = zip(*pool.map(partial(run_trials, CASES[name]), seeds), strict=True)
+            for counts, trials in zip((0, CLUSTERS_TO_COUNT), both, strict=True):
+                errors, are_safe, changes = np.array([astuple(each) for each in trials]).T
+                rms = np.sqrt(np.mean(errors**2))
+                sys.stdout.write(
+                    f"| {name} | {counts} | {errors.mean():+.1%} | {rms:.1%}"
+                    f" | {are_safe.mean():.0%} | {100 * changes.mean():+.0f} |\n"
+                )
             sys.stdout.flush()
 
 

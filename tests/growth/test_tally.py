@@ -8,7 +8,7 @@ from random import Random
 
 import numpy as np
 import pytest
-from benchmarks.list_errors import CASES, run_trial
+from benchmarks.list_errors import CASES, run_trials
 from sample_records import FALLEN, NOT_SEEN, SEEN, Known, made_block, made_fruitlet, on
 from support.factories.blocks import Measuring, measured_block
 from support.factories.list_errors import DAYLIGHT
@@ -194,10 +194,11 @@ def test_trees_add_up_and_the_order_of_the_rows_changes_nothing() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", ["daylight", "daylight, twice"])
-def test_intervals_cover_the_crop_load_despite_the_measured_errors(case: str) -> None:
-    trials = [run_trial(CASES[case], seed) for seed in range(8_600_000, 8_600_100)]
-    assert np.mean([each.is_covered for each in trials]) >= 0.85
+@pytest.mark.parametrize("case", ["daylight", "phone, heavy drop"])
+def test_the_measured_errors_hardly_bias_the_crop_load(case: str) -> None:
+    trials = [run_trials(CASES[case], seed)[0] for seed in range(8_600_000, 8_600_100)]
+    assert abs(np.mean([each.error for each in trials])) <= 0.04
+    assert np.mean([each.is_safe for each in trials]) >= 0.85
 
 
 def test_few_rates_in_enough_clusters_are_not_blamed_on_the_clusters() -> None:

@@ -63,6 +63,11 @@ DAYLIGHT = replace(
 """The rates with few cases behind them are those of both cameras together."""
 
 
+def without_falls(errors: ListErrors) -> ListErrors:
+    """Return the same errors for a phone, which calls every absent row not seen."""
+    return replace(errors, miss_called_fallen=0, fall_called_not_seen=1, stray_called_not_seen=1)
+
+
 def add_list_errors(block: BlockRecord, errors: ListErrors, seed: int) -> BlockRecord:
     """Return a block as a camera would list it, given each fruitlet's state on every visit."""
     rng = np.random.default_rng([seed, 8])
