@@ -19,7 +19,7 @@ from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import Action, BlockRecord, EntryId, Position, TreeLocation
+from fieldcam.types import Action, BlockRecord, ClusterCount, EntryId, Position, TreeLocation
 from fieldcam.types.videos import PHONE_NOTICE
 
 MAX_SPREAD_M = 30.0
@@ -121,10 +121,21 @@ def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockR
             season.block.label, {tag: each.by_day for tag, each in clusters.items()}
         ),
         tree_of={tag: tree for tag, tree in season.tree_of.items() if tree is not None},
+        counts=_collect_counts(season),
         unanalyzed=+unanalyzed,
         undecided=+undecided,
         analyzed_differently=methods.total() - max(methods.values(), default=0),
     )
+
+
+def _collect_counts(season: Season) -> dict[tuple[int, date], ClusterCount]:
+    counts = {}
+    for day, visit in season.visits.items():
+        chosen = season.choose_clusters_to_count(day)
+        for scan in visit.scans:
+            if scan.state.is_finished and (count := scan.count) is not None:
+                counts[scan.tag_id, day] = replace(count, is_chosen=scan.tag_id in chosen)
+    return counts
 
 
 def check_records(

@@ -38,6 +38,7 @@ from fieldcam.types.warps import PixelWarp
 
 YEARS = range(1900, 3000)
 """Allows a clock that was reset to 1970, but not dates that overflow in other time zones."""
+MAX_COUNTED = 99
 
 Id = Annotated[str, Meta(pattern=r"^[0-9a-f]{32}\Z")]
 Text = Annotated[str, Meta(max_length=100_000)]
@@ -507,9 +508,31 @@ class CalipersFinished(ScanEvent, frozen=True):
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
+    listed: Count | None = None
+    """As in `Counted`, because the sheet is a count too. The list is that without the sheet."""
 
     def describe(self) -> str:
         return "measured with calipers"
+
+
+class Counted(ScanEvent, frozen=True):
+    """A person counted the fruitlets that the cluster has on the tree."""
+
+    undo = UndoScope.FRUITLETS, "the count"
+    fruitlets: Annotated[int, Meta(ge=0, le=MAX_COUNTED)] | None
+    """None if the count is void, because it was of another cluster."""
+    listed: Count | None = None
+    """The fruitlets on the camera's list when the cluster was first counted, before any repair."""
+
+    @property
+    def fact(self) -> str:
+        """A constant name, so that a scan's latest count replaces the earlier ones."""
+        return "the count"
+
+    def describe(self) -> str:
+        if self.fruitlets is None:
+            return "count removed"
+        return f"counted {format_count(self.fruitlets, 'fruitlet')}"
 
 
 class ClusterConfirmed(ScanEvent, frozen=True):

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import date
 from functools import cached_property
 from itertools import combinations
+from random import Random
 from typing import TypeVar
 
 from fieldcam._util.text import normalize_name
@@ -19,6 +20,7 @@ from fieldcam.types import (
     TAG_SIZE_MM,
     Action,
     Answer,
+    ClusterCount,
     ClusterTime,
     EntryId,
     Presence,
@@ -34,6 +36,7 @@ from fieldcam.types import (
     cluster_name,
     is_pause,
 )
+from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.warps import PixelWarp
 
@@ -405,6 +408,24 @@ class Scan:
                 sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
         return dict(sorted(sheet.items()))
 
+    @property
+    def count(self) -> ClusterCount | None:
+        """The latest count of its fruitlets, by eye or by a whole caliper sheet, if there is one.
+
+        A sheet's count follows its later entries, because the sheet ends by itself with the last
+        known fruitlet, and one that the camera missed is entered after that.
+        """
+        for event in reversed(self.facts.all(events.ScanEvent)):
+            if isinstance(event, events.Counted):
+                if event.fruitlets is None:
+                    return None
+                return ClusterCount(event.fruitlets, event.listed)
+            if isinstance(event, events.CalipersFinished) and self.is_calipered:
+                found = {n for n, seen in self.caliper_sheet.items() if seen.is_present}
+                found |= {e.number for e in self.facts.all(events.Missing) if e.is_still_there}
+                return ClusterCount(len(found), event.listed)
+        return None
+
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Cluster:
@@ -585,13 +606,39 @@ class Season:
         """Return a scan, which is empty if it has not begun."""
         return self.get_cluster(tag_id).scans.get(day) or Scan(tag_id, day)
 
+    def choose_clusters_to_count(self, day: date) -> frozenset[int]:
+        """Return the tags whose fruitlets should be counted by eye on a day, to check the camera.
+
+        They are drawn from the clusters that an earlier visit measured. The draw depends only on
+        their tags, so it favors no doubtful cluster, and is the same on every laptop and visit.
+        """
+        if not self.captures:
+            return frozenset()
+        measured = []
+        for tag_id in self.route:
+            scans = self.get_cluster(tag_id).scans.values()
+            if any(scan.day < day and scan.state.is_finished for scan in scans):
+                measured.append(tag_id)
+        shuffled = sorted(measured, key=lambda tag_id: Random(tag_id).random())
+        return frozenset(shuffled[:CLUSTERS_TO_COUNT])
+
     def build_route(self, day: date) -> WalkRoute:
         """Return the route with each cluster's state on a day."""
+        to_count = self.choose_clusters_to_count(day)
         stops = []
         for tag_id in self.route:
             scan = self.get_scan(tag_id, day)
-            tree = self.tree_of.get(tag_id)
-            stops.append(Stop(tag_id, tree, scan.state, bool(scan.captures), scan.is_calipered))
+            count = scan.count
+            stop = Stop(
+                tag_id,
+                self.tree_of.get(tag_id),
+                scan.state,
+                has_photos=bool(scan.captures),
+                is_calipered=scan.is_calipered,
+                is_to_count=tag_id in to_count,
+                counted=None if count is None else count.fruitlets,
+            )
+            stops.append(stop)
         return WalkRoute(tuple(stops), self.is_planned)
 
     def locate(self, statement: Statement[Event]) -> Correction | None:

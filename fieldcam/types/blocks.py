@@ -109,6 +109,10 @@ class Stop:
     has_photos: bool = False
     is_calipered: bool = False
     """Whether all of its fruitlets were measured with calipers on this visit."""
+    is_to_count: bool = False
+    """Whether the app chose it for a count by eye on this visit."""
+    counted: int | None = None
+    """The fruitlets that a person counted on this visit."""
 
 
 @dataclass(frozen=True, slots=True)

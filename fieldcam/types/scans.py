@@ -183,6 +183,11 @@ class FruitletList:
         return sum(each.presence in presences for each in self.fruitlets)
 
     @property
+    def present(self) -> int:
+        """The number of fruitlets that were seen on the tree. Only these count in the crop load."""
+        return self.count(Presence.SIZED, Presence.SEEN)
+
+    @property
     def count_before(self) -> int | None:
         """The number of fruitlets on the tree at the last visit, or None if there was none."""
         earlier = [each.before for each in self.fruitlets if each.before is not None]

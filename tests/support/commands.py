@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from fieldcam.journal.season import Scan
-from fieldcam.session.actions import calipers, captures, fruitlets, navigation, scans
+from fieldcam.session.actions import calipers, captures, counts, fruitlets, navigation, scans
 from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Flag, Presence, ScanState
@@ -169,6 +169,15 @@ def enter_size(case: Case) -> Checked:
     return request, lambda _: case.new_row.diameter_mm == case.size_mm
 
 
+def enter_count(case: Case) -> Checked:
+    fruitlets = case.row.number
+
+    def check(message: str) -> bool:
+        return case.scan.count is not None and case.scan.count.fruitlets == fruitlets
+
+    return do(counts.enter_count, case.tag_id, case.before.day, fruitlets), check
+
+
 def enter_caliper(case: Case) -> Checked:
     def check(message: str) -> bool:
         if case.scan.state is ScanState.SKIPPED:
@@ -204,6 +213,6 @@ COMMANDS = {
     for each in (
         *(skip, retake, start_again, correct_tag, switch_target, point, finish, confirm_cluster),
         *(mark_fallen, mark_still_there, mark_king, strike, match, add_by_hand, enter_size),
-        *(enter_caliper, finish_calipers, fill_sheet),
+        *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )
 }

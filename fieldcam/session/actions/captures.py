@@ -86,6 +86,8 @@ def start_again(visit: OpenVisit) -> Outcome:
         amounts.append(format_count(len(scan.kept), "view"))
     if corrections:
         amounts.append(format_count(len(corrections), "correction"))
+    if scan.facts.last(events.Counted) and scan.count is not None:
+        amounts.append("the count")
     if not amounts:
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
     discarded = " and ".join(amounts)
@@ -106,6 +108,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     check_tag_id(tag_id)
     captures = [last]
     retracted: list[events.Retracted] = []
+    voided: list[events.Counted] = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
         captures = [each for each in scan.list_pass(last) if each in scan.kept]
@@ -113,6 +116,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
             retracted = _retract_since(visit, scan, captures[0])
+            if any(captures[0].precedes(e.entry) for e in scan.facts.select(events.Counted)):
+                voided.append(events.Counted(visit.id, scan.tag_id, None))
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_finished and last.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
@@ -120,7 +125,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
     keys = tuple(each.id for each in captures)
-    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted)
+    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided)
     # The photos must now count in the new tag's scan, unless the operator had discarded them.
     # Otherwise the command is refused, which rolls back its transaction with the events above.
     was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
@@ -135,6 +140,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         message += " It was discarded, so take another."
     if retracted:
         message += f" Enter your corrections of {format_count(len(retracted), 'fruitlet')} again."
+    if voided:
+        message += " Enter your count again."
     # Only a verdict of RETAKE can be due to the tag. The other views keep their sizes.
     to_reanalyze = tuple(
         each.id for each in captures if each.result is None or each.result.status is Status.RETAKE

@@ -1,0 +1,140 @@
+"""A count by eye is kept with the length that the list had at that moment."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from support.exchange import send_all
+from support.factories.clusters import later, ring
+from support.requests import Request, apply, do, on, one_more
+from support.scans import TAG_ID, add_views, finish
+from support.walks.grown import photograph
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
+
+from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
+from fieldcam.session.actions.calipers import enter_caliper
+from fieldcam.session.actions.captures import correct_tag, retake
+from fieldcam.session.actions.counts import enter_count
+from fieldcam.session.actions.fruitlets import Pick, add_by_hand, strike
+from fieldcam.session.actions.navigation import go_to, skip_cluster
+from fieldcam.session.actions.undo import undo_fruitlets, undo_last
+from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.session.visit import OpenVisit
+from fieldcam.types import ClusterCount
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path / "laptop") as store:
+        yield StoredWalk(store)
+
+
+@pytest.fixture
+def visit(made: StoredWalk) -> OpenVisit:
+    """A second visit, whose finished scan lists five fruitlets."""
+    finish(add_views(made, 0, ring()[:5]))
+    second = finish(add_views(made, 4, later(ring()[:5])))
+    apply(second, do(go_to, TAG_ID))
+    return second
+
+
+def count(fruitlets: int) -> Request:
+    return do(lambda visit: enter_count(visit, TAG_ID, visit.now.day, fruitlets))
+
+
+def read_count(visit: OpenVisit) -> ClusterCount | None:
+    season = visit.now.season
+    return build_record(season, load_clusters(season)).counts.get((TAG_ID, visit.now.day))
+
+
+def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(
+    made: StoredWalk, visit: OpenVisit
+) -> None:
+    apply(visit, count(7))
+    apply(visit, one_more())
+    assert read_count(visit) == ClusterCount(7, 5, is_chosen=True)
+    apply(visit, count(6))
+    apply(visit, do(retake))
+    finish(add_views(made, 4, later(ring()), 10, 45, -25))
+    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+
+
+@pytest.mark.parametrize("undo", [do(undo_last), do(undo_fruitlets, TAG_ID)])
+def test_a_count_can_be_undone(visit: OpenVisit, undo: Request) -> None:
+    for fruitlets in (6, 4, 4):
+        apply(visit, count(fruitlets))
+    apply(visit, undo)
+    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    apply(visit, undo)
+    assert read_count(visit) is None
+
+
+def test_a_count_syncs(visit: OpenVisit, tmp_path: Path) -> None:
+    apply(visit, count(6))
+    with small_store(tmp_path / "office") as office:
+        send_all(visit.store, office)
+        assert read_count(OpenVisit(office, visit.id)) == read_count(visit) is not None
+
+
+def test_a_count_needs_a_list_to_compare_with(made: StoredWalk) -> None:
+    for visit in OpenVisit(made.store, made.visit()), add_views(made, 0, ring(), 0):
+        with pytest.raises(CommandRefusedError):
+            apply(visit, count(6))
+
+
+def test_an_unlikely_count_is_questioned_and_an_impossible_one_refused(visit: OpenVisit) -> None:
+    with pytest.raises(ConfirmationRequiredError):
+        apply(visit, count(55))
+    with pytest.raises(CommandRefusedError):
+        apply(visit, count(555), confirmed=True)
+    assert read_count(visit) is None
+
+
+def test_a_count_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
+    apply(visit, count(6))
+    apply(visit, do(correct_tag, 12), confirmed=True)
+    assert visit.now.season.get_scan(TAG_ID, visit.now.day).count is None
+
+
+def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
+    made: StoredWalk,
+) -> None:
+    finish(add_views(made, 0, ring()))
+    visit = finish(add_views(made, 4, later(ring(without=4))))
+    apply(visit, do(go_to, TAG_ID))
+    for number in range(6, 0, -1):
+        assert read_count(visit) is None
+        apply(visit, do(enter_caliper, 9.0, number), confirmed=True)
+    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    apply(visit, do(go_to, TAG_ID))
+    apply(visit, do(enter_caliper, 5.0), confirmed=True)
+    apply(visit, on(1, strike))
+    counted = read_count(visit)
+    assert counted is not None and counted.listed == 5
+
+
+@pytest.mark.integration
+def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: StoredWalk) -> None:
+    tags = range(30)
+    for tag_id in tags:
+        photograph(made, made.visit(0), tag_id, (9.0, 8.0, 7.5, 8.5))
+    assert not made.season.choose_clusters_to_count(FIRST_DAY)
+    visit = OpenVisit(made.store, made.visit(4))
+    day = visit.now.day
+    chosen = [each.tag_id for each in visit.now.route.stops if each.is_to_count]
+    assert len(chosen) == 20 and chosen != list(range(20))
+    apply(visit, do(go_to, chosen[0]))
+    apply(visit, do(skip_cluster))
+    for tag_id in set(tags) - {chosen[0]}:
+        photograph(made, visit.id, tag_id, (12.0, 11.0, 10.5, 11.5))
+    assert [each.tag_id for each in visit.now.route.stops if each.is_to_count] == chosen
+
+    for tag_id in chosen[1:]:
+        apply(visit, do(enter_count, tag_id, day, 5))
+    before = forecast_block(made.season).report.forecast
+    for tag_id in chosen[1:]:
+        new = Pick.of_new(made.season, tag_id, day, visit.now.load_list(tag_id))
+        apply(visit, do(add_by_hand, new))
+    after = forecast_block(made.season).report.forecast
+    assert before.persisting == after.persisting == 29 * 5
+    assert after.clusters == 29
