@@ -14,7 +14,7 @@ from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import EntryId, Presence, ScanState, Sighting, VisitTimes
+from fieldcam.types import ClusterCount, EntryId, Presence, ScanState, Sighting, VisitTimes
 from fieldcam.types.scans import FruitletList
 
 
@@ -87,6 +87,10 @@ class ClusterHistory:
     """The camera's and the calipers' diameter of each of the block's fruitlets that has both."""
     comparison: Comparison | None = None
     """The best views of that day's fruitlets, or None if the day has no view and no size."""
+    count: ClusterCount | None = None
+    """The count of its fruitlets on that day."""
+    is_to_count: bool = False
+    """Whether the app chose it for a count on that day."""
 
     @property
     def captures(self) -> tuple[Capture, ...]:
@@ -144,6 +148,8 @@ def load_history(
         load_last_photo(season, tag_id, day),
         tuple(_iter_paired_sizes_mm(season)),
         comparison if has_content else None,
+        season.get_scan(tag_id, day).count,
+        tag_id in season.choose_clusters_to_count(day),
     )
 
 

@@ -40,6 +40,7 @@ _KEY_NAMES = {
     "pagedown": "PgDn",
     "question_mark": "?",
     "plus": "+",
+    "number_sign": "#",
     "slash": "/",
     **{name: name.capitalize() for name in ("up", "down", "left", "right", "tab")},
 }

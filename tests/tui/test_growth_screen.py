@@ -271,7 +271,7 @@ def test_uncertain_match_opens_on_its_day_and_fruitlet(grown: Grown) -> None:
         assert "Uncertain matches" in driven.text and not listed.show_horizontal_scrollbar
         tag, _, fruitlet, *_ = map(str, listed.get_row_at(1))
         await driven.press("enter")
-        assert f"Tag {tag} " in driven.text and ", 2 of 3" in driven.text
+        assert f"Tag {tag} " in driven.text and ", 3 of 3" in driven.text
         assert driven.app.screen.query_one(FruitletTable).picked_number == int(fruitlet)
 
     drive(SMALL, script)

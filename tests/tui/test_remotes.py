@@ -82,7 +82,7 @@ def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Pa
         screen = driven.app.screen
         await driven.press("b", "w", "full_stop", "f5", "escape", "tab", "left", "right", "up")
         assert driven.app.screen is screen and not driven.walk.asked
-        assert sum(bool(each.key) for each in list_key_commands(screen)) <= 14
+        assert sum(bool(each.key) for each in list_key_commands(screen)) <= 15
         next(k for k in driven.app.get_system_commands(screen) if k.title == "Next tree").callback()
         await driven.settle()
 

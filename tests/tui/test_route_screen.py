@@ -4,13 +4,14 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.clusters import later, ring
+from support.factories.clusters import Pose, later, ring
 from support.factories.states import AIM
 from support.requests import apply, by_number, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, revisited, without
 
 from fieldcam.journal.events import Missing
+from fieldcam.session.actions.counts import enter_count
 from fieldcam.session.actions.fruitlets import mark_missing
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import finish_scan
@@ -63,3 +64,28 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
         assert state.shown is not None
         asked = drive(LARGE, script).walk.asked
     assert by_number(asked) == [do(mark_missing, 3, answer) for answer in Answer]
+
+
+@pytest.mark.integration
+def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(cluster.state)
+        assert "press #" in driven.read("#sentence")
+        await driven.press("number_sign", "6", "enter", "o")
+        assert "11#" in driven.read("#trees")
+        await driven.press("v")
+        assert "(# to count)" in driven.text
+        await driven.press("number_sign", "minus", "enter", "backspace", "5", "enter")
+        apply(visit, driven.walk.asked[-1])
+        await driven.send(cluster.state)
+        assert "(5 counted)" in driven.text
+        await driven.press("escape")
+        assert "11#" not in driven.read("#trees")
+
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, later(ring()), Pose())
+        visit = OpenVisit(cluster.made.store, cluster.visit)
+        apply(visit, do(finish_scan))
+        apply(visit, do(go_to, TAG))
+        asked = drive(SMALL, script).walk.asked
+        assert asked == [do(enter_count, TAG, visit.now.day, each) for each in (6, 5)]

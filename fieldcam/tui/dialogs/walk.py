@@ -1,11 +1,15 @@
-"""The dialogs of a walk: confirming commands, and checking the date of a visit."""
+"""The dialogs of a walk: confirmations, counts by eye, and the date of a visit."""
 
 from collections.abc import Callable
 from datetime import date
+from functools import partial
 
 from textual.app import App
 
 from fieldcam.errors import StorageError
+from fieldcam.journal.events import MAX_COUNTED
+from fieldcam.session.actions.counts import enter_count
+from fieldcam.session.interface import Walk
 from fieldcam.session.messages import ConfirmationRequested, DateChange
 from fieldcam.session.setup import WalkSetup, format_day
 from fieldcam.session.state import Stage, WalkState
@@ -21,6 +25,18 @@ DATE_FIELD = Field("Date, such as 2026-05-19")
 
 class WalkQuestion(ConfirmDialog):
     """A question that does not stop the walk. A remote's button or the next tag cancels it."""
+
+
+def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
+    """Ask how many fruitlets a cluster has on a day, and record the answer."""
+
+    def answered(fruitlets: int | None) -> None:
+        if fruitlets is not None:
+            walk.do(enter_count, tag_id, day, fruitlets)
+
+    question = f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
+    parse = partial(answers.parse_count, most=MAX_COUNTED)
+    app.push_screen(FormDialog(question, [Field("Fruitlets on the tree")], parse), answered)
 
 
 class Confirmations:

@@ -22,6 +22,7 @@ from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog
+from fieldcam.tui.dialogs.walk import ask_for_count
 from fieldcam.tui.keys import FRUITLET_BINDINGS
 from fieldcam.tui.screens.base import Page, format_place
 from fieldcam.tui.screens.photo_screen import open_photo
@@ -66,6 +67,7 @@ class ClusterScreen(Page):
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
+        Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
         Binding("x", "strike", "Strike", show=False, tooltip="It is not a fruitlet"),
         Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
         Binding("w", "whole", "Whole", show=False, tooltip="Whole photos, or close-ups"),
@@ -125,6 +127,7 @@ class ClusterScreen(Page):
             place, state.block, state.day, state.simulated, state.free_bytes
         )
         self._table.show(listed, _list_notes(history))
+        self.query_one(TabbedContent).get_tab("list").label = text.format_list_title(history)
         if self._table.picked is None:
             rows = (*listed.unsettled, *(e for e in listed.fruitlets if e.is_uncertain))
             first = next(iter((*rows, *listed.fruitlets)), None)
@@ -287,6 +290,14 @@ class ClusterScreen(Page):
                 self.walk.do(fruitlets.add_by_hand, new, float(text))
 
         self.app.push_screen(TextDialog("Caliper diameter in mm:", "number"), measured)
+
+    def action_count(self) -> None:
+        """Ask how many fruitlets were counted in the cluster on the displayed visit."""
+        history = self._history
+        if history.tag_id is None or not history.days:
+            self.show_notice(Notice(NO_PHOTO))
+        else:
+            ask_for_count(self.app, self.walk, history.tag_id, history.day)
 
     def action_caliper(self) -> None:
         """Ask for the selected fruitlet's caliper size, and the number on its marker."""

@@ -154,7 +154,10 @@ class ForecastScreen(FullScreen):
         warnings = [
             Content.assemble(("! ", "bold $warning"), each.brief) for each in growth.warnings
         ] or [Content.assemble(("✓ ", "$success"), "There are no warnings.")]
-        self.query_one("#warnings", PlainText).update(Content("\n").join(warnings))
+        checks = list(warnings)
+        if growth.count_line is not None:
+            checks.append(Content.assemble(("# ", "bold $secondary"), f"{growth.count_line}."))
+        self.query_one("#warnings", PlainText).update(Content("\n").join(checks))
         self.query_one("#check").border_title = (
             f"Check ({len(warnings)})" if warnings[1:] else "Check"
         )

@@ -1,6 +1,7 @@
 """The Route screen, with the state of each cluster today and a summary of each visit."""
 
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 from itertools import groupby
 from statistics import mean
@@ -45,7 +46,9 @@ SYMBOLS = {
 }
 QUESTION = "?", "$warning"
 MAX_ROW_HEIGHT = 4
-LEGEND = "✓ done  ? question  ● begun  ○ to do  ✗ retake  - skipped"
+LEGEND = "✓ done  ? question  ● begun  ○ to do  ✗ retake  - skipped  # count"
+COUNT_TODAY = "To enter a count, select a cluster with # and press V."
+COUNT_NEXT_TIME = "On the next visit, count the fruitlets of the clusters with #."
 VISIT_HEADINGS = (
     "<visit",
     "done",
@@ -138,6 +141,7 @@ class RouteScreen(Page):
         rows = []
         today = self._today
         questions, tallies = (today.questions, today.tallies) if today else (frozenset(), {})
+        to_count = _list_to_count(state)
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
@@ -146,7 +150,8 @@ class RouteScreen(Page):
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
                 tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
-                cells.append((f"{symbol} {stop.tag_id:<3}{tally}", style))
+                name = f"{stop.tag_id}#" if stop.tag_id in to_count else str(stop.tag_id)
+                cells.append((f"{symbol} {name:<3}{tally}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
         grid.fill(["<tree", *["<"] * longest], rows)
         self.query_one(BandPanel).show(_build_band(state, len(questions)))
@@ -205,6 +210,17 @@ class RouteScreen(Page):
         self.walk.do(undo_last)
 
 
+def _list_to_count(state: WalkState) -> frozenset[int]:
+    """Return the chosen clusters that lack their count or, after a first visit, the next visit's.
+
+    A phone's user has no laptop in the orchard, and must note the tags beforehand.
+    """
+    stops = state.route.stops
+    if any(stop.is_to_count or stop.state is ScanState.TODO for stop in stops):
+        return frozenset(stop.tag_id for stop in stops if stop.is_to_count and stop.counted is None)
+    return state.season.choose_clusters_to_count(state.day + timedelta(days=1))
+
+
 def _build_band(state: WalkState, questions: int) -> Band:
     """Return the band that says what is left to do. At the end, it is the Walk screen's."""
     route = state.route
@@ -216,8 +232,13 @@ def _build_band(state: WalkState, questions: int) -> Band:
         sentence = asked if questions else "Select a cluster and press Enter to go there."
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
     band = build_end_band(state)
-    sentences = format_unfinished(route), asked if questions else ""
-    return replace(band, sentence=" ".join(filter(None, sentences)) or band.sentence)
+    sentences = [format_unfinished(route), asked if questions else ""]
+    if not any(sentences):
+        sentences.append(band.sentence)
+    if _list_to_count(state):
+        is_today = any(stop.is_to_count for stop in route.stops)
+        sentences.append(COUNT_TODAY if is_today else COUNT_NEXT_TIME)
+    return replace(band, sentence=" ".join(filter(None, sentences)))
 
 
 def _format_visit(day: BlockDay) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from fieldcam.tui.appearance import Switch
 from fieldcam.tui.base_app import REPEAT_S, BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
-from fieldcam.tui.dialogs.walk import WalkQuestion
+from fieldcam.tui.dialogs.walk import WalkQuestion, ask_for_count
 from fieldcam.tui.keys import (
     MENU_BINDING,
     SHUTTER_BINDING,
@@ -79,6 +79,7 @@ class WalkScreen(RoutePage):
             Binding(
                 "plus", "one_more", "One more", show=False, tooltip="There is one more fruitlet"
             ),
+            Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
             Binding("f", "fallen", "Fallen", show=False, tooltip="Fallen, or not a fruitlet"),
             Binding("h", "hidden", "Hidden", show=False, tooltip="Still there, or is a fruitlet"),
             Binding("m", "app.calipers", "Calipers", show=False, tooltip="Measure with calipers"),
@@ -307,6 +308,13 @@ class WalkScreen(RoutePage):
         else:
             new = Pick.of_new(state.season, state.tag_id, state.day, state.fruitlets)
             self.walk.do(fruitlets.add_by_hand, new)
+
+    def action_count(self) -> None:
+        """Ask how many fruitlets the operator has counted in the cluster."""
+        if self.state is not None and self.state.tag_id is not None:
+            ask_for_count(self.app, self.walk, self.state.tag_id, self.state.day)
+        else:
+            self.show_notice(Notice("Scan a cluster first.", bad=True))
 
     def action_retake(self) -> None:
         """Discard the last pass, or the last single photo."""

@@ -6,6 +6,7 @@ from datetime import timedelta
 from statistics import mean
 
 from fieldcam._util.text import format_count, format_interval
+from fieldcam.dataset.history import ClusterHistory
 from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 from fieldcam.journal.season import Capture, Correction, Scan
 from fieldcam.report.growth_warnings import format_day
@@ -24,6 +25,13 @@ def format_caption(capture: Capture, number: int, count: int) -> str:
     is_clock_right = timedelta(0) <= at.date() - capture.day <= timedelta(days=1)
     when = f"{format_day(at.date() if is_clock_right else capture.day)} {at:%H:%M}"
     return ", ".join(filter(None, (when, f"{number} of {count}", fate)))
+
+
+def format_list_title(history: ClusterHistory) -> str:
+    """Return the title of a fruitlet list, with its count by eye if it has or needs one."""
+    if history.count is not None:
+        return f"Fruitlets ({history.count.fruitlets} counted)"
+    return "Fruitlets (# to count)" if history.is_to_count else "Fruitlets"
 
 
 def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:

@@ -228,7 +228,12 @@ def _announce_done(state: WalkState) -> Band:
     headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
     if not listed.used:
         return Band(tone, headline, " ".join(parts))
-    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, f"{sized}, done", is_result=True)
+    speech = f"{sized}, done"
+    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
+    if stop is not None and stop.is_to_count and stop.counted is None:
+        parts.insert(0, f"Count its fruitlets, and press {get_key_label('#')}.")
+        speech += ", count it"
+    return Band(tone, headline, " ".join(parts), badge, Tune.DONE, speech, is_result=True)
 
 
 def _format_next(state: WalkState) -> str:
