@@ -50,7 +50,6 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
-    Action,
     AnalysisResult,
     Calibration,
     Detection,
@@ -247,8 +246,6 @@ def apply_recalibration(
     if not stated:
         return CalibrationChange(0, unmeasured)
     cleared = [each for each in after if _is_cleared(before[each.id], each)]
-    restored = (each for each in cleared if _was_left_out(season, before[each.id]))
-    stated += (events.Decided(each.id, Action.ACCEPT) for each in restored)
 
     def switch() -> tuple[int, ...]:
         store.append(*stated, why=RECALIBRATED)
@@ -395,14 +392,6 @@ def _is_cleared(before: Capture, after: Capture) -> bool:
     if after.result is None or after.result.status is not Status.ACCEPT:
         return False
     return before.result is None or not CALIBRATION_REASONS.isdisjoint(before.result.reasons)
-
-
-def _was_left_out(season: StoredSeason, capture: Capture) -> bool:
-    """Return whether a view was rejected by finishing its scan, whose other views still count."""
-    if capture.action is not Action.RETAKE or capture.tag_id is None:
-        return False
-    kept = season.get_scan(capture.tag_id, capture.day).kept
-    return any(each.decision is capture.decision for each in kept)
 
 
 def _finish_scans(visit: OpenVisit, cleared: Sequence[Capture]) -> Iterator[int]:

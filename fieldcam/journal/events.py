@@ -32,6 +32,7 @@ from fieldcam.types import (
     Status,
 )
 from fieldcam.types.accuracy import AccuracyOutcome
+from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_arrays
 from fieldcam.types.videos import THUMBNAIL_BYTES
 from fieldcam.types.warps import PixelWarp
@@ -688,6 +689,11 @@ class Analyzed(CaptureEvent, frozen=True):
     def files(self) -> tuple[StoredFile, ...]:
         return (self.file,)
 
+    @property
+    def is_flawed(self) -> bool:
+        """Whether the verdict is RETAKE for a reason that biases the sizes."""
+        return self.status is Status.RETAKE and not HARMLESS_FLAWS.issuperset(self.reasons)
+
 
 class AnalysisFailure(CaptureEvent, frozen=True):
     """An attempt to analyze the capture failed."""
@@ -731,6 +737,11 @@ class Decided(CaptureEvent, frozen=True):
 
     undo = UndoScope.WALK, "the decision"
     action: Action
+    follows_verdict: bool | None = None
+    """Whether the app decided by the result, so that another result decides anew.
+
+    False means that a person decided. Before version 0.7.0, this was not recorded.
+    """
 
     @property
     def fact(self) -> str:
@@ -738,7 +749,9 @@ class Decided(CaptureEvent, frozen=True):
         return "the decision on a photo"
 
     def describe(self) -> str:
-        return "accepted" if self.action is Action.ACCEPT else "marked for retake"
+        if self.action is Action.RETAKE:
+            return "marked for retake"
+        return "kept whatever its verdict" if self.follows_verdict is False else "accepted"
 
 
 class Withdrawn(CaptureEvent, frozen=True):

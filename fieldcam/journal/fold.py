@@ -8,6 +8,7 @@
    later statement counts until somebody states the fact again.
 5. An event whose visit or capture has not arrived waits, and is counted.
 6. A withdrawn capture does not count, nor does a statement or a visit that rests only on such.
+7. A person's decision on a capture stands. The app's is made anew when the result changes.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -39,7 +40,7 @@ from fieldcam.journal.season import (
     Season,
     Visit,
 )
-from fieldcam.types import Action, EntryId, Setting, SprayRecord
+from fieldcam.types import Action, EntryId, Setting, SprayRecord, Status
 
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
@@ -211,8 +212,9 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
-    decision = facts.last(events.Decided)
-    action = decision.action if decision else None
+    action, is_kept = None, False
+    if decisions := facts.select(events.Decided):
+        action, is_kept = _decide(decisions[-1], statements, result)
 
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
@@ -231,7 +233,43 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         recalibrated,
         is_withdrawn=facts.last(events.Withdrawn) is not None,
         moved_by=moved_by,
+        is_kept=is_kept,
     )
+
+
+def _decide(
+    decision: Statement[events.Decided], statements: Statements, result: events.Analyzed | None
+) -> tuple[Action, bool]:
+    """Return the action on a capture, and whether it counts whatever its verdict.
+
+    Args:
+        decision: The latest decision on the capture.
+        statements: All statements about it, including those that were replaced.
+        result: Its current result.
+    """
+    entry = decision.entry
+    action = decision.event.action
+    is_accepted = action is Action.ACCEPT
+    about_results = events.Analyzed | events.ResultChosen | events.Recalibrated
+    earlier = (each for each in statements if each.entry is entry or entry.knew(each.entry))
+    known = Facts(tuple(each for each in earlier if isinstance(each.event, about_results)))
+    judged = _choose_result(known, known.last(events.Recalibrated))
+    follows_verdict = decision.event.follows_verdict
+    if follows_verdict is None and is_accepted:
+        # The app accepts only sound views. A far tag can make a view unsound without any flaw.
+        is_unchanged_retake = judged == result and result and result.status is Status.RETAKE
+        follows_verdict = judged is not None and not (judged.is_flawed or is_unchanged_retake)
+    elif follows_verdict is None:
+        # The app rejects views when it finishes their scan, and so accepts others.
+        others = (each for each in entry.events if isinstance(each, events.Decided))
+        follows_verdict = any(each.action is Action.ACCEPT for each in others)
+
+    if not follows_verdict:
+        return action, is_accepted
+    verdicts = {(each.status, each.reasons) for each in (judged, result) if each is not None}
+    if result is None or len(verdicts) == 1:
+        return action, False
+    return Action.RETAKE if result.is_flawed else Action.ACCEPT, False
 
 
 def _choose_result(

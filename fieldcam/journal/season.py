@@ -37,7 +37,6 @@ from fieldcam.types import (
     is_pause,
 )
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
-from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.warps import PixelWarp
 
 PHOTO_UNDONE = "the photo was undone"
@@ -171,7 +170,7 @@ class Capture:
     tag_id: int | None
     """The cluster that it belongs to, or None while that is unknown."""
     action: Action | None
-    """None while its scan is open."""
+    """None while its scan is open. Unless a person decided, it follows the current result."""
     result: Analyzed | None
     """The current one of its `results`."""
     facts: Facts
@@ -180,6 +179,8 @@ class Capture:
     is_withdrawn: bool = False
     moved_by: Entry | None = None
     """The entry that assigned it to another tag than the expected one, if any did."""
+    is_kept: bool = False
+    """Whether a person accepted it, so that it counts whatever its verdict."""
 
     @property
     def id(self) -> EntryId:
@@ -245,9 +246,7 @@ class Capture:
     @property
     def is_flawed(self) -> bool:
         """Whether its verdict is RETAKE for a reason that biases its sizes."""
-        if self.result is None or self.result.status is not Status.RETAKE:
-            return False
-        return not HARMLESS_FLAWS.issuperset(self.result.reasons)
+        return self.result is not None and self.result.is_flawed
 
     @property
     def wrong_tag(self) -> int | None:

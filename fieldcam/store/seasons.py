@@ -42,7 +42,6 @@ from fieldcam.tracking.tracks import (
     View,
 )
 from fieldcam.types import (
-    Action,
     AnalysisResult,
     DataKind,
     EntryId,
@@ -123,7 +122,7 @@ class StoredSeason(Season):
         """Load an analyzed capture with the operator's corrections, or raise CorruptResultError."""
         assert capture.result is not None
         path = self.folder.objects.path(capture.result.file.name)
-        is_kept = capture.action is Action.ACCEPT and capture.result.status is Status.RETAKE
+        is_kept = capture.is_kept and capture.result.status is Status.RETAKE
         stated = _list_corrections(capture)
         return _load_view(capture.id, path, stated, capture.correction, is_kept, self.tag_size_mm)
 

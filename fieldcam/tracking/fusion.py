@@ -78,7 +78,7 @@ MAX_DUPLICATE_SD = 2.8
 def is_sound(view: View) -> bool:
     """Return whether a view's sizes can be trusted.
 
-    They can if the view belongs to a finished scan, or if its verdict is not RETAKE. Despite a
+    They can if the operator kept the view, or if its verdict is not RETAKE. Despite a
     RETAKE, they can if the tag is not far outside the working range and no flaw biases the sizes.
     """
     result = view.result

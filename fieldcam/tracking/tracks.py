@@ -145,7 +145,7 @@ class View:
     cluster: int | None = None
     """The target cluster (`Detection.cluster`), if the operator corrected it."""
     is_kept: bool = False
-    """Whether it belongs to a finished scan, so that it counts whatever its verdict."""
+    """Whether the operator kept it, so that it counts whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
 

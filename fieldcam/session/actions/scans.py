@@ -141,9 +141,10 @@ def record_finish(
     decisions = []
     for capture in season.get_scan(tag_id, day).undecided:
         if capture.id in accepted:
-            decisions.append(events.Decided(capture.id, Action.ACCEPT))
+            follows_verdict = capture.id not in kept
+            decisions.append(events.Decided(capture.id, Action.ACCEPT, follows_verdict))
         elif capture.result and capture.id not in unreadable:
-            decisions.append(events.Decided(capture.id, Action.RETAKE))
+            decisions.append(events.Decided(capture.id, Action.RETAKE, follows_verdict=True))
     if not decisions or not accepted:
         return False
     visit.store.append(*decisions, *store_numbers(season, tag_id, day), why=why)
