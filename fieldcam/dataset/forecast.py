@@ -62,7 +62,9 @@ def forecast_block(
     every = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(every, season.get_settings())
     report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
-    questions = _check_questions(clusters, report.forecast.end.days[-1])
+    questions = _check_questions(
+        clusters, report.forecast.start.first, report.forecast.end.days[-1]
+    )
     problems = *check_records(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
     plans = {
@@ -158,11 +160,15 @@ def check_records(
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
 
 
-def _check_questions(clusters: Mapping[int, ClusterLists], end: date) -> Iterator[ForecastWarning]:
+def _check_questions(
+    clusters: Mapping[int, ClusterLists], start: date, end: date
+) -> Iterator[ForecastWarning]:
+    """Warn about questions in each cluster's last list, and about doubts that cost it its rates."""
     asking = []
     for tag_id, lists in clusters.items():
         earlier = [listed for day, listed in lists.by_day.items() if day <= end]
-        if earlier and earlier[-1].has_question:
+        is_doubted = any(e.ambiguity for day, e in lists.by_day.items() if start < day <= end)
+        if is_doubted or (earlier and earlier[-1].has_question):
             asking.append(tag_id)
     yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, asking)
 

@@ -864,6 +864,8 @@ class Numbered(DetectionEvent, frozen=True):
     number: Number
     is_confirmed: bool = False
     """Whether the operator gave or checked the number."""
+    is_anchor: bool = False
+    """Whether that was only to identify the fruit on a later visit, and not on an earlier one."""
 
     @property
     def fact(self) -> str:

@@ -239,7 +239,8 @@ def build_scan_input(
     for numbered in stored:
         ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
         if ref is not None:
-            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed)
+            numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
+            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.is_anchor)
     answers = []
     for missing in scan.facts.all(events.Missing):
         ref = _find_ref(views, missing.seen_at)

@@ -10,13 +10,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
+from scipy.special import betaln, expit, gammaln
 
 from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
-    UNMATCHED,
     Matching,
     Motion,
     PointSet,
+    Pose,
     compute_t_log_density,
     match_points,
 )
@@ -41,8 +42,12 @@ GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
 """The weight, mean and standard deviation of the rates of stalled and of growing fruitlets."""
 NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 1.2e-6, 6e-5, 1e-7
 """The density of unknown fruitlets in the cluster, around it, and where the operator points."""
-CHANCE_PER_MM3, MIN_FIT_LOG_ODDS = 9e-6, 1.5
-"""The density of another cluster's fruitlets, and the odds that a visit needs against that one."""
+CHANCE_PER_MM3 = 8e-6
+"""The density of each fruitlet of an unrelated cluster, whose spread is about 12 mm."""
+STAYING_BETA = 3.0, 1.0
+"""The beta distribution of the fraction of a cluster's fruitlets that the next visit finds."""
+SAME_CLUSTER_LOG_ODDS = 8.0
+"""The prior of the same cluster. On the committed loops, it makes both errors about as rare."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -58,7 +63,20 @@ class Prediction:
     days: int
     """The age of that size."""
     fall_probability: float
+    was_present: bool
+    """Whether the last visit saw it on the tree."""
     looks: Looks
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class VisitMatching:
+    """The match of a cluster's known fruitlets to a survey's spots."""
+
+    probabilities: F64
+    """As in `Matching`. They assume that the survey is of the same cluster."""
+    pose: Pose
+    same_cluster: float
+    """The probability of that."""
 
 
 def match_visit(
@@ -67,7 +85,7 @@ def match_visit(
     survey: Survey,
     days: int,
     confirmed: Mapping[int, int | None],
-) -> Matching:
+) -> VisitMatching:
     """Match the tracks' predictions to a survey's spots.
 
     Args:
@@ -89,7 +107,8 @@ def match_visit(
         np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
         survey.tag,
     )
-    prior_odds = _compute_prior_odds(predicted, survey)
+    densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
+    prior_odds = np.outer(_compute_seen_again_odds(predicted, survey), 1 / densities)
     log_odds = _compute_growth_log_odds(predicted, spots) + np.log(prior_odds)
     log_odds += compare_visits(
         [each.looks for each in predicted],
@@ -106,45 +125,44 @@ def match_visit(
     # the scale.
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
-    return match_points(before, now, log_odds, motion)
+    matching = match_points(before, now, log_odds, motion)
+    same_cluster = _weigh_cluster(matching, predicted, survey)
+    return VisitMatching(matching.probabilities, matching.pose, same_cluster)
 
 
-def _compute_prior_odds(predicted: Sequence[Prediction], survey: Survey) -> F64:
-    """Return the (N, M) prior odds that each predicted fruitlet is each of a survey's spots.
-
-    They are the odds that the known fruitlet is still on the tree and is detected in some view,
-    divided by the density of unknown fruitlets at the spot.
-    """
+def _compute_seen_again_odds(predicted: Sequence[Prediction], survey: Survey) -> F64:
+    """Return the (N,) odds that each known fruitlet is on the tree and detected in some view."""
     missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
     seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
     # The floor lets a fruitlet that seemed to have fallen be found again.
-    detection_probability = np.array(
+    probability = np.array(
         [seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted]
     )
-    densities = np.array([_get_density_per_mm3(spot, survey) for spot in survey.spots])
-    return np.outer(detection_probability / (1 - detection_probability), 1 / densities)
+    return np.asarray(probability / (1 - probability))
 
 
-def is_same_cluster(matching: Matching, expected: int, survey: Survey) -> bool:
-    """Return whether a survey fits the earlier fruitlets better than another cluster would.
-
-    All clusters look much alike, so the survey is presumed to fit unless both visits have at least
-    two fruitlets, and at least two of one visit have no match.
+def _weigh_cluster(matching: Matching, predicted: Sequence[Prediction], survey: Survey) -> float:
+    """Return the probability that a survey shows the predicted cluster, and not an unrelated one.
 
     Args:
-        matching: The match of the earlier fruitlets to the survey's spots.
-        expected: The number of fruitlets that the previous visit saw on the tree.
-        survey: Today's survey.
+        matching: Its evidence is against today's fruitlets all being new in the same cluster.
+        predicted: The known fruitlets.
+        survey: Today's survey. One without any fruit in the cluster is no evidence either way.
     """
-    matched = int((matching.partners != UNMATCHED).sum())
-    counts = expected, len(survey.chosen)
-    unmatched = max(counts) - matched
-    if min(counts) < 2 or unmatched < 2:
-        return True
-    # One view cannot show that the missing ones have fallen, so they count against it.
-    compared = max(matched, expected) if len(survey.poses) == 1 else matched
-    chance_log_evidence = compared * math.log(CHANCE_PER_MM3 / NEW_PER_MM3)
-    return matching.log_evidence - chance_log_evidence >= MIN_FIT_LOG_ODDS
+    was_present = np.array([each.was_present for each in predicted])
+    is_found = matching.probabilities.sum(axis=1) * was_present
+    if not survey.chosen and is_found.sum() < 0.5:
+        return 1.0
+    # Fruitlets fall together, so the odds for each one give way to one unknown rate for all.
+    seen_again_odds = _compute_seen_again_odds(predicted, survey)
+    log_odds = matching.log_evidence - is_found @ np.log(seen_again_odds)
+    found = is_found.sum()
+    stay, fall = STAYING_BETA
+    log_odds += betaln(stay + found, fall + was_present.sum() - found) - betaln(stay, fall)
+    # An unrelated cluster would have had its fruitlets close together too, in any order.
+    members = sum(survey.membership.values())
+    log_odds -= members * math.log(CHANCE_PER_MM3 / NEW_PER_MM3) + gammaln(members + 1)
+    return float(expit(log_odds + SAME_CLUSTER_LOG_ODDS))
 
 
 def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:

@@ -14,7 +14,7 @@ import numpy as np
 from fieldcam.tracking.surveys import TOUCHING, Survey
 from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit
 from fieldcam.tracking.visibility import estimate_miss_probability, measure_open_fraction
-from fieldcam.types import Answer, Presence, Sighting
+from fieldcam.types import Answer, Presence
 
 POSITION_SAMPLES = 96
 ALWAYS_MISSED = 0.01
@@ -130,7 +130,7 @@ def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]
         elif visit.fall_probability >= MIN_FALLEN_PROBABILITY:
             has_fallen = True
         if has_fallen:
-            marked[day] = replace(visit, sighting=Sighting(Presence.FALLEN))
+            marked[day] = replace(visit, sighting=replace(visit.sighting, presence=Presence.FALLEN))
     return marked
 
 
@@ -145,8 +145,8 @@ def _apply_answer(visit: TrackedVisit, answered: Answered | None) -> TrackedVisi
     sighting = visit.sighting
     if not visit.refs and sighting.diameter_mm is None:
         if answered.is_present:
-            sighting = Sighting(Presence.SEEN)
+            sighting = replace(sighting, presence=Presence.SEEN)
         elif answered.answer is Answer.FALLEN and visit.is_present:
             # It counted as seen only because it was added by hand, which would rule out a fall.
-            sighting = Sighting(Presence.NOT_SEEN)
+            sighting = replace(sighting, presence=Presence.NOT_SEEN)
     return replace(visit, sighting=sighting, answer=answered.answer)

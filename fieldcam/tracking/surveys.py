@@ -326,13 +326,14 @@ def apply_numbers(
     the spot with the weaker claim gets no number.
 
     Returns:
-        The survey with the joined spots, and the number of each spot that has one.
+        The survey with the joined spots, and the number of each spot that has one, in the order in
+        which the numbers were last stored.
     """
     claims = {}
     for spot in survey.spots:
         counts = Counter(stored[ref] for ref in spot.refs if ref in stored)
         if counts:
-            claims[spot] = max(counts, key=lambda each: (each.is_confirmed, counts[each]))
+            claims[spot] = max(counts, key=lambda e: (e.is_by_hand, e.is_confirmed, counts[e]))
     # Confirmed numbers are given out first, and then those of the spots with the most detections.
     by_priority = sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs)))
 
@@ -353,7 +354,8 @@ def apply_numbers(
             owners[value] = (joined, number)
     if len(spots) != len(survey.spots):  # An unchanged survey keeps its cached properties.
         survey = replace(survey, spots=tuple(spots))
-    return survey, dict(owners.values())
+    positions = {number: index for index, number in enumerate(stored.values())}
+    return survey, dict(sorted(owners.values(), key=lambda owner: positions[owner[1]]))
 
 
 @lru_cache(maxsize=64)

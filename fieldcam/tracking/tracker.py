@@ -19,7 +19,7 @@ from scipy.optimize import linear_sum_assignment
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
 from fieldcam.tracking.appearance import Looks
-from fieldcam.tracking.association import BENT_SD_MM, Prediction, is_same_cluster, match_visit
+from fieldcam.tracking.association import BENT_SD_MM, Prediction, VisitMatching, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
@@ -148,18 +148,12 @@ class _OpenTrack:
 
     The visits do not add up, because the same tag and neighbors would mislead each of them.
     """
+    is_confirmed: bool = False
+    """Whether the operator gave or checked its number in its last photos."""
 
     @property
     def refs(self) -> list[DetectionRef]:
         return [ref for visit in self.visits.values() for ref in visit.refs]
-
-    @property
-    def is_confirmed(self) -> bool:
-        """Whether the operator checked its number when it was last photographed."""
-        for visit in reversed(self.visits.values()):
-            if visit.refs:
-                return visit.by_hand
-        return False
 
     def was_present(self, today: date) -> bool:
         """Return whether the last visit before `today` saw it on the tree."""
@@ -191,6 +185,7 @@ class _OpenTrack:
             size=size,
             days=(today - sized_on).days,
             fall_probability=self.fall_probability,
+            was_present=self.was_present(today),
             looks=self.looks,
         )
 
@@ -208,6 +203,8 @@ class _Tracker:
 
     is_confirmed: bool = False
     """Whether the operator chose or confirmed today's cluster."""
+    matched_by_hand: set[_OpenTrack] = field(default_factory=set)
+    """The tracks whose link to today's spot is the operator's."""
 
     def add(self, scan: ScanInput) -> Ambiguity | None:
         """Extend the tracks by one scan, which must be later than those added before.
@@ -237,9 +234,24 @@ class _Tracker:
             # finished. Before that, it would settle its fruitlet and end the scan after one view.
             if size.wins or scan.is_finished:
                 self._add_hand_size(scan.day, size)
-        return (
-            self._find_ambiguity(scan.day) if fits_earlier_visits else Ambiguity.UNLIKE_LAST_VISIT
-        )
+
+        ambiguity: Ambiguity | None = Ambiguity.UNLIKE_LAST_VISIT
+        if fits_earlier_visits:
+            ambiguity = self._find_ambiguity(scan.day)
+        if ambiguity is not None:
+            self._doubt_links(scan.day)
+        return ambiguity
+
+    def _doubt_links(self, day: date) -> None:
+        """Remove all confidence from a day's links, except from those that the operator made.
+
+        That includes the fruitlets that were not found, because their positions are now in the
+        frame of a survey that may be of another cluster.
+        """
+        for track in self.tracks:
+            if min(track.visits) < day and track not in self.matched_by_hand:
+                visit = track.visits[day]
+                track.visits[day] = replace(visit, sighting=replace(visit.sighting, confidence=0.0))
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
         """Return why a day's survey may be of the wrong cluster, though it fits earlier ones.
@@ -317,6 +329,7 @@ class _Tracker:
         survey = remove_struck(fuse_views(scan.views), scan.numbers)
         self.survey, self.numbers = apply_numbers(survey, scan.numbers)
         self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
+        self.matched_by_hand = set()
         if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
             chosen = self.survey.chosen
             self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
@@ -384,14 +397,17 @@ class _Tracker:
         """
         spots = self.survey.spots
         # In the matching, each track is a row and each spot is a column.
-        partners, confirmed = self._assign_by_number(tracks)
+        partners, stated = self._assign_by_number(tracks)
         predicted = [track.predict(day) for track in tracks]
-        matching = match_visit(
-            predicted, last_survey.tag, self.survey, (day - last_day).days, confirmed
-        )
-        expected_count = sum(track.was_present(day) for track in tracks)
-        is_checked_by_operator = self.is_confirmed or bool(confirmed)
-        fits = is_checked_by_operator or is_same_cluster(matching, expected_count, self.survey)
+        days = (day - last_day).days
+        # A statement constrains the matching only if it adds something. So confirming a match that
+        # already counts changes neither the other matches nor the falls.
+        constraints: dict[int, int | None] = {}
+        matching = match_visit(predicted, last_survey.tag, self.survey, days, constraints)
+        for column, row in stated.items():
+            if row is None or not self._is_certain(matching, tracks[row], row, column):
+                constraints[column] = row
+                matching = match_visit(predicted, last_survey.tag, self.survey, days, constraints)
         probabilities = matching.probabilities
         partners |= self._assign_by_geometry(tracks, probabilities, partners)
 
@@ -400,14 +416,39 @@ class _Tracker:
                 self._record_absence(track, day, matching.pose, probabilities[row].sum())
                 continue
             column = partners[row]
-            if not fits:  # The survey may be of another cluster.
-                confidence = 0.0
-            elif column in confirmed:
+            spot = spots[column]
+            is_stated = stated.get(column) == row
+            is_redundant = is_stated and column not in constraints
+            is_by_hand = self._is_by_hand(spot) and not is_redundant
+            track.membership = self._weigh_membership(track, spot, is_by_hand)
+            confidence = self._weigh_match(matching, row, column) * track.membership
+            if is_stated:
                 confidence = 1.0
-            else:
-                confidence = min(float(probabilities[row, column]), 1.0)
-            self._record_spot(track, day, spots[column], confidence)
+                self.matched_by_hand.add(track)
+            self._record_spot(track, day, spot, confidence)
+        fits = self.is_confirmed or matching.same_cluster >= MIN_MATCH_CONFIDENCE
         return [spots[column] for column in partners.values()], fits
+
+    def _weigh_match(self, matching: VisitMatching, row: int, column: int) -> float:
+        """Return the probability that both the cluster and one match in it are right."""
+        same_cluster = 1.0 if self.is_confirmed else matching.same_cluster
+        return same_cluster * min(float(matching.probabilities[row, column]), 1.0)
+
+    def _weigh_membership(self, track: _OpenTrack, spot: Spot, is_by_hand: bool) -> float:
+        """Return the probability that a track with today's spot is of the tagged cluster."""
+        if is_by_hand or self.is_confirmed:
+            return 1.0
+        return max(track.membership, self.survey.membership.get(spot, 0.0))
+
+    def _is_certain(
+        self, matching: VisitMatching, track: _OpenTrack, row: int, column: int
+    ) -> bool:
+        """Return whether a match would give a rate without the operator's word."""
+        membership = self._weigh_membership(track, self.survey.spots[column], is_by_hand=False)
+        return self._weigh_match(matching, row, column) * membership >= MIN_MATCH_CONFIDENCE
+
+    def _is_by_hand(self, spot: Spot) -> bool:
+        return spot in self.numbers and self.numbers[spot].is_by_hand
 
     def _assign_by_number(
         self, tracks: Sequence[_OpenTrack]
@@ -415,8 +456,8 @@ class _Tracker:
         """Match `tracks` (the rows) to today's spots (the columns) by their stored numbers.
 
         Returns:
-            The column of each matched row, and the row of each column that the operator confirmed.
-            In the latter, None means that the spot is a new fruitlet.
+            The column of each matched row, and the row of each column that the operator confirmed,
+            oldest statement first. In the latter, None means that the spot is a new fruitlet.
         """
         rows = {track.number: row for row, track in enumerate(tracks)}
         is_every_track_numbered = None not in rows
@@ -428,9 +469,9 @@ class _Tracker:
                 row = rows[number.value]
                 partners[row] = column
                 # A match is the operator's if the operator has checked both of its ends.
-                if number.is_confirmed and tracks[row].is_confirmed:
+                if number.is_by_hand and tracks[row].is_confirmed:
                     confirmed[column] = row
-            elif number.is_confirmed and is_every_track_numbered:
+            elif number.is_by_hand and is_every_track_numbered:
                 # No track has this number or could still get it, so the spot is a new fruitlet.
                 confirmed[column] = None
         return partners, confirmed
@@ -498,9 +539,12 @@ class _Tracker:
                 track = _OpenTrack()
                 self.tracks.append(track)
             has_history = any(earlier < day for earlier in track.visits)
-            is_confirmed = number is not None and number.is_confirmed
+            is_by_hand = self._is_by_hand(spot)
+            track.membership = self._weigh_membership(track, spot, is_by_hand)
+            if is_by_hand:
+                self.matched_by_hand.add(track)
             # Geometry did not check this link to earlier visits, so only the operator is trusted.
-            is_guess = has_history and not is_confirmed
+            is_guess = has_history and not is_by_hand
             self._record_spot(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
     def _record_spot(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
@@ -512,23 +556,14 @@ class _Tracker:
         size_mm = sighting.diameter_mm
         if not size_mm and track.where is not None:  # Its position keeps the previous diameter.
             size_mm = track.where.diameter_mm
-        by_hand = False
-        if spot in self.numbers:
-            track.number, by_hand = self.numbers[spot]
-
-        # The membership is the probability that the fruitlet belongs to the tagged cluster.
-        track.membership = max(track.membership, self.survey.membership.get(spot, 0.0))
-        if by_hand or self.is_confirmed:
-            track.membership = 1.0
-        if track.refs:
-            # It was photographed before, so it gets a growth rate. That must not count if it is a
-            # neighboring cluster's fruitlet, however well it matches.
-            confidence *= track.membership
-
+        number = self.numbers.get(spot)
+        if number is not None:
+            track.number = number.value
+        track.is_confirmed = number is not None and number.is_confirmed
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
             spot.refs,
-            by_hand,
+            self._is_by_hand(spot),
             camera_mm=sighting.diameter_mm,
         )
         track.where = Whereabouts(

@@ -176,6 +176,13 @@ class StoredNumber(NamedTuple):
     value: int
     is_confirmed: bool = False
     """Whether the operator gave or checked it."""
+    is_anchor: bool = False
+    """Whether that was only for a link to a later visit. It then says nothing about this visit."""
+
+    @property
+    def is_by_hand(self) -> bool:
+        """Whether the operator said which fruitlet this is on its own visit."""
+        return self.is_confirmed and not self.is_anchor
 
 
 class Answered(NamedTuple):
@@ -209,6 +216,7 @@ class ScanInput:
     day: date
     views: tuple[View, ...]
     numbers: Mapping[DetectionRef, StoredNumber] = field(default_factory=dict)
+    """In the order in which they were stated."""
     answers: tuple[Answered, ...] = ()
     """Oldest first."""
     added: frozenset[int] = frozenset()
@@ -237,7 +245,7 @@ class TrackedVisit:
     refs: tuple[DetectionRef, ...] = ()
     """The fruitlet in each of the visit's views that shows it."""
     by_hand: bool = False
-    """Whether the operator gave or checked its number."""
+    """Whether the operator said on this visit which fruitlet it is."""
     fall_probability: float = 0.0
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None

@@ -77,7 +77,7 @@ def enter_caliper(
     stated: list[events.Event] = [event]
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     stated += store_numbers(now.season, sheet.tag_id, now.day)
-    stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number)
+    stated += confirm_last_photos(now.season, sheet.tag_id, now.day, row.refs, number)
     open_rows = [each for each in sheet.rows if each.is_open]
     is_last_open_row = open_rows == [row]
     if is_last_open_row:

@@ -243,7 +243,8 @@ def _plan_match(
         earlier, today = pair
         swap = {earlier.number: today.number, today.number: earlier.number}
         stated = _renumber(season, tag_id, day, today, swap)
-        return stated + confirm_last_photos(season, tag_id, earlier.earlier_refs, earlier.number)
+        anchors = confirm_last_photos(season, tag_id, day, earlier.earlier_refs, earlier.number)
+        return stated + anchors
     if other is not None and other is not row and _may_be_same_fruit(row, other):
         # Two of today's rows are one fruitlet, which keeps the lower number.
         kept, merged = sorted((row, other), key=lambda each: each.number)
@@ -405,7 +406,7 @@ def _renumber(
             if fruitlet.number in changes:
                 for ref in fruitlet.refs:
                     changed[ref] = changes[fruitlet.number]
-    confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number])
+    confirmed = confirm_last_photos(season, tag_id, day, row.refs, changes[row.number])
     confirmed_pixels = {(each.capture, each.at_px) for each in confirmed}
     numbered = store_numbers(season, tag_id, day, changed)
     unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in confirmed_pixels]
@@ -413,18 +414,26 @@ def _renumber(
 
 
 def confirm_last_photos(
-    season: StoredSeason, tag_id: int, refs: tuple[DetectionRef, ...], number: int
+    season: StoredSeason, tag_id: int, day: date, refs: tuple[DetectionRef, ...], number: int
 ) -> list[events.Numbered]:
     """Return the events that mark `number` as confirmed by the operator in a fruitlet's photos.
 
     `refs` are its detections, oldest first. Only those from the same day as the last are confirmed.
+    If that is before `day`, on which the operator identified the fruitlet, they are only anchors:
+    nobody has compared them with the visits before them.
     """
     if not refs:
         return []
     last_day = season.captures[refs[-1].view].day
+    is_anchor = last_day < day
+    stored = {(e.capture, e.at_px): e for e in season.get_cluster(tag_id).numbers}
     confirmed = []
     for ref in refs:
-        if season.captures[ref.view].day == last_day:
-            capture, at_px = locate_detection(season, ref)
-            confirmed.append(events.Numbered(capture, at_px, tag_id, number, is_confirmed=True))
+        if season.captures[ref.view].day != last_day:
+            continue
+        place = locate_detection(season, ref)
+        old = stored.get(place)
+        if is_anchor and old is not None and old.is_confirmed and old.number == number:
+            continue  # An anchor must not replace what the operator said about that visit.
+        confirmed.append(events.Numbered(*place, tag_id, number, True, is_anchor))
     return confirmed

@@ -1,0 +1,105 @@
+"""A rate rests on every link between its two days, and the operator's word only on one link."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+from support.factories.clusters import Sphere, later, ring
+from support.requests import apply, do, on
+from support.scans import TAG_ID, add_views, finish
+from support.walks.stored import StoredWalk, small_store
+
+from fieldcam.dataset.forecast import forecast_block, load_clusters
+from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
+from fieldcam.session.actions.fruitlets import match
+from fieldcam.session.actions.navigation import go_to
+from fieldcam.session.actions.scans import confirm_cluster
+from fieldcam.session.visit import OpenVisit
+from fieldcam.tracking.tracks import build_block_record
+from fieldcam.types.scans import Ambiguity
+
+OTHER = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
+"""Another cluster."""
+
+
+@pytest.fixture
+def made(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(tmp_path) as store:
+        yield StoredWalk(store)
+
+
+def scan(made: StoredWalk, day: int, spheres: Sequence[Sphere]) -> OpenVisit:
+    visit = finish(add_views(made, day, spheres, day / 10, 35, -35))
+    apply(visit, do(go_to, TAG_ID))
+    return visit
+
+
+def list_rates(visit: OpenVisit) -> list[float | None]:
+    return [each.rate_mm_per_day for each in visit.now.load_list(TAG_ID).fruitlets]
+
+
+def measure_with_calipers(made: StoredWalk, day: int, spheres: Sequence[Sphere]) -> None:
+    visit = OpenVisit(made.store, made.visit(day))
+    apply(visit, do(go_to, TAG_ID))
+    for number, size_mm in enumerate(sorted((e.diameter_mm or 0 for e in spheres), reverse=True)):
+        apply(visit, do(enter_caliper, size_mm, number + 1), confirmed=True)
+    if not day:
+        apply(visit, do(finish_calipers))
+
+
+def test_filming_another_cluster_twice_gives_no_rates_from_the_first(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    assert scan(made, 4, OTHER).now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+    scan(made, 5, later(OTHER, 1.02))
+    lists = load_clusters(made.season)[TAG_ID].by_day
+    first, fourth, _ = lists
+    sure = [replace(e, diameter_mm=12.0) for e in lists[first].fruitlets]
+    good = {first: lists[first], fourth: replace(lists[first], fruitlets=tuple(sure))}
+    record = build_block_record("North", {TAG_ID: lists, 1: good, 2: good})
+    assert not any(each.growth for each in compute_forecast(record).by_tag[TAG_ID])
+
+
+def test_a_doubt_is_reported_although_the_next_day_has_none(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    scan(made, 4, OTHER)
+    scan(made, 5, later(OTHER, 1.02))
+    problems = forecast_block(made.season).report.problems
+    assert WarningCode.UNANSWERED_QUESTIONS in [each.code for each in problems]
+
+
+def test_undoing_a_match_does_not_vouch_for_the_cluster(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    visit = scan(made, 4, OTHER)
+    matched = next(each for each in visit.now.load_list(TAG_ID).fruitlets if each.refs)
+    apply(visit, on(matched.number, match, 0))
+    assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+    assert not any(list_rates(visit))
+    apply(visit, do(confirm_cluster, TAG_ID, visit.now.day))
+    assert visit.now.load_list(TAG_ID).ambiguity is None
+
+
+@pytest.mark.parametrize("is_by_calipers", [False, True])
+def test_a_later_visit_does_not_vouch_for_the_link_before_it(
+    made: StoredWalk, is_by_calipers: bool
+) -> None:
+    measure_with_calipers(made, 0, ring())
+    second = scan(made, 4, later(ring()))
+    if is_by_calipers:
+        measure_with_calipers(made, 8, later(later(ring())))
+    else:
+        apply(scan(made, 8, later(later(ring()))), on(1, match, 1))
+    assert list_rates(second) == [None] * 6
+    apply(second, on(1, match, 1))
+    assert list_rates(second)[:2] == [pytest.approx(0.225), None]
+
+
+def test_a_later_confirmation_keeps_the_earlier_one(made: StoredWalk) -> None:
+    measure_with_calipers(made, 0, ring())
+    second = scan(made, 4, later(ring()))
+    apply(second, on(1, match, 1))
+    apply(scan(made, 8, later(later(ring()))), on(1, match, 1))
+    assert list_rates(second)[0] == pytest.approx(0.225)
