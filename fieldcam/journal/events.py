@@ -633,6 +633,15 @@ class Calipered(FruitletEvent, frozen=True, kw_only=True):
         return f"fruitlet {self.number}: {self.diameter_mm:.2f} mm by caliper"
 
 
+class Unphotographed(FruitletEvent, frozen=True, kw_only=True):
+    """A fruitlet that was sized by hand is none of those that the views have shown so far."""
+
+    undo = UndoScope.FRUITLETS, "the answer"
+
+    def describe(self) -> str:
+        return f"fruitlet {self.number} is in no photo"
+
+
 class KingChosen(FruitletEvent, frozen=True, kw_only=True):
     """A fruitlet is the cluster's king (central) fruit."""
 

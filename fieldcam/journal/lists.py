@@ -30,6 +30,8 @@ from fieldcam.types.warps import PixelWarp
 FIRST_OUTLINE_ID = 1000
 """The ID of the first fruit that the operator outlined. A result has far fewer detections."""
 
+Place = tuple[EntryId, events.Pixel]
+"""A capture and a pixel, by which an event names a fruit."""
 ViewCorrection = events.Outlined | events.Struck | events.TargetChosen
 
 
@@ -56,7 +58,7 @@ def compute_lists(
 
     Args:
         cluster: The cluster.
-        views: The loaded views of those scans by capture ID, without any unreadable ones.
+        views: The loaded `list_needed_captures` of those scans by ID, without unreadable ones.
         open_day: The day whose scan is listed even if it is not finished.
         method: How to match fruitlets.
         size_rule: Which of a day's sizes counts; by default, the method's own rule.
@@ -230,80 +232,140 @@ def build_scan_input(
 
     Args:
         scan: The scan.
-        views: The loaded views of all of the cluster's scans, by capture ID. A statement may
-            identify its fruitlet by a view of an earlier visit.
+        views: The loaded `list_needed_captures` of all of the cluster's scans, by ID. A statement
+            may identify its fruitlet by a view of an earlier visit, or by a discarded one.
         stored: The cluster's stored numbers, oldest first.
     """
     own_views = {each.id: views[each.id] for each in scan.views if each.id in views}
-    numbers = {}
+    numbers: dict[DetectionRef, StoredNumber] = {}
     for numbered in stored:
         ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
         if ref is not None:
             numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
             numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.is_anchor)
-    answers = []
-    for missing in scan.facts.all(events.Missing):
-        ref = _find_ref(views, missing.seen_at)
-        answers.append(Answered(missing.answer, missing.number, ref, missing.is_still_there))
+    has_stored_numbers = bool(numbers)
 
-    is_by_calipers = scan.state is ScanState.BY_CALIPERS
+    refs = {}
+    for event in scan.facts.all(events.FruitletEvent):
+        if (place := _find_discarded_place(scan, event)) is None:
+            refs[event] = _find_ref(views, event.seen_at)
+            continue
+        # The fruit of a discarded pass keeps its number, unless it already has another.
+        refs[event] = ref = _follow_place(scan, views, place)
+        if ref is not None and all(each.value != event.number for each in numbers.values()):
+            numbers.setdefault(ref, StoredNumber(event.number))
+    answers = [
+        Answered(each.answer, each.number, refs[each], each.is_still_there)
+        for each in scan.facts.all(events.Missing)
+    ]
+
     # A scan by calipers passes its sizes as a whole sheet, in `calipers`.
-    sizes = () if is_by_calipers else _list_hand_sizes(scan, views)
+    is_by_calipers = scan.state is ScanState.BY_CALIPERS
+    added = {each.number for each in scan.facts.all(events.Added)}
+    sizes = []
+    for statement, diameter_mm in [] if is_by_calipers else _list_hand_sizes(scan):
+        event = statement.event
+        others = _list_other_fruit(scan, own_views, statement)
+        sizes.append(HandSize(diameter_mm, event.number, refs[event], _wins(scan, event), others))
+        # If the size was typed while views were on the screen and no numbers are stored, its number
+        # refers to a fruitlet that the tracker lists anyway.
+        had_views = any(_knew_result(statement.entry, view) for view in scan.views)
+        if refs[event] is None and (has_stored_numbers or not had_views):
+            added.add(event.number)
     return ScanInput(
         scan.day,
         tuple(own_views.values()),
         numbers,
         tuple(answers),
-        _collect_added_numbers(scan, sizes, has_stored_numbers=bool(numbers)),
-        sizes,
+        frozenset(added),
+        tuple(sizes),
         calipers=scan.caliper_sheet if is_by_calipers else None,
         is_finished=scan.state.is_finished,
         is_confirmed=scan.is_confirmed,
     )
 
 
-def _collect_added_numbers(
-    scan: Scan, sizes: Iterable[HandSize], has_stored_numbers: bool
-) -> frozenset[int]:
-    """Return the numbers of the fruitlets that a scan must list even if no view shows them.
-
-    These are the fruitlets that the operator added, and those whose caliper size is not linked to a
-    detection.
-
-    Args:
-        scan: The scan.
-        sizes: Its caliper sizes, as from `_list_hand_sizes`.
-        has_stored_numbers: Whether any detection in its views has a stored number.
-    """
-    added = {each.number for each in scan.facts.all(events.Added)}
-    for size in sizes:
-        # If the size was typed while views were on the screen and no numbers are stored, its number
-        # refers to a fruitlet that the tracker lists anyway.
-        means_tracked_number = bool(size.known_views) and not has_stored_numbers
-        if size.detection is None and not means_tracked_number:
-            added.add(size.number)
-    return frozenset(added)
+def list_needed_captures(scan: Scan) -> list[Capture]:
+    """Return a scan's views, and the discarded passes in which the operator named a fruit."""
+    needed = list(scan.views)
+    for event in scan.facts.all(events.FruitletEvent):
+        if (place := _find_discarded_place(scan, event)) is not None:
+            needed += _list_discarded_pass(scan, place)
+    return list(dict.fromkeys(needed))
 
 
-def _list_hand_sizes(scan: Scan, views: Mapping[EntryId, View]) -> tuple[HandSize, ...]:
-    """Return each fruitlet's latest caliper size, unless it was marked as missing afterward.
+def _find_discarded_place(scan: Scan, event: events.FruitletEvent) -> Place | None:
+    """Return where a statement's fruit is, if that is in a photo that the scan has discarded."""
+    place = event.seen_at
+    if place is None and isinstance(event, events.Calipered):
+        # An entry on a caliper sheet names no photo, but confirms its number in the photos.
+        for capture in scan.captures:
+            for each in capture.facts.all(events.Numbered):
+                if each.is_confirmed and each.number == event.number:
+                    place = capture.id, each.at_px
+    if place is None or not scan.views:
+        return None
+    capture_id, _ = place
+    is_discarded = any(e.id == capture_id and e not in scan.views for e in scan.captures)
+    return place if is_discarded else None
 
-    A size replaces the camera's (`wins`) if the fruitlet was added by hand, or if it was entered to
-    override the camera. A size on a finished caliper sheet is only a check of the camera.
-    """
-    sizes: dict[int, HandSize] = {}
+
+def _list_discarded_pass(scan: Scan, place: Place) -> list[Capture]:
+    capture_id, _ = place
+    (capture,) = (each for each in scan.captures if each.id == capture_id)
+    return [each for each in scan.list_pass(capture) if each.result and each not in scan.views]
+
+
+def _follow_place(scan: Scan, views: Mapping[EntryId, View], place: Place) -> DetectionRef | None:
+    """Return a detection in a scan's views of the fruit at a discarded place, if it is certain."""
+    from fieldcam.tracking.retakes import follow_detections
+
+    if (ref := _find_ref(views, place)) is None:
+        return None
+    discarded, kept = (
+        tuple(views[each.id] for each in captures if each.id in views)
+        for captures in (_list_discarded_pass(scan, place), scan.views)
+    )
+    return follow_detections(discarded, kept).get(ref)
+
+
+def _list_hand_sizes(scan: Scan) -> list[tuple[Statement[events.FruitletEvent], float]]:
+    """Return each fruitlet's latest caliper size in mm, unless it was marked as missing since."""
+    sizes: dict[int, tuple[Statement[events.FruitletEvent], float]] = {}
     for statement in scan.facts.select(events.FruitletEvent):
         event = statement.event
         if isinstance(event, events.Missing):
             sizes.pop(event.number, None)
         elif isinstance(event, events.Added | events.Calipered) and event.diameter_mm:
-            # A size that was entered on a caliper sheet names no photo in `seen_at`.
-            is_on_whole_sheet = scan.is_calipered and event.seen_at is None
-            wins = isinstance(event, events.Added) or (event.overrides and not is_on_whole_sheet)
-            known = frozenset(view.id for view in scan.views if _knew_result(statement.entry, view))
-            ref = _find_ref(views, event.seen_at)
-            sizes[event.number] = HandSize(event.diameter_mm, event.number, ref, wins, known)
-    return tuple(sizes.values())
+            sizes[event.number] = statement, event.diameter_mm
+    return list(sizes.values())
+
+
+def _wins(scan: Scan, size: events.FruitletEvent) -> bool:
+    """Return whether a caliper size replaces the camera's.
+
+    It does if the fruitlet was added by hand, or if the size was entered to override the camera. A
+    size on a finished caliper sheet, which names no photo, is only a check of the camera.
+    """
+    if not isinstance(size, events.Calipered):
+        return True
+    return size.overrides and not (scan.is_calipered and size.seen_at is None)
+
+
+def _list_other_fruit(
+    scan: Scan, views: Mapping[EntryId, View], size: Statement[events.FruitletEvent]
+) -> frozenset[DetectionRef]:
+    """Return the detections that were listed when a size was entered, or was said to be of none."""
+    entries = [size.entry]
+    for each in scan.facts.select(events.Unphotographed):
+        if each.event.number == size.event.number:
+            entries.append(each.entry)
+    refs = []
+    for view in scan.views:
+        for stored in view.facts.select(events.Numbered):
+            if any(entry is stored.entry or entry.knew(stored.entry) for entry in entries):
+                refs.append(_find_ref(views, (view.id, stored.event.at_px)))
+    return frozenset(filter(None, refs))
 
 
 def _knew_result(entry: Entry, view: Capture) -> bool:
@@ -311,10 +373,8 @@ def _knew_result(entry: Entry, view: Capture) -> bool:
     return any(entry.knew(each.entry) for each in view.facts.select(events.Analyzed))
 
 
-def _find_ref(
-    views: Mapping[EntryId, View], place: tuple[EntryId, events.Pixel] | None
-) -> DetectionRef | None:
-    """Return the detection at `place`, which is a capture ID and a pixel as events store them.
+def _find_ref(views: Mapping[EntryId, View], place: Place | None) -> DetectionRef | None:
+    """Return the detection at a place.
 
     Returns None if there is no place, if the capture is not among `views`, or if its current result
     has no detection there.

@@ -60,7 +60,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Finish or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
-        "Tag {items} has an open question about a lost fruitlet or the right cluster.",
+        "Tag {items} has an open question about a fruitlet or the right cluster.",
         "Look at its photos, and answer it.",
     ),
     Code.BARE_TREE: (

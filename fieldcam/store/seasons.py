@@ -28,6 +28,7 @@ from fieldcam.journal.lists import (
     apply_corrections,
     build_scan_input,
     compute_lists,
+    list_needed_captures,
     list_used_numbers,
     select_scans,
 )
@@ -139,7 +140,7 @@ class StoredSeason(Season):
     def _load_views(self, cluster: Cluster, open_day: date | None) -> dict[EntryId, View]:
         views = {}
         for scan in select_scans(cluster, open_day):
-            for capture in scan.views:
+            for capture in list_needed_captures(scan):
                 with suppress(CorruptResultError):
                     views[capture.id] = self.load_view(capture)
         return views
@@ -185,9 +186,8 @@ class StoredSeason(Season):
         parts: list[object] = [get_code_version(), tag_id, self.tag_size_mm, cluster.numbers]
         parts.append(sorted(list_used_numbers(cluster)))
         for scan in select_scans(cluster, open_day):
-            statements = [
-                s for part in (scan.facts, *(v.facts for v in scan.views)) for s in part.statements
-            ]
+            facts = scan.facts, *(each.facts for each in list_needed_captures(scan))
+            statements = [each for part in facts for each in part.statements]
             parts += scan.day, scan.state, [each.entry.id for each in statements]
             parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
         return sha256(msgspec.json.encode(parts)).hexdigest()

@@ -59,12 +59,15 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     survey = tracking.surveys.get(day) or Survey()
     whereabouts = tracking.whereabouts.get(day, {})
     found_as = _pair_lost_with_new(tracking, day)
+    numbers = {ref: track.number for track in tracking.tracks for ref in track.refs}
     rows = []
     for track in tracking.tracks:
         if min(track.visits) > day:
             continue  # This fruitlet first appears on a later visit.
         where = whereabouts.get(track.number)
         row = _list_fruitlet(track, scan, _predict_outline(where, survey, scan.views))
+        if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
+            row = replace(row, may_be=numbers[lookalike])
         place_mm = _locate_fruitlet_by_tag(where, survey)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
@@ -73,6 +76,10 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     ambiguity = tracking.ambiguities.get(day)
     final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)
     step = _choose_step(rows, scan.views, survey, places, final_step)
+    if final_step is NextStep.DONE and any(row.may_be for row in rows):
+        # No further view can tell whether two rows are one fruitlet, but the operator can.
+        final_step = NextStep.CONFIRM
+        step = final_step if step is NextStep.DONE else step
     turn_deg = 0
     if step is None:  # The scan needs a view from another angle.
         unsettled = [row.number for row in rows if not row.is_settled]

@@ -512,8 +512,9 @@ class _Tracker:
         """Give each `new` spot a track that no view has shown so far, or else a new track.
 
         A track that no view has shown comes from calipers, or was added by the operator. It is
-        paired with a spot by its size among today's caliper `sizes`, or else by size rank. A spot
-        with a stored number always goes to the track with that number.
+        paired with a spot by its size on today's whole caliper sheet, or else by size rank. A spot
+        with a stored number always goes to the track with that number. A size that would replace
+        the camera's is never paired by size alone: its fruitlet only gets a question.
         """
         spot_numbers = {number.value for number in self.numbers.values()}
         # The tracks without a position, except any that have fallen or whose number a spot has.
@@ -522,8 +523,20 @@ class _Tracker:
             for track in self.tracks
             if not (track.where or track.fall_probability or track.number in spot_numbers)
         }
+        unplaced_sizes = [each for each in sizes if each.number in unplaced]
         unnumbered = [spot for spot in new if spot not in self.numbers]
-        by_size = _pair_by_size(unnumbered, [each for each in sizes if each.number in unplaced])
+        by_size = _pair_by_size(unnumbered, [each for each in unplaced_sizes if not each.wins])
+        known_numbers = {track.number for track in self.tracks}
+        unclaimed = [
+            spot
+            for spot in new
+            if spot not in by_size and not self._is_by_hand(spot)
+            if spot not in self.numbers or self.numbers[spot].value not in known_numbers
+        ]
+        lookalikes = _pair_by_size(unclaimed, [each for each in unplaced_sizes if each.wins])
+        for spot, hand_number in lookalikes.items():
+            visits = unplaced[hand_number].visits
+            visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=spot.refs[0])
         sized_today = {each.number for each in sizes}
         unsized = [track for number, track in unplaced.items() if number not in sized_today]
         by_rank = _sort_largest_first(unsized, day)
@@ -533,7 +546,7 @@ class _Tracker:
                 track = self._find_or_start_track(number.value)
             elif spot in by_size:
                 track = unplaced[by_size[spot]]
-            elif by_rank:
+            elif by_rank and spot not in lookalikes:
                 track = by_rank.pop(0)
             else:
                 track = _OpenTrack()
@@ -640,7 +653,7 @@ def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot
     """
     candidates = []
     for spot, size in product(spots, sizes):
-        if size.wins and size.known_views.issuperset(ref.view for ref in spot.refs):
+        if size.wins and not size.others.isdisjoint(spot.refs):
             continue  # The operator saw this spot, and measured another fruitlet.
         camera_mm = spot.sighting.diameter_mm
         difference = SAME_SIZE_FRACTION  # A spot without a size qualifies, but only just.

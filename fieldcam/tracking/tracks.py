@@ -205,8 +205,8 @@ class HandSize(NamedTuple):
     """As in `Answered`."""
     wins: bool = True
     """Whether it replaces the camera's size. Otherwise, it counts only if there is none."""
-    known_views: frozenset[str] = frozenset()
-    """The views whose results the operator had when entering it."""
+    others: frozenset[DetectionRef] = frozenset()
+    """The detections that the operator had on the list, and knew to be other fruitlets."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -250,6 +250,8 @@ class TrackedVisit:
     """The probability that it has fallen, judging by the views alone."""
     answer: Answer | None = None
     camera_mm: float | None = None
+    may_be: DetectionRef | None = None
+    """A detection of a new fruitlet of similar size, if this one was only sized by hand."""
 
     @property
     def is_present(self) -> bool:

@@ -103,6 +103,11 @@ class ListedFruitlet:
 
     The two count once, until the operator says what became of this one.
     """
+    may_be: int | None = None
+    """The number of a new fruitlet of similar size, if this one was only sized by hand.
+
+    Both count, until the operator says whether they are one.
+    """
     marks: tuple[str, ...] = ()
     """What else the operator said about it today, such as "king"."""
     source: SizeSource | None = None
@@ -153,6 +158,11 @@ class FruitletList:
         return tuple(each for each in self.fruitlets if not each.is_settled)
 
     @property
+    def lookalike(self) -> ListedFruitlet | None:
+        """The first fruitlet sized by hand that may be another one on the list, if there is any."""
+        return next((each for each in self.fruitlets if each.may_be is not None), None)
+
+    @property
     def numbers(self) -> dict[DetectionRef, int]:
         """The number of each detection of today and of earlier visits."""
         return {
@@ -161,10 +171,10 @@ class FruitletList:
 
     @property
     def has_question(self) -> bool:
-        """Whether the cluster is ambiguous, or nobody has said what became of a lost fruitlet."""
+        """Whether the cluster is ambiguous, or a fruitlet is lost or may be listed twice."""
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
         is_unexpected = self.source.is_camera and self.source.shows_falls
-        return self.ambiguity is not None or (is_lost and is_unexpected)
+        return bool(self.ambiguity or self.lookalike) or (is_lost and is_unexpected)
 
     @property
     def is_blank(self) -> bool:

@@ -8,23 +8,33 @@ from pathlib import Path
 
 import pytest
 from support.exchange import send_all
-from support.factories.clusters import Sphere, later, ring
+from support.factories.clusters import Pose, Sphere, later, made_view, ring
+from support.factories.results import encoded
 from support.outcomes import read_counted
 from support.requests import apply, do, on, one_more
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
-from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.evaluation.blocks import compare_block
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal import events
 from fieldcam.session.actions.calipers import enter_caliper
-from fieldcam.session.actions.fruitlets import enter_size, mark_king, mark_missing, match, strike
+from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.fruitlets import (
+    answer_lookalike,
+    enter_size,
+    mark_king,
+    mark_missing,
+    match,
+    strike,
+)
 from fieldcam.session.actions.navigation import go_to, skip_cluster
 from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Presence, SizeSource
+from fieldcam.types.scans import NextStep
 
 SMALLEST = 4
 """The ID of the fruitlet of 6.5 mm, which is number 6 if it is listed on the first visit."""
@@ -93,14 +103,84 @@ def test_sheet_becomes_a_check_once_it_is_whole(made: StoredWalk) -> None:
     assert read_counted(visit) == corrected
 
 
-@pytest.mark.parametrize(("hand_mm", "rows"), [(6.8, 6), (12.0, 7)])
-def test_added_fruitlet_is_listed_once_if_a_view_shows_one_of_its_size(
-    made: StoredWalk, hand_mm: float, rows: int
-) -> None:
+def add_hidden_fruitlet(made: StoredWalk, hand_mm: float) -> OpenVisit:
+    """Size a fruitlet by hand, after which further views show a new one of 6.5 mm."""
     visit = add_views(made, 0, ring(without=SMALLEST), 0)
     apply(visit, one_more(hand_mm))
-    counted = read_counted(scan(made, 0, ring(), 35, -35))
-    assert (len(counted), counted[6]) == (rows, (SIZED, hand_mm))
+    return scan(made, 0, ring(), 35, -35)
+
+
+@pytest.mark.parametrize(("hand_mm", "may_be"), [(6.8, 7), (12.0, None)])
+def test_size_by_hand_is_not_given_to_a_new_fruitlet_unasked(
+    made: StoredWalk, hand_mm: float, may_be: int | None
+) -> None:
+    visit = add_hidden_fruitlet(made, hand_mm)
+    listed, counted = visit.now.load_list(TAG_ID), read_counted(visit)
+    assert (counted[6], counted[7]) == ((SIZED, hand_mm), (SIZED, 6.5))
+    assert [each.may_be for each in listed.fruitlets] == [*[None] * 5, may_be, None]
+    assert listed.has_question == (listed.next_step is NextStep.CONFIRM) == bool(may_be)
+
+
+@pytest.mark.parametrize(("is_same", "sizes_mm"), [(True, [6.8]), (False, [6.8, 6.5])])
+def test_operator_says_whether_the_new_fruitlet_is_the_one_sized_by_hand(
+    made: StoredWalk, is_same: bool, sizes_mm: list[float]
+) -> None:
+    visit = add_hidden_fruitlet(made, 6.8)
+    apply(visit, on(6, answer_lookalike, is_same))
+    assert [size_mm for _, size_mm in read_counted(visit).values()][5:] == sizes_mm
+    assert visit.now.load_list(TAG_ID).next_step is NextStep.DONE
+    apply(visit, do(undo_last))
+    assert visit.now.load_list(TAG_ID).has_question
+
+
+def circle(made: StoredWalk, day: int, spheres: list[Sphere], pass_id: int) -> OpenVisit:
+    """Store a pass of five views, and return the visit, whose scan is still open."""
+    visit = OpenVisit(made.store, made.visit(day))
+    for orbit_deg in (0, -18, 18, -36, 36):
+        result = made_view("", spheres, Pose(orbit_deg=orbit_deg + pass_id)).result
+        assert result.tag is not None
+        raw = raw_pair(100 * pass_id + orbit_deg)
+        key = made.store.save(raw, visit=visit.id, tag_expected=TAG_ID, pass_id=pass_id).key
+        read = replace(result, tag=replace(result.tag, id=TAG_ID))
+        made.store.save_result(key, encoded(read), 1.0)
+    return visit
+
+
+def get_hand_sizes(visit: OpenVisit) -> dict[int | None, float | None]:
+    """Return the sizes by hand by the ID of their sphere, or None if no view shows it."""
+    rows = (e for e in visit.now.load_list(TAG_ID).fruitlets if e.source is SizeSource.CALIPERS)
+    return {each.refs[0].detection if each.refs else None: each.diameter_mm for each in rows}
+
+
+@pytest.mark.parametrize("is_on_sheet", [False, True])
+@pytest.mark.parametrize("is_new_on_later_visit", [False, True])
+def test_size_by_hand_stays_with_its_fruit_through_retakes(
+    made: StoredWalk, is_on_sheet: bool, is_new_on_later_visit: bool
+) -> None:
+    spheres = ring((None, 8.0, 7.5, 9.0, 6.5, 7.0))
+    if is_new_on_later_visit:
+        scan(made, 0, spheres[1:])
+        spheres = later(spheres)
+    visit = circle(made, 4, spheres, 1)
+    apply(visit, do(enter_caliper, 10.5, 6) if is_on_sheet else on(6, enter_size, 6, 10.5))
+    for pass_id in (2, 3):
+        apply(visit, do(retake))
+        apply(finish(circle(made, 4, spheres, pass_id)), do(go_to, TAG_ID))
+        assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
+        assert get_numbers_by_id(visit)[0] == 6
+    apply(visit, on(6, enter_size, 2, None), confirmed=True)
+    assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
+
+
+def test_size_by_hand_is_asked_about_if_the_retake_does_not_show_its_fruit(
+    made: StoredWalk,
+) -> None:
+    spheres = ring((None, 8.0, 7.5, 9.0, 6.5, 7.0))
+    visit = circle(made, 0, spheres, 1)
+    apply(visit, on(6, enter_size, 6, 10.5))
+    apply(visit, do(retake))
+    finish(circle(made, 0, spheres[1:], 2))
+    assert get_hand_sizes(visit) == {None: 10.5} and visit.now.load_list(TAG_ID).has_question
 
 
 def test_match_joins_an_added_fruitlet_with_a_photographed_one(made: StoredWalk) -> None:
@@ -146,7 +226,7 @@ def test_still_there_persists_like_others_of_its_size(made: StoredWalk) -> None:
     grown = [replace(e, diameter_mm=(e.diameter_mm or 0) + 3) for e in ring(without=SMALLEST)]
     visit = scan(made, 4, grown, 0)
     unanswered_pct = forecast_block(made.season).report.forecast.set_pct
-    assert unanswered_pct is not None and 100 * 5 / 6 < unanswered_pct < 95
+    assert unanswered_pct == pytest.approx(100 * 5 / 6)
     apply(visit, on(6, mark_missing, Answer.HIDDEN))
     assert read_counted(visit)[6] == (Presence.SEEN, None)
     assert forecast_block(made.season).report.forecast.set_pct == pytest.approx(100)

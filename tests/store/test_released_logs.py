@@ -12,7 +12,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = set()
+UNRELEASED: set[type[events.Event]] = {events.Counted, events.Unphotographed}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 

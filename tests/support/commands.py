@@ -164,6 +164,16 @@ def add_by_hand(case: Case) -> Checked:
     return do(fruitlets.add_by_hand, new, case.size_mm), check
 
 
+def answer_lookalike(case: Case) -> Checked:
+    is_same = case.other.number % 2 == 0
+
+    def check(message: str) -> bool:
+        lost = len(case.old_list.fruitlets) - len(case.listed.fruitlets)
+        return lost == is_same and (is_same or case.new_row.may_be is None)
+
+    return do(fruitlets.answer_lookalike, case.pick, is_same), check
+
+
 def enter_size(case: Case) -> Checked:
     request = do(fruitlets.enter_size, case.pick, case.row.number, case.size_mm)
     return request, lambda _: case.new_row.diameter_mm == case.size_mm
@@ -213,6 +223,6 @@ COMMANDS = {
     for each in (
         *(skip, retake, start_again, correct_tag, switch_target, point, finish, confirm_cluster),
         *(mark_fallen, mark_still_there, mark_king, strike, match, add_by_hand, enter_size),
-        *(enter_count, enter_caliper, finish_calipers, fill_sheet),
+        *(answer_lookalike, enter_count, enter_caliper, finish_calipers, fill_sheet),
     )
 }

@@ -229,6 +229,20 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     return "Matched by hand." if number else "Unmatched by hand."
 
 
+def answer_lookalike(visit: OpenVisit, pick: Pick, is_same: bool) -> str:
+    """Say whether a fruitlet that was sized by hand is the photographed one that it resembles."""
+    row = find_row(visit, pick)
+    other = visit.now.season.load_list(pick.tag_id, pick.day).find(row.may_be or 0)
+    if other is None:
+        raise CommandRefusedError(f"There is no question about fruitlet {row.number}.")
+    if is_same:
+        return match(visit, Pick.of(pick.tag_id, pick.day, other), row.number)
+    stated = events.Unphotographed(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
+    visit.store.append(stated, *store_numbers(visit.now.season, pick.tag_id, pick.day))
+    finish_if_done(visit)
+    return f"Fruitlet {row.number} is none of those in the photos."
+
+
 def _plan_match(
     season: StoredSeason, tag_id: int, day: date, row: ListedFruitlet, other: ListedFruitlet | None
 ) -> list[events.Numbered]:

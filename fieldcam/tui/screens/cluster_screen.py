@@ -129,7 +129,8 @@ class ClusterScreen(Page):
         self._table.show(listed, _list_notes(history))
         self.query_one(TabbedContent).get_tab("list").label = text.format_list_title(history)
         if self._table.picked is None:
-            rows = (*listed.unsettled, *(e for e in listed.fruitlets if e.is_uncertain))
+            doubtful = (e for e in listed.fruitlets if e.may_be or e.is_uncertain)
+            rows = (*listed.unsettled, *doubtful)
             first = next(iter((*rows, *listed.fruitlets)), None)
             self._table.pick(self._wanted or (first.number if first else None))
         self._wanted = None
@@ -250,12 +251,17 @@ class ClusterScreen(Page):
     def action_answer(self, answer: str) -> None:
         """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit.
 
-        While the cluster is ambiguous, the key for hidden confirms the cluster instead.
+        While the cluster is ambiguous, the key for hidden confirms the cluster instead. For a
+        fruitlet that may be listed twice, the two keys mean the same one and another one.
         """
         history = self._history
         if history.fruitlets.ambiguity and history.tag_id is not None and answer == Answer.HIDDEN:
             self.walk.do(confirm_cluster, history.tag_id, history.day)
-        elif (pick := self._require_selection()) is not None:
+        elif (pick := self._require_selection()) is None:
+            return
+        elif self._table.picked is not None and self._table.picked.may_be is not None:
+            self.walk.do(fruitlets.answer_lookalike, pick, answer == Answer.FALLEN)
+        else:
             self.walk.do(fruitlets.mark_missing, pick, Answer(answer))
 
     def action_finish(self) -> None:
@@ -342,6 +348,8 @@ def _list_notes(history: ClusterHistory) -> dict[int, str]:
             parts.append(f"camera {each.camera_mm:.2f}")
         if history.fruitlets.used and not (each.is_settled or each.refs):
             parts.append("F fallen, H still there")
+        if each.may_be is not None:
+            parts.append("F the same, H another one")
         notes[each.number] = " ".join(parts)
     return notes
 

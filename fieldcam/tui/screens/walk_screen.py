@@ -343,6 +343,9 @@ class WalkScreen(RoutePage):
             self.walk.do(captures.switch_target)
         elif has_question(state) and state.fruitlets.ambiguity and state.tag_id is not None:
             self.walk.do(scans.confirm_cluster, state.tag_id, state.day)
+        elif has_question(state) and (by_hand := state.fruitlets.lookalike) is not None:
+            is_same = answer is Answer.FALLEN
+            self.walk.do(fruitlets.answer_lookalike, self._to_pick(by_hand), is_same)
         elif row is None:
             hint = f"If the list lacks one, press {get_key_label('+')}."
             self.show_notice(Notice(f"No fruitlet is missing. {hint}", bad=True))

@@ -90,13 +90,16 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
 def has_question(state: WalkState) -> bool:
     """Return whether the scan asks about its cluster or a fruitlet."""
     listed = state.fruitlets
-    return listed.next_step is NextStep.CONFIRM and bool(listed.ambiguity or listed.unsettled)
+    is_in_doubt = bool(listed.ambiguity or listed.lookalike or listed.unsettled)
+    return listed.next_step is NextStep.CONFIRM and is_in_doubt
 
 
 def format_question(listed: FruitletList) -> str:
-    """Ask about the cluster, or else the first fruitlet that the views have not settled."""
+    """Ask about the cluster, or else about the first fruitlet that needs an answer."""
     if listed.ambiguity is not None:
         return f"{AMBIGUITIES[listed.ambiguity]} Are the numbered fruitlets the right ones?"
+    if (by_hand := listed.lookalike) is not None:
+        return f"Is number {by_hand.number}, sized by hand, the same fruit as {by_hand.may_be}?"
     asked = listed.unsettled[0]
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
@@ -105,6 +108,8 @@ def format_question(listed: FruitletList) -> str:
 
 def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
     """Say in a word or two why a row of a list has no growth rate, or return ""."""
+    if row.may_be is not None:
+        return f"is it {row.may_be}?"
     if row.diameter_mm is not None:
         if row.is_uncertain:
             return "match?"
@@ -301,5 +306,7 @@ def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
     """Return what the keys for fallen and hidden mean in answer to a list's question."""
     if listed.ambiguity is not None:
         return "Another cluster", "The right ones"
+    if listed.lookalike is not None:
+        return "The same", "Another one"
     is_seen = any(each.refs for each in listed.unsettled[:1])
     return ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")

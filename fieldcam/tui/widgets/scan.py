@@ -100,10 +100,10 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
             (f"{row.diameter_mm:.1f}", "bold"),
             (sd, "$secondary"),
         ]
-        if rate is not None:
+        if rate is not None and row.may_be is None:
             cells = min(max(round(BAR_CELLS * rate / FULL_BAR_MM_PER_DAY), 0), BAR_CELLS)
             return [*size, f"{rate:+.2f}", ("━" * cells, "$primary"), ("✓", "$success")]
-        if row.is_uncertain:
+        if row.is_uncertain or row.may_be is not None:
             return [*size, "", (remark, "$warning"), ("?", "$warning")]
         return [*size, "", (remark, "$secondary"), ("✓", "$success")]
     symbol = "·"
@@ -217,8 +217,9 @@ class ScanPanel(Horizontal):
         set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
         self._show_map(cue.coverage if cue else None)
         if comparison is not None and chosen is None and not is_leaving:
-            is_about_fruitlet = has_question(state) and listed.ambiguity is None
-            asked = listed.unsettled[0].number if is_about_fruitlet else None
+            asked = None
+            if has_question(state) and listed.ambiguity is None:
+                asked = (listed.lookalike or listed.unsettled[0]).number
             strip = StripSketch(comparison, asked, photo)
             self.add_class("-strip")
             self._main.draw(strip)

@@ -74,7 +74,7 @@ class StripSketch:
             shown.insert(0, Tile() if pair.before is None else tiles[pair.before])
         sizes = _format_sizes(pair)
         remark = format_remark(row, self.comparison.listed)
-        if row.is_uncertain or not row.is_settled:
+        if row.is_uncertain or row.may_be or not row.is_settled:
             tone = Tone.ASK
             color = "warning"
         elif row.diameter_mm is None:
