@@ -332,6 +332,8 @@ class Corrector(Walker):
         self.other = self.stack.enter_context(small_store(folder))
         self.seeds = count(5000)
         self.corrections: dict[EntryId, Fact] = {}
+        self.hand_sizes: dict[float, float | None] = {}
+        """For each size by hand, the camera's size of the fruitlet that it was entered for."""
         self.sync(to_other=True)
         self.walk.scan(TAGS[0], 20)
         self.walk.analyze_all(hidden=GONE)
@@ -344,7 +346,7 @@ class Corrector(Walker):
         if not listed.used or not listed.fruitlets:
             return
         row = next(iter(listed.unsettled), listed.fruitlets[0])
-        picked, size_mm = Pick.of(tag_id, self.day, row), 9 + len(self.corrections) / 100
+        picked, size_mm = Pick.of(tag_id, self.day, row), 9 + next(self.seeds) % 997 / 1000
         new = Pick.of_new(season, tag_id, self.day, listed)
         choices: dict[str, tuple[Request, Callable[[ListedFruitlet], bool]]] = {
             "add": (do(add_by_hand, new, size_mm), lambda each: each.diameter_mm == size_mm),
@@ -356,6 +358,8 @@ class Corrector(Walker):
             },
         }
         request, is_shown = choices[kind]
+        if kind == "add" or (kind == "size" and row.refs):
+            self.hand_sizes[size_mm] = row.camera_mm if kind == "size" else None
         known = {each.id for each in season.entries}
         if is_other:
             with suppress(CommandRefusedError):
@@ -369,6 +373,7 @@ class Corrector(Walker):
     @rule(number=st.integers(1, 6), other=st.integers(0, 6), is_strike=st.booleans())
     def strike_or_match(self, number: int, other: int, is_strike: bool) -> None:
         self.corrections.clear()  # This may rightly remove the fruitlet that one was about.
+        self.hand_sizes.clear()
         self.walk.send(on(number, strike) if is_strike else on(number, match, other))
 
     @rule(tag_id=st.sampled_from(TAGS))
@@ -421,6 +426,53 @@ class Corrector(Walker):
             if key in [each.entry.id for each in statements]:  # It was not undone or replaced.
                 assert is_shown(season.load_list(tag_id, self.day))
 
+    @invariant()
+    def check_sizes_by_hand_stay_with_their_fruit(self) -> None:
+        season = self.walk.harness.made.season
+        for row in (e for tag_id in TAGS for e in season.load_list(tag_id, self.day).fruitlets):
+            if row.diameter_mm in self.hand_sizes and row.camera_mm is not None:
+                assert row.camera_mm == pytest.approx(self.hand_sizes[row.diameter_mm])
+
+    @rule(tag_id=st.sampled_from(TAGS), index=st.integers(0, 5))
+    def confirm_a_match_that_counts(self, tag_id: int, index: int) -> None:
+        def read_figures() -> list[object]:
+            rows = visit.now.load_list(tag_id).fruitlets
+            return [(e.presence, e.diameter_mm, e.rate_mm_per_day, e.found_as) for e in rows]
+
+        visit = OpenVisit(self.store, self.walk.harness.visit)
+        rows = visit.now.load_list(tag_id).fruitlets
+        if rated := [each for each in rows if each.refs and each.rate_mm_per_day is not None]:
+            row, before = rated[index % len(rated)], read_figures()
+            self.walk.send(do(match, Pick.of(tag_id, self.day, row), row.number))
+            assert read_figures() == before
+
+    @rule(tag_id=st.sampled_from(TAGS))
+    def scan_again_on_the_next_day(self, tag_id: int) -> None:
+        """Check that a later scan, with all of its matches confirmed, changes no earlier link."""
+
+        def read_links() -> dict[int, float]:
+            rows = self.walk.harness.made.season.load_list(tag_id, self.day).fruitlets
+            return {each.number: each.confidence for each in rows}
+
+        def scan_and_take_back() -> None:
+            made = self.walk.harness.made
+            visit = OpenVisit(self.store, made.visit(1))
+            result = made_view("", ring(), Pose(orbit_deg=7)).result
+            assert result.tag is not None
+            read = encoded(replace(result, tag=replace(result.tag, id=tag_id)))
+            self.store.save_result(made.take(visit.id, tag_id).key, read, 1.0)
+            record_finish(visit, tag_id, visit.now.day)
+            for row in visit.now.load_list(tag_id).fruitlets:
+                if row.refs and row.earlier_refs:
+                    match(visit, Pick.of(tag_id, visit.now.day, row), row.number)
+            assert read_links() == before
+            raise CommandRefusedError("This rolls the transaction back.")
+
+        self.disk.close()
+        before = read_links()
+        with suppress(CommandRefusedError):
+            self.store.transact(scan_and_take_back)
+
     @rule(steps=st.lists(STEPS, min_size=1, max_size=6))
     def give_commands(self, steps: list[tuple[str, int, int, bool]]) -> None:
         for each in steps:
@@ -435,6 +487,7 @@ class Corrector(Walker):
         if walk.state.tag_id is None:
             walk.send(do(go_to, TAGS[0]))
         self.corrections.clear()
+        self.hand_sizes.clear()
         case = Case(OpenVisit(self.store, walk.harness.visit), row, other)
         request, check = COMMANDS[name](case)
         before, entries = self.read_all(), case.before.season.entries
@@ -502,5 +555,24 @@ def test_each_command_does_what_it_says_and_can_be_undone(is_finished: bool) -> 
         for name, row in product(COMMANDS, range(6)):
             machine.walk.send(do(go_to, TAGS[0]))
             machine.give_command(name, row, row + 1, is_undone=True)
+    finally:
+        machine.teardown()
+
+
+@pytest.mark.integration
+def test_links_and_sizes_by_hand_meet_their_invariants() -> None:
+    """Random runs seldom add a size just before a hidden fruitlet shows, so this one does."""
+    machine = Corrector()
+    try:
+        machine.walk.send(do(finish_scan))
+        machine.confirm_a_match_that_counts(TAGS[0], 0)
+        machine.scan_again_on_the_next_day(TAGS[0])
+        machine.walk.send(do(go_to, TAGS[0]))
+        for kind in ("size", "add"):
+            machine.correct(kind, is_other=False)
+        machine.walk.send(do(retake))
+        machine.walk.scan(TAGS[0], 40)
+        machine.walk.analyze_all()
+        machine.check_sizes_by_hand_stay_with_their_fruit()
     finally:
         machine.teardown()
