@@ -17,7 +17,7 @@ from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Detection, Presence
-from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
+from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet, NextStep
 
 Counts = dict[str, float]
 GOOD_SIZE = 0.1
@@ -28,6 +28,7 @@ FIGURES = {
     "exact_count_pct": ("exact", "clusters", 100),
     "false_done_pct": ("false_done", "done", 100),
     "question_pct": ("questions", "scans", 100),
+    "doubted_pct": ("doubted", "clusters", 100),
     "size_mae_mm": ("size_error_mm", "sizes", 1),
     "rate_mae_mm_per_day": ("rate_error", "right", 1),
     "within_1.96_sd_pct": ("covered", "sizes", 100),
@@ -143,6 +144,7 @@ def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
     yield from ((f"lost: {cause}", 1) for each, cause in causes.items() if each not in right)
     yield from (("trackable", len(trackable)), ("trackable_right", len(trackable & right)))
     yield from (("right", len(right)), ("stayed", len(after_mm)), ("clusters", 1))
+    yield "doubted", last.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     yield "exact", len(last.fruitlets) == len(before_mm)
 
 
@@ -184,6 +186,22 @@ def takes_stray(cluster: PassedCluster, other: PassedCluster) -> bool:
         own.result.tag is not None
         and stray.id in list_fruitlets(track_fruitlets([scan]), scan.day).used
     )
+
+
+def rate_other_clusters(clusters: Sequence[PassedCluster], others: int = 3) -> list[bool]:
+    """Give each cluster the second visit of the next few, as if its tag had been moved.
+
+    Returns:
+        For each such trial, whether it gave a growth rate without a question about the cluster.
+    """
+    trials = []
+    for index, cluster in enumerate(clusters):
+        for step in range(1, min(others + 1, len(clusters))):
+            later = clusters[(index + step) % len(clusters)].scans[-1]
+            listed = list_fruitlets(track_fruitlets([cluster.scans[0], later]), later.day)
+            has_rate = any(each.rate_mm_per_day is not None for each in listed.fruitlets)
+            trials.append(has_rate and listed.ambiguity is None)
+    return trials
 
 
 def compute_figures(counts: Sequence[Counts]) -> dict[str, tuple[float, float, float]]:

@@ -25,6 +25,7 @@ from export.evaluate.pass_scores import (
     PassedCluster,
     compute_figures,
     estimate_ratio,
+    rate_other_clusters,
     score_cluster,
     takes_stray,
 )
@@ -43,6 +44,7 @@ from fieldcam.types import (
     AnalysisResult,
     Expectation,
     FruitletRecord,
+    Mask,
     Presence,
     Sighting,
     StereoPair,
@@ -89,13 +91,17 @@ def analyze_cluster(
 
 
 def _shrink(result: AnalysisResult) -> AnalysisResult:
-    """Return a result without the point clouds and the detail that the tracker does not use."""
+    """Return a result without the clouds, outlines and detail that the tracker does not read."""
     if (window := result.window) is not None:
         rows, columns = (
             np.arange(n) // DISPARITY_CELL_PX * DISPARITY_CELL_PX for n in window.disparity_px.shape
         )
         window = replace(window, disparity_px=window.disparity_px[np.ix_(rows, columns)].round())
-    fruitlets = tuple(replace(each, cloud_mm=each.cloud_mm[:0]) for each in result.fruitlets)
+    no_mask = Mask(0, 0, np.zeros((1, 1), bool))
+    fruitlets = tuple(
+        replace(each, cloud_mm=each.cloud_mm[:0], mask=no_mask, outline=None)
+        for each in result.fruitlets
+    )
     return replace(result, fruitlets=fruitlets, window=window, timing_ms={})
 
 
@@ -165,7 +171,9 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
         digits = 1 if name.endswith("pct") else 3
         yield f"| {name} | {value:.{digits}f} | {low:.{digits}f} to {high:.{digits}f} |"
     yield f"| wrongly_fallen | {totals.get('wrongly_fallen', 0):.0f} | |"
-    yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |\n"
+    yield f"| strays_taken | {sum(map(takes_stray, clusters, clusters[1:]))} | |"
+    trials = rate_other_clusters(clusters)
+    yield f"| other_cluster_rated | {sum(trials)} of {len(trials)} | |\n"
     yield from (f"- {key}: {count:.0f}" for key, count in totals.items() if ": " in key)
     for index, each in enumerate(counts):
         if each["wrong"]:
@@ -195,7 +203,7 @@ def evaluate_passes(
     confirm a figure with `--uncached`, which analyzes the views as a walk does.
 
     Args:
-        seed: The seed of the block. The tracker was tuned on 101.
+        seed: The seed of the block. The tracker was tuned on 101, 721 and 722.
         clusters: The number of clusters.
         camera: The simulated camera.
         shape: The camera's path. The arc has five views over 80°, and is for comparison.
