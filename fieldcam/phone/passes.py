@@ -17,8 +17,9 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 from fieldcam.types import Calibration, Floats, ReasonCode, TagPose
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.aiming import AIM_MM, PreviewResult
 from fieldcam.types.images import MIN_PX_PER_MM
+from fieldcam.types.videos import PREVIEWS_PER_S
 
 FOCAL_PER_LONG_SIDE = 0.85
 """The focal length of a phone's main camera when it films, which is a guess good to about 20%."""
@@ -27,6 +28,8 @@ MIN_STEP_DEG = 6.0
 MIN_SPREAD_DEG = 25.0
 """From views that are closer together, a fruitlet's range is too uncertain."""
 MAX_UNREAD_S = 5.0
+CHANGE_PREVIEWS = MAX_UNREAD_S * PREVIEWS_PER_S / 2
+"""The cost of a change of tag. A neighbor must lead for `MAX_UNREAD_S` to interrupt a pass."""
 MIN_AIMED_FRAMES = 6
 """A tag that is in the middle of fewer previews was only passed by."""
 SAME_SCALE = 1.3
@@ -45,6 +48,8 @@ UNTAGGED_WORTH = 0.7
 
 REMEDIES = {
     ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the picture.",
+    ReasonCode.SEVERAL_TAGS: "It was beside another tag, which may have got its fruitlets. Film"
+    " each of the two with its own fruit and tag in the middle.",
     ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
     ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
     ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
@@ -75,23 +80,77 @@ def guess_camera(size_px: tuple[int, int]) -> Calibration:
 
 
 def find_passes(times_s: Sequence[float], seen: Sequence[PreviewResult]) -> list[PhonePass]:
-    """Return the passes of a video in order, given its previews as `guess_camera` sees them."""
-    aimed = [each.aimed.id if each.aimed else None for each in seen]
-    stays = list(_list_stays(times_s, aimed))
-    passes = []
-    for tag_id, stay in stays:
-        counts = Counter(aimed[index] for index in stay if aimed[index] is not None)
-        # A neighbor's tag is the nearest one for as long as the cluster's own is hidden.
-        is_inside = any(other.start < stay.start and stay.stop < other.stop for _, other in stays)
-        if counts[tag_id] >= MIN_AIMED_FRAMES and not is_inside:
-            passes.append(_choose_views(tag_id, stay, seen))
+    """Return the passes of a video in order, given its previews as `guess_camera` sees them.
+
+    Each preview belongs to at most one pass. A tag that was aimed at, but only during the passes of
+    other tags, gets a pass without views and with a reason.
+    """
+    stays: list[tuple[int, range]] = []
+    unclaimed = [each.aimed.id if each.aimed else None for each in seen]
+    claimed: set[int] = set()
+    while True:  # A short stay may lose its previews to a long one, and so gets another round.
+        candidates = _list_stays(times_s, _drop_glimpses(times_s, unclaimed))
+        found = [(tag_id, stay) for tag_id, stay in candidates if claimed.isdisjoint(stay)]
+        if not found:
+            break
+        stays += found
+        tag_ids = {tag_id for tag_id, _ in found}
+        claimed.update(index for _, stay in found for index in stay)
+        for index, tag_id in enumerate(unclaimed):
+            if tag_id in tag_ids or index in claimed:
+                unclaimed[index] = None
+    stays.sort(key=lambda each: each[1].start)
+    passes = [_choose_views(tag_id, stay, seen) for tag_id, stay in stays]
+    neighbors = {tag_id for _, stay in stays for tag_id in _list_central_tags(seen, stay)}
+    for tag_id in sorted(neighbors - {tag_id for tag_id, _ in stays}):
+        passes.append(PhonePass(tag_id, {}, ReasonCode.SEVERAL_TAGS))
     return passes
+
+
+def _drop_glimpses(times_s: Sequence[float], aimed: Sequence[int | None]) -> list[int | None]:
+    """Return the tag that each preview aims at, or None if the moment belongs to another tag.
+
+    A neighbor's tag is the nearest one for as long as the cluster's own is hidden. The moments are
+    therefore divided among the tags so that as many previews as possible aim at their own, less a
+    cost for each change of tag (the Viterbi algorithm). After a long gap, a change is free.
+    """
+    read = [index for index, tag_id in enumerate(aimed) if tag_id is not None]
+    tag_ids = np.unique([aimed[index] for index in read])
+    scores = np.zeros(len(tag_ids))
+    origins = []  # For each preview and tag, the best tag for the preview before.
+    for before, index in zip([*read[:1], *read], read, strict=False):
+        cost = CHANGE_PREVIEWS if times_s[index] - times_s[before] <= MAX_UNREAD_S else 0
+        changed = scores.max() - cost
+        origins.append(np.where(changed > scores, scores.argmax(), np.arange(len(tag_ids))))
+        scores = np.maximum(scores, changed) + (tag_ids == aimed[index])
+    kept: list[int | None] = [None] * len(aimed)
+    owner = int(scores.argmax()) if read else 0
+    for index, origin in zip(reversed(read), reversed(origins), strict=True):
+        if tag_ids[owner] == aimed[index]:
+            kept[index] = aimed[index]
+        owner = origin[owner]
+    return kept
+
+
+def _list_central_tags(seen: Sequence[PreviewResult], stay: range) -> set[int]:
+    """Return the tags that a stay aims at for a while, or has near its middle half of the time."""
+    aimed = Counter[int]()
+    central = Counter[int]()
+    for each in (seen[index] for index in stay):
+        if each.aimed is not None:
+            aimed[each.aimed.id] += 1
+        central.update({tag.id for tag in each.tags if each.measure_offset_mm(tag) <= AIM_MM})
+    return {
+        tag_id
+        for tag_id, count in central.items()
+        if aimed[tag_id] >= MIN_AIMED_FRAMES or 2 * count >= len(stay)
+    }
 
 
 def _list_stays(
     times_s: Sequence[float], aimed: Sequence[int | None]
 ) -> Iterator[tuple[int, range]]:
-    """Yield each stretch of previews in which one tag is aimed at again and again."""
+    """Yield each stretch of previews in which one tag is aimed at often enough for a pass."""
     stays: list[tuple[int, list[int]]] = []
     latest: dict[int, list[int]] = {}
     for index, tag_id in enumerate(aimed):
@@ -102,7 +161,8 @@ def _list_stays(
             stays.append((tag_id, latest[tag_id]))
         latest[tag_id].append(index)
     for tag_id, indices in stays:
-        yield tag_id, range(indices[0], indices[-1] + 1)
+        if len(indices) >= MIN_AIMED_FRAMES:
+            yield tag_id, range(indices[0], indices[-1] + 1)
 
 
 def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -> PhonePass:

@@ -1,6 +1,7 @@
 """The passes and views that are chosen from the tags in a phone's previews."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -52,11 +53,41 @@ def test_long_video_has_a_pass_for_each_cluster_and_none_for_a_tag_that_was_pass
     assert [each.tag_id for each in find(tags)] == [8, 9]
 
 
-def test_neighbor_that_shows_while_the_tag_is_hidden_gets_no_pass_and_no_view() -> None:
+def test_neighbor_that_shows_while_the_tag_is_hidden_gets_a_reason_and_no_view() -> None:
     tags = film(circle())
     tags[20:30] = film(circle(), 9)[20:30]
-    (found,) = find(tags)
+    found, neighbor = find(tags)
     assert found.tag_id == 8 and not set(found.attitudes_deg) & set(range(20, 30))
+    assert neighbor == PhonePass(9, {}, ReasonCode.SEVERAL_TAGS)
+
+
+@pytest.mark.parametrize("afterward", [0, 1, 2, 7])
+@pytest.mark.parametrize("has_gaps", [False, True])
+def test_glimpses_of_the_previous_tag_take_nothing_from_a_loop(
+    afterward: int, has_gaps: bool
+) -> None:
+    first, second = film(circle(count=80), 8), film(circle(count=80), 9)
+    second[25], second[60] = first[20], first[60]
+    if has_gaps:
+        second[10:20] = second[40:50] = [None] * 10
+    eight, nine = find([*first, *[None] * 8, *second, *first[:afterward]])
+    assert (eight.tag_id, nine.tag_id, len(nine.attitudes_deg)) == (8, 9, MAX_VIEWS)
+    assert max(eight.attitudes_deg) < 80 and min(nine.attitudes_deg) >= 88
+
+
+@pytest.mark.parametrize("counts", [(80, 12), (12, 80), (12, 12)])
+def test_short_loop_beside_another_keeps_its_pass(counts: tuple[int, int]) -> None:
+    tags = [*film(circle(count=counts[0]), 8), *film(circle(count=counts[1]), 9)]
+    assert [(each.tag_id, each.flaw) for each in find(tags)] == [(8, None), (9, None)]
+
+
+@pytest.mark.parametrize(("aside_mm", "tag_ids"), [(45, [9, 8]), (120, [9])])
+def test_second_tag_near_the_middle_gets_a_reason(aside_mm: float, tag_ids: list[int]) -> None:
+    seen = []
+    for tag in filter(None, film(circle(), 9)):
+        beside = replace(tag, id=8, translation_mm=(aside_mm, 0, 250))
+        seen.append(PreviewResult((tag, beside), CAMERA))
+    assert [each.tag_id for each in find_passes([k / 8 for k in range(56)], seen)] == tag_ids
 
 
 def test_approach_to_the_cluster_gives_no_views() -> None:
