@@ -148,15 +148,19 @@ def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> Reas
         return ReasonCode.TAG_HIDDEN
     if 2 * sum(view.is_blurred for view in tagged) > len(tagged):
         return ReasonCode.BLURRED
+    # A cluster may have lost all its fruit. Good outlines that fit nothing are another matter, but
+    # those that are unfit for a size may be of anything.
+    views_with_fruit = sum(any(e.rough.diameter_mm for e in view.outlines) for view in views)
     if fitted is None:
-        # A cluster may have lost all its fruit. Outlines that fit nothing are another matter.
-        is_empty = 2 * sum(bool(view.outlines) for view in views) < len(views)
+        is_empty = 2 * views_with_fruit < len(views)
         return ReasonCode.NO_FRUITLETS if is_empty else ReasonCode.CARD_SWUNG
     tags = [view.tag for view in views if view.tag is not None]
     if abs(estimate_stretch(tags, fitted.geometry.camera)) > MAX_STRETCH:
         return ReasonCode.STRETCHED
     if fitted.scale_sds.min() <= MAX_SCALE_SD:
         return None
+    if views_with_fruit < MIN_LINKED_VIEWS:
+        return ReasonCode.NO_FRUITLETS
     _, swing_mm = fitted.geometry.swing_sd
     return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
 

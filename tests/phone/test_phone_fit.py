@@ -1,6 +1,7 @@
 """Linking and adjusting, on the exact outlines of balls."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -121,3 +122,13 @@ def test_views_without_a_tag_are_used_unless_too_few_have_it() -> None:
 def test_stretched_picture_gives_no_size(stretch: float) -> None:
     views = film(stretch=stretch)
     assert judge_pass(views, fit_pass(views, TAG_SIZE_MM)) is ReasonCode.STRETCHED
+
+
+@pytest.mark.parametrize("is_fitted", [False, True])
+def test_outlines_that_are_unfit_for_a_size_are_no_fruit(is_fitted: bool) -> None:
+    views = []
+    for view in film(np.linspace(-0.35, 0.35, 4), swing_mm=5):
+        unfit = (replace(e, rough=replace(e.rough, diameter_mm=None)) for e in view.outlines)
+        views.append(replace(view, outlines=tuple(unfit)))
+    fitted = fit_pass(views, TAG_SIZE_MM) if is_fitted else None
+    assert judge_pass(views, fitted) is ReasonCode.NO_FRUITLETS
