@@ -449,12 +449,13 @@ class Scan:
         }
 
     def overlay(self, footnote: str = "") -> ImageU8 | None:
-        """Draw the sizes on the best view of a scan from `scan_video`, as (H, W, 3) uint8 RGB.
+        """Draw the list of a scan from `scan_video`, as (H, W, 3) uint8 RGB.
 
-        Returns None for any other scan, and for one without a view.
+        The fullest view is above, and every row in its own best view is below. Returns
+        None for any other scan, and for one without a view.
         """
         from fieldcam.io.images import decode_stored
-        from fieldcam.report.overlay import draw_overlay
+        from fieldcam.report.overlay import Banner, draw_close_ups, draw_overlay
 
         if self._filmed is None or self._filmed.photo is None:
             return None
@@ -477,7 +478,19 @@ class Scan:
             else:
                 shown.append(replace(each, in_target=False))
         result = replace(view.result, fruitlets=tuple(shown))
-        return draw_overlay(decode_stored(png, "view.png"), result, footnote)
+
+        listed = self._listed
+        sized = listed.count(Presence.SIZED)
+        doubts = [each.text for each in self.problems]
+        if listed.ambiguity is not None:
+            doubts.append("Check that this is the tag's cluster.")
+        status = Status.CONFIRM if doubts else Status.ACCEPT
+        counts = f"{sized} of {len(listed.fruitlets)} sized"
+        banner = Banner(status if sized else Status.RETAKE, " ".join(doubts), counts)
+        picture = draw_overlay(decode_stored(png, "view.png"), result, footnote, banner)
+        close_ups = {rows[ref]: each for ref, each in self._filmed.close_ups.items() if ref in rows}
+        pairs = [(row, close_ups.get(row)) for row in listed.fruitlets]
+        return np.vstack([picture, draw_close_ups(pairs, picture.shape[1])])
 
     @property
     def visits(self) -> tuple[ScanInput, ...]:

@@ -45,7 +45,7 @@ def scan(
         phone: The video is from a phone. This mode is experimental.
         calibration: The calibration of the stereo camera that made the video.
         tag_size_mm: The measured side of the tag's black square (default: 27.95).
-        overlay: Draw the sizes on each cluster's best view, one below the other.
+        overlay: Draw each cluster's list, with every fruitlet in its best view.
     """
     from fieldcam.io.images import check_png_target
 

@@ -6,6 +6,7 @@ lengths are given for a picture of `DESIGN_WIDTH_PX`, and `unit` scales them to 
 
 import io
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from statistics import median
 
 import numpy as np
@@ -29,10 +30,12 @@ from fieldcam.report.photos import (
     draw_photo,
     draw_rings,
     get_outline,
+    list_extremes,
     place_labels,
 )
-from fieldcam.types import AnalysisResult, Detection, Flag, ImageU8, Status, TagPose
+from fieldcam.types import AnalysisResult, Detection, Ellipse, Flag, ImageU8, Status, TagPose
 from fieldcam.types.images import as_rgb, brighten
+from fieldcam.types.scans import ListedFruitlet
 from fieldcam.vision.outline import trace_pixel_outline
 
 # After Okabe and Ito's colorblind-safe palette, but light enough for dark text.
@@ -54,13 +57,53 @@ THUMBNAIL_PX = 360
 """The side of a square thumbnail."""
 THUMBNAIL_LABEL_PX = 36
 JPEG_QUALITY = 85
+CLOSE_UPS_PER_ROW = 6
+CLOSE_UP_WIDTHS = 4.0
+"""The side of the square that is kept around a fruitlet, relative to its length."""
 
 
-def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU8:
+@dataclass(frozen=True, slots=True)
+class Banner:
+    """The heading of an overlay."""
+
+    status: Status
+    text: str
+    counts: str
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class CloseUp:
+    """The part of a photo around one fruitlet."""
+
+    image: ImageU8
+    outline: Ellipse
+    """In the pixels of `image`."""
+
+    @classmethod
+    def cut(cls, left: ImageU8, fruitlet: Detection) -> "CloseUp":
+        """Copy a fruitlet's surroundings from the rectified (H, W, 3) or (H, W) left image."""
+        outline = get_outline(fruitlet)
+        x, y = outline.center_px
+        reach_px = CLOSE_UP_WIDTHS * outline.major_px / 2
+        x0, y0 = max(round(x - reach_px), 0), max(round(y - reach_px), 0)
+        image = left[y0 : round(y + reach_px) + 1, x0 : round(x + reach_px) + 1].copy()
+        return cls(image, replace(outline, center_px=(x - x0, y - y0)))
+
+
+def draw_overlay(
+    left: ImageU8, result: AnalysisResult, footnote: str, banner: Banner | None = None
+) -> ImageU8:
     """Draw a result over its rectified (H, W, 3) or (H, W) left image.
 
-    `footnote` is the notice about the networks, from `Models.notice`. The returned RGB image is at
-    least `DESIGN_WIDTH_PX` wide.
+    Args:
+        left: The image.
+        result: Its result.
+        footnote: The notice about the networks, from `Models.notice`.
+        banner: The heading of a whole scan, whose numbers are the IDs of the result's target. By
+            default, the heading is the result's own verdict, and no numbers are drawn.
+
+    Returns:
+        The RGB picture, which is at least `DESIGN_WIDTH_PX` wide.
     """
     width = max(left.shape[1], DESIGN_WIDTH_PX)
     crop = Crop(0.0, 0.0, left.shape[1] / width)
@@ -69,7 +112,9 @@ def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU
     # The target's rings come first, so that the neighbors' labels yield to theirs.
     fruitlets = sorted(result.fruitlets, key=lambda each: not each.in_target)
     fruitlets = [each for each in fruitlets if each.mask.area_px or each.outline]
-    rings = [_make_ring(each, result) for each in fruitlets]
+    rings = [_make_ring(each, result, is_numbered=banner is not None) for each in fruitlets]
+    reasons = "   ".join(reason.text for reason in result.verdict.reasons)
+    banner = banner or Banner(result.verdict.status, reasons, _counts(result))
 
     enlarged = Image.fromarray(as_rgb(brighten(left))).resize((width, height))
     photo = np.asarray(enlarged)
@@ -86,13 +131,41 @@ def draw_overlay(left: ImageU8, result: AnalysisResult, footnote: str) -> ImageU
     if (range_mm := _target_range_mm(result)) is not None:
         length_px = result.calibration.px_per_mm(range_mm) * SCALE_BAR_MM / crop.scale
         taken.append(_draw_scale_bar(canvas, length_px, range_mm, unit))
-    taken.append(_draw_banner(canvas, result, unit))
+    taken.append(_draw_banner(canvas, banner, unit))
     taken.append(_draw_footer(canvas, result, footnote, unit))
     distances_px = [each * unit for each in LABEL_DISTANCES_PX]
     draw_labels(
         canvas, place_labels(rings, crop, canvas.size, LABEL_PX * unit, taken, distances_px)
     )
     return canvas.to_array()
+
+
+def draw_close_ups(rows: Sequence[tuple[ListedFruitlet, CloseUp | None]], width_px: int) -> ImageU8:
+    """Draw each row of a list in a square with its number and size, as (H, width_px, 3) RGB.
+
+    A row without a close-up, which no view shows, gets a dark square.
+    """
+    side_px = width_px // CLOSE_UPS_PER_ROW
+    size = side_px - 2, side_px - 2
+    label_px = side_px // 8
+    lines = -(-len(rows) // CLOSE_UPS_PER_ROW)
+    sheet = np.zeros((lines * side_px, width_px, 3), np.uint8)
+    for index, (row, close_up) in enumerate(rows):
+        if close_up is not None:
+            ring = Ring(close_up.outline, "", TARGET, is_dashed=row.diameter_mm is None)
+            crop = Crop.around(list_extremes([ring]), size)
+            canvas = Canvas(crop.cut(close_up.image, size))
+            draw_rings(canvas, [ring], crop, 2.0)
+        else:
+            canvas = Canvas(np.zeros((*size, 3), np.uint8))
+        state = "no size" if row.refs else row.presence.replace("_", " ")
+        text = state if row.diameter_mm is None else f"{row.diameter_mm:.1f} mm"
+        color = MUTED if row.diameter_mm is None else TARGET
+        canvas.draw_pill((side_px / 2, 0.75 * label_px), f"{row.number}: {text}", color, label_px)
+        line, column = divmod(index, CLOSE_UPS_PER_ROW)
+        y, x = line * side_px + 1, column * side_px + 1
+        sheet[y : y + size[1], x : x + size[0]] = canvas.to_array()
+    return sheet
 
 
 def render_thumbnail(left: ImageU8, fruitlets: Mapping[str, Detection]) -> bytes:
@@ -111,14 +184,15 @@ def render_thumbnail(left: ImageU8, fruitlets: Mapping[str, Detection]) -> bytes
     return jpeg.getvalue()
 
 
-def _make_ring(fruitlet: Detection, result: AnalysisResult) -> Ring:
+def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -> Ring:
     """Return a fruitlet's ring, which follows its mask if no ellipse fits well."""
     fits = fruitlet.outline is not None and {Flag.BAD_OUTLINE, Flag.OUTLIER}.isdisjoint(
         fruitlet.flags
     )
+    number = f"{fruitlet.id}: " if is_numbered and fruitlet.in_target else ""
     return Ring(
         get_outline(fruitlet),
-        _label(fruitlet),
+        number + _label(fruitlet),
         _fruitlet_color(fruitlet, result),
         is_dashed=fruitlet.diameter_mm is None,
         is_minor=not fruitlet.in_target,
@@ -199,18 +273,17 @@ def _draw_scale_bar(canvas: Canvas, length_px: float, range_mm: float, unit: flo
     return area
 
 
-def _draw_banner(canvas: Canvas, result: AnalysisResult, unit: float) -> Patch:
+def _draw_banner(canvas: Canvas, banner: Banner, unit: float) -> Patch:
     """Draw the verdict, its reasons and the counts across the top, and return the area."""
     area = _draw_panel(canvas, Rect(0, 0, canvas.size[0], BANNER_PX * unit))
-    status = result.verdict.status
+    status = banner.status
     padding = PADDING_PX * unit
     height_px = round(40 * unit)
     width_px = measure_pill_px(status.upper(), height_px, roundness=0.2)
     center = padding + width_px / 2, area.y
     canvas.draw_pill(center, status.upper(), STATUS_COLORS[status], height_px, roundness=0.2)
-    reasons = "   ".join(reason.text for reason in result.verdict.reasons)
     start = width_px + 2 * padding, area.y + 7 * unit
-    _draw_text_row(canvas, start, reasons, _counts(result), 20 * unit)
+    _draw_text_row(canvas, start, banner.text, banner.counts, 20 * unit)
     return area
 
 

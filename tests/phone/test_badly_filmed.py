@@ -125,7 +125,7 @@ def test_stereo_video_is_scanned_with_its_calibration(tmp_path: Path) -> None:
         each["diameter_mm"] for each in json.loads(json.dumps(found.to_dict()))["fruitlets"]
     )
     assert sizes_mm == pytest.approx(TRUE_MM, abs=0.3)
-    assert (drawn := found.overlay()) is not None and drawn.shape == (1080, 1440, 3)
+    assert (drawn := found.overlay()) is not None and drawn.shape == (1080 + 240, 1440, 3)
 
 
 def test_tag_that_is_first_seen_from_behind_does_not_make_a_clip_mirrored(

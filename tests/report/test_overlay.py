@@ -7,17 +7,19 @@ import pytest
 from PIL import ImageColor
 from support.factories.results import TAG, gray_image, made_fruitlet, make_analysis_result
 
-from fieldcam.report.overlay import STATUS_COLORS, TARGET, draw_overlay
+from fieldcam.report.overlay import STATUS_COLORS, TARGET, CloseUp, draw_close_ups, draw_overlay
 from fieldcam.types import (
     AnalysisResult,
     Expectation,
     Flag,
     ImageU8,
+    Presence,
     Reason,
     ReasonCode,
     Status,
     Verdict,
 )
+from fieldcam.types.scans import ListedFruitlet
 
 NOTE = "Trained on rendered fruit."
 ZOOM = 2.25
@@ -103,3 +105,15 @@ def test_many_fruitlets_and_long_reasons_fit() -> None:
     reasons = tuple(Reason(ReasonCode.BLURRED, "A sentence that goes on. " * 5) for _ in range(4))
     result = make_analysis_result(crowd, Verdict(Status.RETAKE, reasons), TAG, Expectation(17, 9))
     assert overlay(result).shape == (1080, 1440, 3)
+
+
+def test_close_ups_show_every_row_even_at_the_border_or_without_a_view() -> None:
+    image = np.full((200, 300, 3), 200, np.uint8)
+    close_up = CloseUp.cut(image, made_fruitlet(0, (5.0, 5.0), 8.0))
+    rows: list[tuple[ListedFruitlet, CloseUp | None]] = [
+        (ListedFruitlet(k + 1, Presence.SIZED, 8.0), close_up) for k in range(7)
+    ]
+    sheet = draw_close_ups([*rows, (ListedFruitlet(8, Presence.NOT_SEEN), None)], 1440)
+    squares = sheet.reshape(2, 240, 6, 240, 3).max(axis=(1, 3, 4)).ravel()
+    assert (squares > 0).tolist() == [True] * 8 + [False] * 4
+    assert draw_close_ups([], 1440).shape == (0, 1440, 3)
