@@ -26,6 +26,7 @@ from fieldcam.types import (
     Answer,
     Detection,
     Exposure,
+    NumberScope,
     PixelFormat,
     Position,
     Setting,
@@ -873,8 +874,8 @@ class Numbered(DetectionEvent, frozen=True):
     number: Number
     is_confirmed: bool = False
     """Whether the operator gave or checked the number."""
-    is_anchor: bool = False
-    """Whether that was only to identify the fruit on a later visit, and not on an earlier one."""
+    scope: NumberScope = NumberScope.LINK
+    """What that vouches for. Before version 0.7.0, every confirmed number vouched for its link."""
 
     @property
     def fact(self) -> str:

@@ -242,7 +242,7 @@ def build_scan_input(
         ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
         if ref is not None:
             numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
-            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.is_anchor)
+            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.scope)
     has_stored_numbers = bool(numbers)
 
     refs = {}

@@ -46,7 +46,7 @@ from fieldcam.tracking.tracks import (
     TrackedVisit,
     combine_views,
 )
-from fieldcam.types import Answer, DetectionRef, Presence, Sighting, SizeSource
+from fieldcam.types import Answer, DetectionRef, NumberScope, Presence, Sighting, SizeSource
 from fieldcam.types.scans import Ambiguity
 
 MIN_MATCH_PROBABILITY = 0.3
@@ -469,7 +469,8 @@ class _Tracker:
                 row = rows[number.value]
                 partners[row] = column
                 # A match is the operator's if the operator has checked both of its ends.
-                if number.is_by_hand and tracks[row].is_confirmed:
+                is_link_stated = number.is_confirmed and number.scope is NumberScope.LINK
+                if is_link_stated and tracks[row].is_confirmed:
                     confirmed[column] = row
             elif number.is_by_hand and is_every_track_numbered:
                 # No track has this number or could still get it, so the spot is a new fruitlet.

@@ -23,6 +23,7 @@ from fieldcam.types import (
     DetectionRef,
     Flag,
     FruitletRecord,
+    NumberScope,
     Presence,
     Sighting,
     SizeSource,
@@ -176,13 +177,12 @@ class StoredNumber(NamedTuple):
     value: int
     is_confirmed: bool = False
     """Whether the operator gave or checked it."""
-    is_anchor: bool = False
-    """Whether that was only for a link to a later visit. It then says nothing about this visit."""
+    scope: NumberScope = NumberScope.LINK
 
     @property
     def is_by_hand(self) -> bool:
         """Whether the operator said which fruitlet this is on its own visit."""
-        return self.is_confirmed and not self.is_anchor
+        return self.is_confirmed and self.scope is not NumberScope.ANCHOR
 
 
 class Answered(NamedTuple):

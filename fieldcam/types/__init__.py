@@ -7,6 +7,7 @@ from fieldcam.types.blocks import (
     ClusterTime,
     DataKind,
     EntryId,
+    NumberScope,
     PlannedRoute,
     PlannedStop,
     Progress,

@@ -15,7 +15,7 @@ from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
-from fieldcam.session.actions.fruitlets import match
+from fieldcam.session.actions.fruitlets import enter_size, match
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import confirm_cluster
 from fieldcam.session.visit import OpenVisit
@@ -103,3 +103,15 @@ def test_a_later_confirmation_keeps_the_earlier_one(made: StoredWalk) -> None:
     apply(second, on(1, match, 1))
     apply(scan(made, 8, later(later(ring()))), on(1, match, 1))
     assert list_rates(second)[0] == pytest.approx(0.225)
+
+
+def test_sizes_by_hand_do_not_vouch_for_a_link(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    second = scan(made, 4, later(ring()))
+    third = scan(made, 8, OTHER)
+    number = next(each for each in third.now.load_list(TAG_ID).fruitlets if each.refs).number
+    apply(third, on(number, enter_size, number, 13.0), confirmed=True)
+    apply(second, on(number, match, number))
+    apply(second, on(number, enter_size, number, 9.0), confirmed=True)
+    assert third.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
+    assert not any(list_rates(third))

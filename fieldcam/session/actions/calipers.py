@@ -16,7 +16,7 @@ from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_
 from fieldcam.session.errors import CommandRefusedError, DateChangedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, ScanState, SizeSource, WalkRoute, cluster_name
+from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
 MAX_USUAL_FRUITLETS = 8
@@ -77,7 +77,9 @@ def enter_caliper(
     stated: list[events.Event] = [event]
     # The operator found this fruitlet by its number in the photo, so that number must not change.
     stated += store_numbers(now.season, sheet.tag_id, now.day)
-    stated += confirm_last_photos(now.season, sheet.tag_id, now.day, row.refs, number)
+    is_photo_of_today = bool(row.refs) and now.season.captures[row.refs[-1].view].day == now.day
+    scope = NumberScope.VISIT if is_photo_of_today else NumberScope.ANCHOR
+    stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number, scope)
     open_rows = [each for each in sheet.rows if each.is_open]
     is_last_open_row = open_rows == [row]
     if is_last_open_row:

@@ -7,6 +7,7 @@ key that is pressed twice therefore changes nothing more.
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import date
+from itertools import takewhile
 from typing import Any, Self
 
 from fieldcam.journal import events
@@ -16,7 +17,7 @@ from fieldcam.session.actions.scans import finish_if_done, locate_detection, sto
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, DetectionRef, EntryId, Presence, ScanState
+from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence, ScanState
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 
@@ -257,8 +258,10 @@ def _plan_match(
         earlier, today = pair
         swap = {earlier.number: today.number, today.number: earlier.number}
         stated = _renumber(season, tag_id, day, today, swap)
-        anchors = confirm_last_photos(season, tag_id, day, earlier.earlier_refs, earlier.number)
-        return stated + anchors
+        refs = earlier.earlier_refs
+        return stated + confirm_last_photos(
+            season, tag_id, refs, earlier.number, NumberScope.ANCHOR
+        )
     if other is not None and other is not row and _may_be_same_fruit(row, other):
         # Two of today's rows are one fruitlet, which keeps the lower number.
         kept, merged = sorted((row, other), key=lambda each: each.number)
@@ -353,7 +356,10 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     was_calipered_before = any(number in each.caliper_sheet for each in scans if each.day < day)
     swap = {number: row.number, row.number: number}
     since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
-    stated = _renumber(season, tag_id, day, row, swap, since=since)
+    # The form offers the row's own number, so a size under that number compares no visits.
+    is_only_size = diameter_mm is not None and number == row.number
+    scope = NumberScope.VISIT if is_only_size else NumberScope.LINK
+    stated = _renumber(season, tag_id, day, row, swap, since, scope)
     if diameter_mm is None:
         visit.store.append(*stated)
         return f"This is fruitlet {number}."
@@ -400,6 +406,7 @@ def _renumber(
     row: ListedFruitlet,
     changes: Mapping[int, int],
     since: date | None = None,
+    scope: NumberScope = NumberScope.LINK,
 ) -> list[events.Numbered]:
     """Return the events that renumber fruitlets, and mark one row's new number as confirmed.
 
@@ -410,6 +417,7 @@ def _renumber(
         row: The row of that list whose new number the operator gave.
         changes: The new number for each old one, including that of `row`.
         since: The first day whose detections are renumbered, or None for `day`.
+        scope: What the operator vouches for with that row's number.
     """
     first_day = since or day
     changed = {}
@@ -420,7 +428,7 @@ def _renumber(
             if fruitlet.number in changes:
                 for ref in fruitlet.refs:
                     changed[ref] = changes[fruitlet.number]
-    confirmed = confirm_last_photos(season, tag_id, day, row.refs, changes[row.number])
+    confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number], scope)
     confirmed_pixels = {(each.capture, each.at_px) for each in confirmed}
     numbered = store_numbers(season, tag_id, day, changed)
     unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in confirmed_pixels]
@@ -428,26 +436,29 @@ def _renumber(
 
 
 def confirm_last_photos(
-    season: StoredSeason, tag_id: int, day: date, refs: tuple[DetectionRef, ...], number: int
+    season: StoredSeason,
+    tag_id: int,
+    refs: tuple[DetectionRef, ...],
+    number: int,
+    scope: NumberScope,
 ) -> list[events.Numbered]:
     """Return the events that mark `number` as confirmed by the operator in a fruitlet's photos.
 
     `refs` are its detections, oldest first. Only those from the same day as the last are confirmed.
-    If that is before `day`, on which the operator identified the fruitlet, they are only anchors:
-    nobody has compared them with the visits before them.
+    A confirmation does not replace one of the same number that vouches for more.
     """
     if not refs:
         return []
     last_day = season.captures[refs[-1].view].day
-    is_anchor = last_day < day
     stored = {(e.capture, e.at_px): e for e in season.get_cluster(tag_id).numbers}
+    wider = list(takewhile(lambda each: each is not scope, NumberScope))
     confirmed = []
     for ref in refs:
         if season.captures[ref.view].day != last_day:
             continue
         place = locate_detection(season, ref)
         old = stored.get(place)
-        if is_anchor and old is not None and old.is_confirmed and old.number == number:
-            continue  # An anchor must not replace what the operator said about that visit.
-        confirmed.append(events.Numbered(*place, tag_id, number, True, is_anchor))
+        is_new = old is None or not old.is_confirmed or old.number != number
+        if is_new or (old is not None and old.scope not in wider):
+            confirmed.append(events.Numbered(*place, tag_id, number, True, scope))
     return confirmed
