@@ -212,9 +212,9 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
-    action, is_kept = None, False
+    action, follows_verdict = None, False
     if decisions := facts.select(events.Decided):
-        action, is_kept = _decide(decisions[-1], statements, result)
+        action, follows_verdict = _decide(decisions[-1], statements, result)
 
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
@@ -233,14 +233,14 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         recalibrated,
         is_withdrawn=facts.last(events.Withdrawn) is not None,
         moved_by=moved_by,
-        is_kept=is_kept,
+        follows_verdict=follows_verdict,
     )
 
 
 def _decide(
     decision: Statement[events.Decided], statements: Statements, result: events.Analyzed | None
 ) -> tuple[Action, bool]:
-    """Return the action on a capture, and whether it counts whatever its verdict.
+    """Return the action on a capture, and whether that follows its verdict.
 
     Args:
         decision: The latest decision on the capture.
@@ -265,11 +265,11 @@ def _decide(
         follows_verdict = any(each.action is Action.ACCEPT for each in others)
 
     if not follows_verdict:
-        return action, is_accepted
+        return action, False
     verdicts = {(each.status, each.reasons) for each in (judged, result) if each is not None}
     if result is None or len(verdicts) == 1:
-        return action, False
-    return Action.RETAKE if result.is_flawed else Action.ACCEPT, False
+        return action, True
+    return Action.RETAKE if result.is_flawed else Action.ACCEPT, True
 
 
 def _choose_result(

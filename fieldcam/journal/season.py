@@ -179,8 +179,13 @@ class Capture:
     is_withdrawn: bool = False
     moved_by: Entry | None = None
     """The entry that assigned it to another tag than the expected one, if any did."""
-    is_kept: bool = False
-    """Whether a person accepted it, so that it counts whatever its verdict."""
+    follows_verdict: bool = False
+    """Whether `action` is the app's, so that another result may change it."""
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether a person accepted it, so that it counts whatever its verdict."""
+        return self.action is Action.ACCEPT and not self.follows_verdict
 
     @property
     def id(self) -> EntryId:

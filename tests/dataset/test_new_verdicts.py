@@ -14,7 +14,8 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset.reprocess import Candidate, activate_results
 from fieldcam.journal.events import Decided
-from fieldcam.session.actions.captures import retake
+from fieldcam.session.actions.captures import retake, start_again
+from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
@@ -102,3 +103,11 @@ def test_a_photo_that_the_operator_discarded_stays_so(made: StoredWalk) -> None:
     finish(visit)
     reprocess(made, [SHARP] * 3)
     assert list_used(visit) == [True, True, False]
+
+
+def test_starting_again_also_discards_the_views_that_the_app_left_out(made: StoredWalk) -> None:
+    visit = finish(photograph(made, [BLURRED, SHARP, SHARP]))
+    apply(visit, do(go_to, TAG_ID))
+    apply(visit, do(start_again), confirmed=True)
+    reprocess(made, [SHARP] * 3)
+    assert visit.now.route.get_state(TAG_ID) is ScanState.DISCARDED

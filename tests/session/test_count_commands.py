@@ -138,3 +138,16 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
     after = forecast_block(made.season).report.forecast
     assert before.persisting == after.persisting == 29 * 5
     assert after.clusters == 29
+
+
+def fill_sheet(visit: OpenVisit) -> None:
+    for number in range(1, 6):
+        apply(visit, do(enter_caliper, 9.0, number), confirmed=True)
+    apply(visit, do(go_to, TAG_ID))
+
+
+def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
+    fill_sheet(visit)
+    apply(visit, do(correct_tag, 12), confirmed=True)
+    scan = visit.now.season.get_scan(TAG_ID, visit.now.day)
+    assert scan.count is None and not scan.is_calipered

@@ -1,6 +1,6 @@
 """Commands about a pass or a photo: discarding it, its tag and cluster, outlines and notes."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
@@ -44,6 +44,7 @@ def retake(visit: OpenVisit) -> Outcome:
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
         stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
+        stated += _discard_left_out(scan.list_pass(last))
         if is_single:
             added_again = list(_keep_pointed_fruit(visit, tag_id, last))
             if added_again:
@@ -58,6 +59,12 @@ def retake(visit: OpenVisit) -> Outcome:
     if is_single:
         return Outcome(message, reopened=tag_id)
     return Outcome(message, retaken=tag_id)
+
+
+def _discard_left_out(captures: Iterable[Capture]) -> list[events.Decided]:
+    """Discard the views that only the app has rejected, or a new analysis would bring them back."""
+    left_out = (e for e in captures if e.action is Action.RETAKE and e.follows_verdict)
+    return [events.Decided(each.id, Action.RETAKE) for each in left_out]
 
 
 def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
@@ -93,7 +100,9 @@ def start_again(visit: OpenVisit) -> Outcome:
     discarded = " and ".join(amounts)
     visit.confirm(f"Discard today's {discarded} of {name}?")
     rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
-    visit.store.append(events.Restarted(visit.id, tag_id), *rejected)
+    visit.store.append(
+        events.Restarted(visit.id, tag_id), *rejected, *_discard_left_out(scan.captures)
+    )
     return Outcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
 
 
@@ -108,7 +117,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     check_tag_id(tag_id)
     captures = [last]
     retracted: list[events.Retracted] = []
-    voided: list[events.Counted] = []
+    voided: list[events.ScanEvent] = []
+    left_out: list[events.Decided] = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
         captures = [each for each in scan.list_pass(last) if each in scan.kept]
@@ -116,8 +126,8 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
             retracted = _retract_since(visit, scan, captures[0])
-            if any(captures[0].precedes(e.entry) for e in scan.facts.select(events.Counted)):
-                voided.append(events.Counted(visit.id, scan.tag_id, None))
+            voided = _void_count_since(visit, scan, captures[0])
+            left_out = _discard_left_out(scan.list_pass(last))
     stop = now.route.find_stop(tag_id)
     if stop is not None and stop.state.is_finished and last.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
@@ -125,7 +135,9 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
     keys = tuple(each.id for each in captures)
-    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided)
+    visit.store.append(
+        *(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided, *left_out
+    )
     # The photos must now count in the new tag's scan, unless the operator had discarded them.
     # Otherwise the command is refused, which rolls back its transaction with the events above.
     was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
@@ -157,6 +169,15 @@ def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.
     statements = scan.facts.select(events.FruitletEvent)
     numbers = {each.event.number for each in statements if first.precedes(each.entry)}
     return [events.Retracted(visit.id, scan.tag_id, number=each) for each in sorted(numbers)]
+
+
+def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.ScanEvent]:
+    """Return the event that voids a count or a whole sheet made since that capture, if any was."""
+    if any(first.precedes(each.entry) for each in scan.facts.select(events.CalipersFinished)):
+        return [events.Restarted(visit.id, scan.tag_id)]
+    if any(first.precedes(each.entry) for each in scan.facts.select(events.Counted)):
+        return [events.Counted(visit.id, scan.tag_id, None)]
+    return []
 
 
 def switch_target(visit: OpenVisit) -> Outcome:
