@@ -246,14 +246,18 @@ def build_scan_input(
     has_stored_numbers = bool(numbers)
 
     refs = {}
+    adrift = set()
     for event in scan.facts.all(events.FruitletEvent):
         if (place := _find_discarded_place(scan, event)) is None:
             refs[event] = _find_ref(views, event.seen_at)
             continue
         # The fruit of a discarded pass keeps its number, unless it already has another.
         refs[event] = ref = _follow_place(scan, views, place)
-        if ref is not None and all(each.value != event.number for each in numbers.values()):
+        same_number = [each for each in numbers.values() if each.value == event.number]
+        if ref is not None and not same_number:
             numbers.setdefault(ref, StoredNumber(event.number))
+        elif ref is None and not any(each.is_by_hand for each in same_number):
+            adrift.add(event)
     answers = [
         Answered(each.answer, each.number, refs[each], each.is_still_there)
         for each in scan.facts.all(events.Missing)
@@ -266,7 +270,10 @@ def build_scan_input(
     for statement, diameter_mm in [] if is_by_calipers else _list_hand_sizes(scan):
         event = statement.event
         others = _list_other_fruit(scan, own_views, statement)
-        sizes.append(HandSize(diameter_mm, event.number, refs[event], _wins(scan, event), others))
+        wins = _wins(scan, event)
+        sizes.append(
+            HandSize(diameter_mm, event.number, refs[event], wins, others, event in adrift)
+        )
         # If the size was typed while views were on the screen and no numbers are stored, its number
         # refers to a fruitlet that the tracker lists anyway.
         had_views = any(_knew_result(statement.entry, view) for view in scan.views)

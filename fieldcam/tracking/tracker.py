@@ -8,6 +8,7 @@ tracks take the lowest numbers that were never used, in order of appearance and 
 Caliper sizes are entered under the same numbers.
 """
 
+import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -305,6 +306,8 @@ class _Tracker:
         if (track := self._find_track(size.number, size.detection)) is None:
             return  # The operator has since chosen another cluster.
         visit = track.visits[day]
+        if size.is_adrift and visit.refs:
+            return  # Only its number would give it to the fruit in the photos.
         if size.wins or visit.camera_mm is None:
             confidence = visit.sighting.confidence
             sized = Sighting(
@@ -526,7 +529,7 @@ class _Tracker:
         }
         unplaced_sizes = [each for each in sizes if each.number in unplaced]
         unnumbered = [spot for spot in new if spot not in self.numbers]
-        by_size = _pair_by_size(unnumbered, [each for each in unplaced_sizes if not each.wins])
+        by_size = _pair_with_sheet(unnumbered, [each for each in unplaced_sizes if not each.wins])
         known_numbers = {track.number for track in self.tracks}
         unclaimed = [
             spot
@@ -534,7 +537,8 @@ class _Tracker:
             if spot not in by_size and not self._is_by_hand(spot)
             if spot not in self.numbers or self.numbers[spot].value not in known_numbers
         ]
-        lookalikes = _pair_by_size(unclaimed, [each for each in unplaced_sizes if each.wins])
+        unpaired = [each for each in unplaced_sizes if each.number not in by_size.values()]
+        lookalikes = _pair_by_size(unclaimed, unpaired, SAME_SIZE_FRACTION)
         for spot, hand_number in lookalikes.items():
             visits = unplaced[hand_number].visits
             visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=spot.refs[0])
@@ -646,23 +650,37 @@ def _sort_largest_first(tracks: Sequence[_OpenTrack], today: date) -> list[_Open
     return sorted(tracks, key=lambda track: -get_last_mm(track))
 
 
-def _pair_by_size(spots: Sequence[Spot], sizes: Sequence[HandSize]) -> dict[Spot, int]:
+def _pair_with_sheet(spots: Sequence[Spot], sheet: Sequence[HandSize]) -> dict[Spot, int]:
+    """Pair new spots with the numbers on a whole caliper sheet, which lists every fruitlet.
+
+    A spot without a size is paired only if no other spot and no other size is left.
+    """
+    sized = [spot for spot in spots if spot.sighting.diameter_mm is not None]
+    pairs = _pair_by_size(sized, sheet, math.inf)
+    other_spots = [spot for spot in spots if spot not in pairs]
+    other_numbers = [each.number for each in sheet if each.number not in pairs.values()]
+    if len(other_spots) == len(other_numbers) == 1:
+        pairs[other_spots[0]] = other_numbers[0]
+    return pairs
+
+
+def _pair_by_size(
+    spots: Sequence[Spot], sizes: Sequence[HandSize], max_difference: float
+) -> dict[Spot, int]:
     """Pair new spots one to one with fruitlets that were sized by hand, closest sizes first.
 
     Returns:
-        The fruitlet's number for each spot that was paired.
+        The fruitlet's number for each spot whose relative difference is at most `max_difference`.
     """
     candidates = []
     for spot, size in product(spots, sizes):
-        if size.wins and not size.others.isdisjoint(spot.refs):
+        if not size.others.isdisjoint(spot.refs):
             continue  # The operator saw this spot, and measured another fruitlet.
         camera_mm = spot.sighting.diameter_mm
-        difference = SAME_SIZE_FRACTION  # A spot without a size qualifies, but only just.
+        difference = max_difference  # A spot without a size qualifies, but only just.
         if camera_mm is not None:
             difference = abs(camera_mm / size.diameter_mm - 1)
-        # A whole caliper sheet lists every fruitlet, so the spot is one of them whatever its size.
-        is_from_whole_sheet = not size.wins
-        if difference <= SAME_SIZE_FRACTION or is_from_whole_sheet:
+        if difference <= max_difference:
             candidates.append((difference, spot, size.number))
     pairs: dict[Spot, int] = {}
     for _, spot, number in sorted(candidates, key=lambda each: each[0]):

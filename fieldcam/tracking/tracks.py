@@ -207,6 +207,8 @@ class HandSize(NamedTuple):
     """Whether it replaces the camera's size. Otherwise, it counts only if there is none."""
     others: frozenset[DetectionRef] = frozenset()
     """The detections that the operator had on the list, and knew to be other fruitlets."""
+    is_adrift: bool = False
+    """Whether its fruit was in a discarded pass, and has not been recognized in the views."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

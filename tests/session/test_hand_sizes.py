@@ -6,6 +6,7 @@ from datetime import timedelta
 from itertools import count
 from pathlib import Path
 
+import numpy as np
 import pytest
 from support.exchange import send_all
 from support.factories.clusters import Pose, Sphere, later, made_view, ring
@@ -19,7 +20,7 @@ from fieldcam.dataset.forecast import forecast_block
 from fieldcam.evaluation.blocks import compare_block
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal import events
-from fieldcam.session.actions.calipers import enter_caliper
+from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
 from fieldcam.session.actions.captures import retake
 from fieldcam.session.actions.fruitlets import (
     answer_lookalike,
@@ -288,3 +289,25 @@ def test_added_fruitlet_can_be_joined_after_a_later_visit_has_measured_it(made: 
         (6, (SIZED, 6.9)),
         (6, (SIZED, 8.5)),
     ]
+
+
+def test_size_from_a_wrong_cluster_does_not_go_to_the_right_one(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
+    visit = circle(made, 4, other, 1)
+    number = next(each for each in visit.now.load_list(TAG_ID).fruitlets if each.refs).number
+    apply(visit, on(number, enter_size, number, 14.1))
+    apply(visit, do(retake))
+    finish(circle(made, 4, later(ring()), 2))
+    assert get_hand_sizes(visit) == {}
+
+
+def test_sheet_does_not_guess_between_two_fruitlets_without_a_size(made: StoredWalk) -> None:
+    visit = OpenVisit(made.store, made.visit(0))
+    for size_mm in (10.5, 6.0, 7.5, 9.0):
+        apply(visit, do(enter_caliper, size_mm))
+    apply(visit, do(finish_calipers))
+    finish(circle(made, 0, ring((None, None, 7.5, 9.0)), 1))
+    listed = visit.now.load_list(TAG_ID)
+    assert not any(e.refs and e.source is SizeSource.CALIPERS for e in listed.fruitlets)
+    assert sum(each.may_be is not None for each in listed.fruitlets) == 2
