@@ -16,6 +16,7 @@ from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn
 from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Season
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
+from fieldcam.session.actions.counts import load_count
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
@@ -100,7 +101,7 @@ def load_clusters(
     }
 
 
-def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockRecord:
+def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> BlockRecord:
     """Build the growth model's input from the lists, with the counts of what was left out."""
     unanalyzed = Counter[date]()
     undecided = Counter[date]()
@@ -130,12 +131,12 @@ def build_record(season: Season, clusters: Mapping[int, ClusterLists]) -> BlockR
     )
 
 
-def _collect_counts(season: Season) -> dict[tuple[int, date], ClusterCount]:
+def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount]:
     counts = {}
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if scan.state.is_finished and (count := scan.count) is not None:
+            if scan.state.is_finished and (count := load_count(season, scan)) is not None:
                 counts[scan.tag_id, day] = replace(count, is_chosen=scan.tag_id in chosen)
     return counts
 

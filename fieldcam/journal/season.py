@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import InputError
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Moment, Statement
 from fieldcam.journal.events import Analyzed, Captured, Event, Numbered
@@ -416,19 +417,27 @@ class Scan:
     def count(self) -> ClusterCount | None:
         """The latest count of its fruitlets, by eye or by a whole caliper sheet, if there is one.
 
-        A sheet's count follows its later entries, because the sheet ends by itself with the last
-        known fruitlet, and one that the camera missed is entered after that.
+        A sheet ends by itself with the last known fruitlet, and one that the camera missed may be
+        entered after that. So its count follows its later entries, and never lowers one by eye.
         """
-        for event in reversed(self.facts.all(events.ScanEvent)):
+        count = None
+        for event in self.facts.all(events.ScanEvent):
             if isinstance(event, events.Counted):
-                if event.fruitlets is None:
-                    return None
-                return ClusterCount(event.fruitlets, event.listed)
-            if isinstance(event, events.CalipersFinished) and self.is_calipered:
-                found = {n for n, seen in self.caliper_sheet.items() if seen.is_present}
-                found |= {e.number for e in self.facts.all(events.Missing) if e.is_still_there}
-                return ClusterCount(len(found), event.listed)
-        return None
+                is_void = event.fruitlets is None
+                count = None if is_void else ClusterCount(event.fruitlets or 0, event.listed)
+            elif isinstance(event, events.CalipersFinished) and self.is_calipered:
+                by_eye = 0 if count is None else count.fruitlets
+                count = ClusterCount(max(self._count_sheet(), by_eye), event.listed)
+        return count
+
+    def _count_sheet(self) -> int:
+        is_present = {}
+        for each in self.facts.all(events.FruitletEvent):
+            if isinstance(each, events.Calipered | events.Added):
+                is_present[each.number] = True
+            elif isinstance(each, events.Missing):
+                is_present[each.number] = each.is_still_there
+        return sum(is_present.values())
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -616,7 +625,10 @@ class Season:
         They are drawn from the clusters that an earlier visit measured. The draw depends only on
         their tags, so it favors no doubtful cluster, and is the same on every laptop and visit.
         """
-        if not self.captures:
+        # The second day of a first visit is no later visit.
+        long_ago = (each for each in self.visits.values() if (day - each.day).days >= MIN_DAYS)
+        is_later_visit = any(each.finished for each in long_ago)
+        if not (self.captures and is_later_visit):
             return frozenset()
         measured = []
         for tag_id in self.route:

@@ -1,17 +1,21 @@
 """A count by eye is kept with the length that the list had at that moment."""
 
 from collections.abc import Iterator
+from dataclasses import replace
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 from support.exchange import send_all
-from support.factories.clusters import later, ring
+from support.factories.clusters import later, made_scan, ring
+from support.factories.results import encoded
 from support.requests import Request, apply, do, on, one_more
 from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
+from fieldcam.journal.events import Decided, ResultChosen
 from fieldcam.session.actions.calipers import enter_caliper
 from fieldcam.session.actions.captures import correct_tag, retake
 from fieldcam.session.actions.counts import enter_count
@@ -20,7 +24,7 @@ from fieldcam.session.actions.navigation import go_to, skip_cluster
 from fieldcam.session.actions.undo import undo_fruitlets, undo_last
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.visit import OpenVisit
-from fieldcam.types import ClusterCount
+from fieldcam.types import Action, ClusterCount
 
 
 @pytest.fixture
@@ -151,3 +155,42 @@ def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     apply(visit, do(correct_tag, 12), confirmed=True)
     scan = visit.now.season.get_scan(TAG_ID, visit.now.day)
     assert scan.count is None and not scan.is_calipered
+
+
+def test_a_sheet_follows_additions_and_does_not_lower_a_count_by_eye(visit: OpenVisit) -> None:
+    apply(visit, count(6))
+    fill_sheet(visit)
+    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    for _ in range(2):
+        apply(visit, one_more())
+    assert read_count(visit) == ClusterCount(7, 5, is_chosen=True)
+
+
+def test_a_new_count_is_not_compared_with_discarded_views(
+    made: StoredWalk, visit: OpenVisit
+) -> None:
+    apply(visit, count(6))
+    made.store.append(*(Decided(each.id, Action.RETAKE) for each in visit.now.visit.captures))
+    finish(add_views(made, 4, later(ring()), 10, 45, -25))
+    apply(visit, count(6))
+    assert read_count(visit) == ClusterCount(6, 6, is_chosen=True)
+
+
+def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
+    made: StoredWalk, visit: OpenVisit
+) -> None:
+    apply(visit, count(7))
+    apply(visit, one_more(12.0))
+    views = made_scan(4, later(ring())).views
+    for capture, view in zip(visit.now.visit.captures, views, strict=True):
+        assert view.result.tag is not None
+        result = encoded(replace(view.result, tag=replace(view.result.tag, id=TAG_ID)))
+        found = made.store.save_result(capture.id, result, 1.0, is_comparison=True)
+        made.store.append(ResultChosen(capture.id, found.file.name))
+    assert read_count(visit) == ClusterCount(7, 6, is_chosen=True)
+
+
+def test_nothing_is_to_be_counted_on_the_second_day_of_a_first_visit(made: StoredWalk) -> None:
+    finish(add_views(made, 0, ring(), 0))
+    chosen = [made.season.choose_clusters_to_count(FIRST_DAY + timedelta(k)) for k in (1, 3)]
+    assert chosen == [set(), {TAG_ID}]

@@ -1,21 +1,18 @@
 """Commands of a walk with calipers, which needs no camera."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from datetime import date
 
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.journal import events
-from fieldcam.journal.fold import fold
 from fieldcam.session.actions import check_diameter, check_tag_id
-from fieldcam.session.actions.counts import count_listed
+from fieldcam.session.actions.counts import count_without_sheet, find_compared_length
 from fieldcam.session.actions.fruitlets import confirm_last_photos
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import store_numbers
 from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, DateChangedError
 from fieldcam.session.visit import OpenVisit
-from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 
@@ -68,7 +65,7 @@ def enter_caliper(
         if is_finished_by_camera:
             todays_views = now.load_list(now.tag_id).used
             if any(ref.view in todays_views for ref in row.refs):
-                message += " Today's photos show it, so it still counts."
+                message += " Today's photos show it, so it stays on the list."
     else:
         event, message = _plan_size(visit, sheet.tag_id, row, value)
         if is_from_inches:
@@ -182,7 +179,11 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     stored together with the finish, so that one undo reverts both.
     """
     tree = visit.now.location.tree
-    listed = _count_without_sheet(visit.now.season, tag_id, visit.now.day)
+    season = visit.now.season
+    scan = season.get_scan(tag_id, visit.now.day)
+    listed = find_compared_length(scan)
+    if listed is None and scan.views:
+        listed = count_without_sheet(season, tag_id, scan.day, season.entries)
     visit.store.append(*last, events.CalipersFinished(visit.id, tag_id, listed))
     route = visit.now.route
     following = route.next_tag(tag_id)
@@ -195,30 +196,6 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
         visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
     )
     return f"{message} {ONLY_A_CHECK}" if only_checks_camera else message
-
-
-def _count_without_sheet(season: StoredSeason, tag_id: int, day: date) -> int | None:
-    """Return the length of the camera's list that a caliper sheet checks, or None if it has none.
-
-    Each entry of the sheet has already repaired the list, so it is made again without them.
-    """
-    scan = season.get_scan(tag_id, day)
-    if scan.count is not None and scan.count.listed is not None:
-        return scan.count.listed
-    if not scan.views:
-        return None
-    entries = list(season.catalog.entries)
-    for entry in season.entries:
-        event = entry.events[0] if entry.events else None
-        is_on_sheet = (
-            isinstance(event, events.Calipered | events.Missing)
-            and event.seen_at is None
-            and (event.tag_id, season.days.get(event.visit)) == (tag_id, day)
-        )
-        if not is_on_sheet:
-            entries.append(entry)
-    before = replace(season, clusters=fold(entries, season.block.id).clusters)
-    return count_listed(before, tag_id, day)
 
 
 def _find_next_unchecked(route: WalkRoute, tag_id: int) -> int | None:

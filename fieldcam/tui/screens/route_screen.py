@@ -16,6 +16,7 @@ from textual.widgets import DataTable
 
 from fieldcam._util.text import format_count, format_optional
 from fieldcam.dataset.history import BlockDay, ClusterHistory, load_block_days, load_history
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.undo import undo_last
@@ -218,7 +219,7 @@ def _list_to_count(state: WalkState) -> frozenset[int]:
     stops = state.route.stops
     if any(stop.is_to_count or stop.state is ScanState.TODO for stop in stops):
         return frozenset(stop.tag_id for stop in stops if stop.is_to_count and stop.counted is None)
-    return state.season.choose_clusters_to_count(state.day + timedelta(days=1))
+    return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
 
 
 def _build_band(state: WalkState, questions: int) -> Band:
