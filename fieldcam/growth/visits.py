@@ -65,7 +65,10 @@ class BlockVisit:
         return f"{first}/{last[shared:]}"
 
     def sighting(self, fruitlet: FruitletRecord) -> tuple[date, Sighting] | None:
-        """Return a fruitlet's last size on this visit, or else its fall or its last sighting."""
+        """Return a fruitlet's last size on this visit, or else its fall or its last sighting.
+
+        A fall on a camera's list of the next day outranks the size, because that list is later.
+        """
         days = self.days_of.get(fruitlet.tag_id, self.days)
         if len(days) == 1:  # Fast path for the common case.
             seen = fruitlet.sightings.get(days[0])
@@ -73,6 +76,8 @@ class BlockVisit:
         known = [(day, fruitlet.sightings[day]) for day in days if day in fruitlet.sightings]
         sized = [entry for entry in known if entry[1].presence is Presence.SIZED]
         fallen = [entry for entry in known if entry[1].presence is Presence.FALLEN]
+        if fallen and (source := fallen[-1][1].source) is not None and source.is_camera:
+            return fallen[-1]
         return next(reversed(sized or fallen or known), None)
 
 

@@ -217,3 +217,10 @@ def test_sizes_by_hand_do_not_hide_what_the_camera_lost() -> None:
     rows += make_rows({0: 8.0, 4: NOT_SEEN}, 150, "lost")
     report = compute_growth_report(made_block(rows, SizeSource.CAMERA), plan=PLAN)
     assert summarize_forecast(report).advice.cause is WarningCode.TOO_FEW_RATES
+
+
+def test_a_fall_on_a_second_scan_of_the_later_visit_counts() -> None:
+    lists = list_cluster([replace(PHOTOGRAPHED, diameter_mm=8.0)], [PHOTOGRAPHED])
+    again = {**lists, on(5): FruitletList((ListedFruitlet(1, FALLEN),), used=("c",))}
+    clusters = dict.fromkeys(range(38), lists) | dict.fromkeys((38, 39), again)
+    assert compute_forecast(build_block_record("Gala", clusters), plan=PLAN).fruit_per_tree == 38
