@@ -154,12 +154,12 @@ def format_count_check(check: CountCheck) -> str:
         wanted = f"at least {MIN_CHECKED_CLUSTERS} of the {CLUSTERS_TO_COUNT} clusters"
         so_far = f" ({check.clusters} so far)" if check.clusters else ""
         return (
-            "The camera's misses are unchecked. To check them, count the fruitlets of"
+            "The scans' misses are unchecked. To check them, count the fruitlets of"
             f" {wanted} that Route marks with #{so_far}"
         )
     counted = (
         f"Counts by eye found {format_count(check.counted, 'fruitlet')} in {check.clusters}"
-        f" clusters, and the camera {check.listed}"
+        f" clusters, and the scans listed {check.listed}"
     )
     if check.is_applied:
         return f"{counted}, so the other clusters are scaled by {check.ratio:.2f}"
@@ -206,7 +206,7 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
         return
     listed = f"Listed on {forecast.end}: {format_count(tally.listed, 'fruitlet')} on the tree"
     if tally.not_seen:
-        listed += f", without {tally.not_seen} that the camera did not find again"
+        listed += f", without {tally.not_seen} that the scans did not find again"
     yield listed
     yield f"With a rate: {tally.rated}, of which {tally.setting} will set"
     for each in tally.unrated:
@@ -400,9 +400,9 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
     )
     if forecast.tally is not None:
         yield (
-            "Only the fruitlets that the camera listed on the later visit count as on the tree."
+            "Only the fruitlets that the scans listed on the later visit count as on the tree."
             " Clusters that it did not scan are left out. A count by eye replaces the length of its"
-            " cluster's list. If the counts check the camera, the interval includes their error."
+            " cluster's list. If the counts check the scans, the interval includes their error."
         )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (
