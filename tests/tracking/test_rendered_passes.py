@@ -1,7 +1,8 @@
-"""The tracker on the cached results of rendered passes, which were made by the real networks.
+"""The tracker on the analyzed views of rendered loops, which were made by the real networks.
 
-The files are the first clusters of `python -m export evaluate-passes --seed 101 --shape arc`. The
-tracker was tuned on that seed, so these limits catch regressions and say nothing about accuracy.
+The files are those of `python -m export evaluate-passes --uncached`, with `--seed 721 --camera
+zed-mini --clusters 30` and `--seed 722 --clusters 15`. The tracker was tuned on them, so these
+limits catch regressions and say nothing about accuracy.
 """
 
 from collections import Counter
@@ -14,24 +15,54 @@ import pytest
 
 from export.data.render_sweeps import DAYS, PassShape, plan_block
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
-from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster, takes_stray
+from export.evaluate.pass_scores import (
+    PassedCluster,
+    compute_figures,
+    rate_other_clusters,
+    score_cluster,
+    takes_stray,
+)
 from export.evaluate.passes import format_report, load_cluster
 from export.simulator.cameras import CameraPreset
 from fieldcam.types import Presence
 
-FILES = sorted((Path(__file__).parents[1] / "samples/passes").glob("*.json.gz"))
+LOOPS = Path(__file__).parents[1] / "samples/loops"
+BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
+
+
+def load_loops(light: str, limit: int | None = None) -> list[PassedCluster]:
+    block = plan_block(*BLOCKS[light])
+    paths = sorted((LOOPS / light).glob("*.json.gz"))
+    return [load_cluster(each, block) for each in paths[:limit]]
 
 
 @pytest.fixture(scope="module")
 def clusters() -> list[PassedCluster]:
-    block = plan_block(101, CameraPreset.FLASH_RIG)
-    return [load_cluster(each, block) for each in FILES]
+    """The few loops that the fast tests have time for."""
+    return load_loops("daylight", limit=6)
 
 
-def test_enough_rates_are_right_and_few_are_wrong(clusters: list[PassedCluster]) -> None:
-    figures = compute_figures(list(map(score_cluster, clusters)))
-    assert figures["right_rate_pct"][0] >= 60 and figures["wrong_rate_pct"][0] <= 3
-    assert not any(map(takes_stray, clusters, clusters[1:]))
+@pytest.mark.integration
+@pytest.mark.parametrize(
+    ("light", "count", "right_pct", "wrong_pct", "other_pct"),
+    [("daylight", 30, 68, 2, 7), ("flash", 15, 68, 3, 12)],
+)
+def test_enough_rates_are_right_and_few_are_wrong(
+    light: str, count: int, right_pct: float, wrong_pct: float, other_pct: float
+) -> None:
+    loops = load_loops(light)
+    assert len(loops) == count
+    figures = compute_figures(list(map(score_cluster, loops)))
+    assert figures["right_rate_pct"][0] >= right_pct
+    assert figures["wrong_rate_pct"][0] <= wrong_pct
+    assert figures["doubted_pct"][0] <= 7
+    assert sum(map(takes_stray, loops, loops[1:])) <= 1
+    assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+
+
+def test_own_cluster_gets_rates_and_another_rarely_does(clusters: list[PassedCluster]) -> None:
+    assert sum(rate_other_clusters(clusters)) <= 2
+    assert sum(score_cluster(each)["right"] for each in clusters) >= 15
 
 
 def test_order_of_the_views_changes_no_fruitlet(clusters: list[PassedCluster]) -> None:
