@@ -8,7 +8,7 @@
    later statement counts until somebody states the fact again.
 5. An event whose visit or capture has not arrived waits, and is counted.
 6. A withdrawn capture does not count, nor does a statement or a visit that rests only on such.
-7. A person's decision on a capture stands. The app's is made anew when the result changes.
+7. A person's decision on a capture stands. The app's is made again when the result changes.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -42,6 +42,8 @@ from fieldcam.journal.season import (
 )
 from fieldcam.types import Action, EntryId, Setting, SprayRecord, Status
 
+RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
+"""The kinds of event that can change a capture's current result."""
 CACHED_CAPTURES = 4096
 """About three blocks' worth."""
 SAME_FRUIT_PX = 8
@@ -250,9 +252,8 @@ def _decide(
     entry = decision.entry
     action = decision.event.action
     is_accepted = action is Action.ACCEPT
-    about_results = events.Analyzed | events.ResultChosen | events.Recalibrated
     earlier = (each for each in statements if each.entry is entry or entry.knew(each.entry))
-    known = Facts(tuple(each for each in earlier if isinstance(each.event, about_results)))
+    known = Facts(tuple(each for each in earlier if isinstance(each.event, RESULT_EVENTS)))
     judged = _choose_result(known, known.last(events.Recalibrated))
     follows_verdict = decision.event.follows_verdict
     if follows_verdict is None and is_accepted:

@@ -7,7 +7,7 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry
-from fieldcam.journal.fold import fold
+from fieldcam.journal.fold import RESULT_EVENTS, fold
 from fieldcam.journal.season import Scan
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
@@ -17,7 +17,6 @@ from fieldcam.types.scans import NextStep
 
 MAX_USUAL_DIFFERENCE = 3
 """A count that is further from the list may be mistyped, or of another cluster."""
-_RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
 
 
 def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> str:
@@ -113,7 +112,7 @@ def load_count(season: StoredSeason, scan: Scan) -> ClusterCount | None:
     entries = [
         entry
         for entry in season.entries
-        if counted.knew(entry) or any(isinstance(each, _RESULT_EVENTS) for each in entry.events)
+        if counted.knew(entry) or any(isinstance(each, RESULT_EVENTS) for each in entry.events)
     ]
     return replace(count, listed=count_without_sheet(season, scan.tag_id, scan.day, entries))
 
@@ -129,4 +128,4 @@ def _has_compared(entry: Entry, season: StoredSeason, scan: Scan, count: Cluster
 
 def _changes_result(event: events.Event) -> bool:
     is_comparison = isinstance(event, events.Analyzed) and event.is_comparison
-    return isinstance(event, _RESULT_EVENTS) and not is_comparison
+    return isinstance(event, RESULT_EVENTS) and not is_comparison
