@@ -748,7 +748,7 @@ class Decided(CaptureEvent, frozen=True):
     undo = UndoScope.WALK, "the decision"
     action: Action
     follows_verdict: bool | None = None
-    """Whether the app decided by the result, so that another result decides anew.
+    """Whether the app decided by the result, so that another result can change it.
 
     False means that a person decided. Before version 0.7.0, this was not recorded.
     """

@@ -267,7 +267,8 @@ def build_scan_input(
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
     added = {each.number for each in scan.facts.all(events.Added)}
     sizes = []
-    for statement, diameter_mm in [] if is_by_calipers else _list_hand_sizes(scan):
+    hand_sizes = [] if is_by_calipers else _list_hand_sizes(scan)
+    for statement, diameter_mm in hand_sizes:
         event = statement.event
         others = _list_other_fruit(scan, own_views, statement)
         wins = _wins(scan, event)

@@ -417,14 +417,15 @@ class Scan:
     def count(self) -> ClusterCount | None:
         """The latest count of its fruitlets, by eye or by a whole caliper sheet, if there is one.
 
-        A sheet ends by itself with the last known fruitlet, and one that the camera missed may be
+        A sheet is finished with the last known fruitlet, and one that the camera missed may be
         entered after that. So its count follows its later entries, and never lowers one by eye.
         """
         count = None
         for event in self.facts.all(events.ScanEvent):
             if isinstance(event, events.Counted):
-                is_void = event.fruitlets is None
-                count = None if is_void else ClusterCount(event.fruitlets or 0, event.listed)
+                count = None
+                if event.fruitlets is not None:
+                    count = ClusterCount(event.fruitlets, event.listed)
             elif isinstance(event, events.CalipersFinished) and self.is_calipered:
                 by_eye = 0 if count is None else count.fruitlets
                 count = ClusterCount(max(self._count_sheet(), by_eye), event.listed)
