@@ -21,7 +21,7 @@ from export.simulator.render import CameraPose, Renderer, SceneLight, find_tag_o
 from export.simulator.scene import Scene, build_scene
 from fieldcam.types import Calibration, Floats, ImageU8
 
-FRAMES_PER_S = 8
+FRAMES_PER_S = 24
 TIMES_S = [frame / FRAMES_PER_S for frame in range(round(LOOP_S * FRAMES_PER_S))]
 FRAME_PX, FOCAL_PX, FOCAL_SPREAD = (1920, 1080), 1600.0, 0.2
 RANGES_MM = (200.0, 300.0)
