@@ -23,8 +23,6 @@ if TYPE_CHECKING:
     from fieldcam.io.video import VideoReader
 
 PREVIEW_STEP = 2
-PHONE_PREVIEW_PX = 640
-"""The approximate length of the longer side of a phone's previews."""
 TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
 MAX_LAG_S, MAX_WAIT_S = 0.5, 0.5
@@ -92,7 +90,6 @@ class RecordedCamera:
         self._started_at = started_at
         self._simulated = simulated
         self._playback = playback
-        self._is_phone = is_phone
         self._photos = 0
         self._last: Preview | None = None
         self._origin_s = -float("inf")
@@ -116,12 +113,7 @@ class RecordedCamera:
             time.sleep(IDLE_S if playback.is_paused else HELD_FRAME_S)
             return self._last
         width, height = self.info.frame_px
-        if self._is_phone:
-            step = max(round(max(width, height) / PHONE_PREVIEW_PX), 1)
-        else:
-            step = PREVIEW_STEP
-            width //= 2
-        if (found := self._call(_read_preview, step)) is None:
+        if (found := self._call(_read_preview, PREVIEW_STEP)) is None:
             if playback is not None:
                 playback.on_end()
                 time.sleep(IDLE_S)
@@ -132,7 +124,7 @@ class RecordedCamera:
             if not -MAX_WAIT_S < due_s - self._origin_s < MAX_LAG_S:
                 self._origin_s = due_s
             time.sleep(max(self._origin_s - due_s, 0.0))
-        self._last = Preview(left, step, None, (width, height), time_s)
+        self._last = Preview(left, PREVIEW_STEP, None, (width // 2, height), time_s)
         return self._last
 
     def capture(self, deadline_s: float) -> SideBySideFrame:
@@ -142,8 +134,8 @@ class RecordedCamera:
         self._photos += 1
         return SideBySideFrame(
             found[1],
-            ".jpg" if self._is_phone else ".png",
-            PixelFormat.RGB8_PHONE if self._is_phone else PixelFormat.RGB8_SIDE_BY_SIDE,
+            ".png",
+            PixelFormat.RGB8_SIDE_BY_SIDE,
             taken_at=self._started_at + timedelta(seconds=found[0]),
             timestamp_ns=round(found[0] * 1e9),
             serial="",
@@ -160,11 +152,6 @@ class RecordedCamera:
     def is_damaged(self) -> bool:
         """Return whether a part of what has been played could not be decoded."""
         return self._call(_is_damaged)
-
-    def rewind(self) -> None:
-        """Go back to the start, and keep no more thumbnails."""
-        self._call(_open, self._path, False, self._is_phone)
-        self._last = None
 
     def check_connected(self) -> None:
         """Do nothing, because a video has no cable."""

@@ -5,13 +5,17 @@ depends only on their timestamps. It never reads the location that a phone store
 """
 
 import math
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from itertools import groupby
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 import av
 import cv2
 import numpy as np
+from av.stream import Disposition
 from av.video.reformatter import VideoReformatter
 
 from fieldcam._util.limits import MAX_PIXELS
@@ -40,30 +44,60 @@ PQ, HLG = 16, 18
 BT2020_TO_BT709 = np.array([(1.66, -0.59, -0.07), (-0.12, 1.13, -0.01), (-0.02, -0.1, 1.12)])
 
 
+_Packet: TypeAlias = "av.Packet[av.VideoStream]"
+
+
 class _Frame(NamedTuple):
     time_s: float
     pixels: av.VideoFrame
 
 
-class VideoReader:
-    """An open video, whose times are in seconds from its first frame."""
+class Burst(NamedTuple):
+    """The frames of one interval of a phone's video."""
 
-    def __init__(self, path: Path, keeps_thumbnails: bool = False, is_phone: bool = False) -> None:
-        """Open a side-by-side video or a phone's, or raise VideoError."""
-        self._keeps_thumbnails = keeps_thumbnails
+    time_s: float
+    small: list[ImageU8]
+    """Each frame as a reduced (h, w, 3) RGB image."""
+    sharpest: int
+    """An index into `small`."""
+    sharpest_s: float
+    encode_photo: Callable[[], bytes]
+    """Returns the sharpest frame in full, as a JPEG file."""
+
+
+class VideoReader:
+    """An open video, whose times are in seconds from its first frame.
+
+    A stereo video is played with `read_preview` and `read_photo`, and a phone's with `iter_bursts`.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        keeps_thumbnails: bool = False,
+        is_phone: bool = False,
+        sample_s: float = 0.0,
+    ) -> None:
+        """Open a side-by-side video or a phone's, or raise VideoError.
+
+        With `sample_s`, frames are left out where key frames alone are at most that far apart.
+        """
         self._is_phone = is_phone
+        self._sample_s = sample_s
+        self._keeps_thumbnails = keeps_thumbnails
         self.thumbnails: list[bytes] = []
         """If they are kept, those of all frames so far, even of the frames that were skipped."""
         self.is_damaged = False
         """Whether a part of the file so far could not be decoded."""
-        self._reformatter = VideoReformatter()
-        self._container = _open_container(path)
+        self._reformatters: dict[object, VideoReformatter] = defaultdict(VideoReformatter)
+        """One for each size and format, because setting one up takes longer than using it."""
+        self._container, self._stream = _open_stream(path)
         self._frames = self._iter_frames()
         self._current: tuple[float, ImageU8] | None = None
         """The time and the image of the last preview."""
         self._next = next(self._frames, None)
         if self._next is None:
-            codec = self._container.streams.video[0].codec_context
+            codec = self._stream.codec_context
             raise VideoError(
                 f"{path.name} has no frame that can be read{f' as {codec.name}' if codec else ''}.",
                 "Copy it again, or convert it to H.264.",
@@ -81,8 +115,8 @@ class VideoReader:
     def read_preview(self, step: int) -> tuple[float, ImageU8] | None:
         """Advance to the next interval, and return its time and a small (h, w, 3) RGB image.
 
-        The image is `step` times smaller than the left half of the frame, or than a phone's whole
-        frame. Returns None at the end of the video.
+        The image is `step` times smaller than the left half of the frame. Returns None at the end
+        of the video.
         """
         while self._is_in_interval():
             self._next = next(self._frames, None)
@@ -92,15 +126,12 @@ class VideoReader:
         image = self._to_rgb(self._next.pixels)
         self._current = time_s, image
         self._next = next(self._frames, None)
-        if self._is_phone:
-            small = cv2.resize(image, None, fx=1 / step, fy=1 / step, interpolation=cv2.INTER_AREA)
-            return time_s, np.asarray(small, np.uint8)
         return time_s, np.ascontiguousarray(image[::step, : image.shape[1] // 2 : step])
 
     def read_photo(self) -> tuple[float, bytes] | None:
-        """Return the time and the image file of the sharpest frame in the current interval.
+        """Return the time and the PNG file of the sharpest frame in the current interval.
 
-        The file is a PNG, or a JPEG for a phone. Returns None before the first preview.
+        Returns None before the first preview.
         """
         if self._current is None:
             return None
@@ -109,15 +140,40 @@ class VideoReader:
             burst.append((self._next.time_s, self._to_rgb(self._next.pixels)))
             self._next = next(self._frames, None)
         width, height = self.info.frame_px
-        rows = height // 4
-        columns = width // (4 if self._is_phone else 8)
-        center = np.s_[rows : 3 * rows, columns : 3 * columns, 1]
+        center = np.s_[height // 4 : 3 * height // 4, width // 8 : 3 * width // 8, 1]
         time_s, sharpest = max(burst, key=lambda each: measure_sharpness(each[1][center]))
-        if not self._is_phone:
-            return time_s, encode_png(sharpest)
-        bgr = cv2.cvtColor(sharpest, cv2.COLOR_RGB2BGR)
+        return time_s, encode_png(sharpest)
+
+    def iter_bursts(self, step: int) -> Iterator[Burst]:
+        """Yield up to `MAX_BURST_FRAMES` of each interval's frames, `step` times smaller."""
+        for _, group in groupby(self._iter_rest(), lambda each: _get_interval(each.time_s)):
+            frames = list(group)
+            frames = frames[:: math.ceil(len(frames) / MAX_BURST_FRAMES)]
+            small = [self._to_rgb(each.pixels, step) for each in frames]
+            sharpest = int(np.argmax([self._measure_sharpness(each.pixels) for each in frames]))
+            encode_photo = partial(self._encode_jpeg, frames[sharpest].pixels)
+            yield Burst(frames[0].time_s, small, sharpest, frames[sharpest].time_s, encode_photo)
+
+    def iter_samples(self, step: int, apart_s: float) -> Iterator[ImageU8]:
+        """Yield a frame from each `apart_s` of the video, `step` times smaller."""
+        for _, group in groupby(self._iter_rest(), lambda each: each.time_s // apart_s):
+            yield self._to_rgb(next(group).pixels, step)
+
+    def _iter_rest(self) -> Iterator[_Frame]:
+        if self._next is not None:
+            yield self._next
+        yield from self._frames
+
+    def _measure_sharpness(self, pixels: av.VideoFrame) -> float:
+        gray = self._reformatters["gray"].reformat(pixels, format="gray").to_ndarray()
+        height, width = gray.shape
+        middle = gray[height // 4 : 3 * height // 4, width // 4 : 3 * width // 4]
+        return measure_sharpness(np.asarray(middle, np.uint8))
+
+    def _encode_jpeg(self, pixels: av.VideoFrame) -> bytes:
+        bgr = cv2.cvtColor(self._to_rgb(pixels), cv2.COLOR_RGB2BGR)
         _, jpeg = cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])
-        return time_s, jpeg.tobytes()
+        return jpeg.tobytes()
 
     def _is_in_interval(self) -> bool:
         """Return whether the next frame is no later than the interval of the last preview."""
@@ -143,29 +199,30 @@ class VideoReader:
 
     def _decode(self) -> Iterator[av.VideoFrame]:
         """Yield the frames that can be decoded. Of a spatial video, those are one camera's."""
-        stream = self._container.streams.video[0]
+        stream = self._stream
         if not stream.codec_context:  # FFmpeg has no decoder for it.
             return
         stream.thread_type = "AUTO"
         stream.thread_count = DECODER_THREADS
         try:
-            for packet in self._container.demux(stream):
+            packets = self._container.demux(stream)
+            for packet in _thin_packets(packets, self._sample_s) if self._sample_s else packets:
                 self.is_damaged |= packet.is_corrupt
                 try:
-                    yield from packet.decode()
+                    yield from stream.decode(packet)
                 except av.FFmpegError:
                     self.is_damaged = True
         except (av.FFmpegError, IndexError):  # The latter is for a stream that appears midway.
             self.is_damaged = True
 
-    def _to_rgb(self, pixels: av.VideoFrame) -> ImageU8:
+    def _to_rgb(self, pixels: av.VideoFrame, step: int = 1) -> ImageU8:
         """Convert a frame to (H, W, 3) RGB in the standard dynamic range, and turn it upright."""
         width: float = pixels.width
-        scale = 1.0
+        scale = 1 / step
         if self._is_phone:  # An editor may have stored it with pixels that are not square.
-            width *= self._container.streams.video[0].sample_aspect_ratio or 1
-            scale = min(MAX_PHONE_PX / max(width, pixels.height), 1)
-        converted = self._reformatter.reformat(
+            width *= self._stream.sample_aspect_ratio or 1
+            scale *= min(MAX_PHONE_PX / max(width, pixels.height), 1)
+        converted = self._reformatters[step].reformat(
             pixels,
             round(scale * width),
             round(scale * pixels.height),
@@ -182,15 +239,32 @@ class VideoReader:
         return np.ascontiguousarray(image, np.uint8)
 
     def _read_duration_s(self) -> float | None:
-        stream = self._container.streams.video[0]
-        if stream.duration and stream.time_base:
-            return float(stream.duration * stream.time_base)
+        if self._stream.duration and self._stream.time_base:
+            return float(self._stream.duration * self._stream.time_base)
         duration = self._container.duration
         return duration / av.time_base if duration else None
 
 
-def _open_container(path: Path) -> av.container.InputContainer:
-    """Open a file that has a video stream, or raise VideoError."""
+def _thin_packets(packets: Iterable[_Packet], apart_s: float) -> Iterator[_Packet]:
+    """Yield the key frames, and the others only where no key frame follows within `apart_s`."""
+    waiting: list[_Packet] = []
+    key_s = 0.0
+    for packet in packets:
+        time_s = math.inf if packet.pts is None else float(packet.pts * (packet.time_base or 0))
+        if packet.is_keyframe:
+            waiting.clear()
+            key_s = time_s
+            yield packet
+        elif time_s - key_s < apart_s:
+            waiting.append(packet)
+        else:
+            yield from (*waiting, packet)
+            waiting.clear()
+            key_s = -math.inf
+
+
+def _open_stream(path: Path) -> tuple[av.container.InputContainer, av.VideoStream]:
+    """Open a file and return it with its first video, or raise VideoError."""
     try:
         container = av.open(
             f"file:{path.absolute()}", options=FFMPEG_OPTIONS, metadata_errors="replace"
@@ -205,9 +279,10 @@ def _open_container(path: Path) -> av.container.InputContainer:
             f"{path.name} is not a video that can be read.",
             "Copy it again, or convert it to H.264 in an MP4 or MKV file.",
         ) from error
-    if not container.streams.video:
-        raise VideoError(f"{path.name} contains no video.", "Choose the file that the camera made.")
-    return container
+    for stream in container.streams.video:
+        if not stream.disposition & Disposition.attached_pic:  # That is a cover picture.
+            return container, stream
+    raise VideoError(f"{path.name} contains no video.", "Choose the file that the camera made.")
 
 
 def _is_mp4(path: Path) -> bool:

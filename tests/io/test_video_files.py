@@ -23,7 +23,7 @@ CHART = np.array(PATCHES, np.uint8).repeat(64, axis=0).repeat(96, axis=1)
 
 
 def read_images(reader: VideoReader) -> list[tuple[float, ImageU8]]:
-    return list(iter(lambda: reader.read_preview(1), None))
+    return [(each.time_s, each.small[0]) for each in reader.iter_bursts(1)]
 
 
 def assert_shows(path: Path, bgr: ImageU8) -> None:
