@@ -311,6 +311,8 @@ class PassFrame:
     time_s: float
     attitude_deg: tuple[float, float, float]
     """The rotation vector from the card to the camera, as the frames of the video showed it."""
+    loop_frame: int = 0
+    """Its index among the frames of the pass's loop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -320,6 +322,13 @@ class SavedPass:
     tag_id: int | None
     """The tag that they show, even if the operator has since moved them to another."""
     frames: tuple[PassFrame, ...]
+    loop: Path | None = None
+    """A small copy of all frames from its first view to its last. Version 0.6.0 kept none."""
+
+    @property
+    def files(self) -> list[Path]:
+        """Its images and its loop."""
+        return [*(each.image for each in self.frames), *filter(None, [self.loop])]
 
 
 @dataclass(frozen=True, slots=True)

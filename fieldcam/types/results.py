@@ -15,6 +15,7 @@ PointPx = tuple[float, float]
 """An x, y position in the rectified left image."""
 SpanPx = tuple[float, float, float, float]
 """The x1, y1, x2, y2 of two opposite edges of a fruitlet in that image."""
+Vector = tuple[float, float, float]
 RESULT_SCHEMA_VERSION = 2
 """Increment this whenever the serialized format of `AnalysisResult` changes."""
 TAG_SIZE_MM = 27.95
@@ -23,6 +24,11 @@ HIGHEST_TAG_ID = 586
 """The highest ID in the tag36h11 family."""
 UNTAGGED_ID = 10_000
 """The ID that stands for a cluster without a tag, which `size --untagged` measures."""
+SURFACE_FRACTION = 0.7
+"""Half of a sphere's visible surface lies more than this fraction of its radius before its center.
+"""
+TYPICAL_DIAMETER_MM = 8.0
+"""The diameter that is assumed in placing a fruitlet that has no size."""
 
 
 class Status(StrEnum):
@@ -61,8 +67,9 @@ class ReasonCode(StrEnum):
     TOO_LITTLE_MOVEMENT = "too_little_movement"
     ZOOMED = "zoomed"
     STRETCHED = "stretched"
+    BAD_FIT = "bad_fit"
     UNSIZED = "unsized"
-    """This and the five previous codes are about a phone's whole pass."""
+    """This and the six previous codes are about a phone's whole pass."""
 
 
 HARMLESS_FLAWS = frozenset(
@@ -113,6 +120,12 @@ class TagPose:
     def range_mm(self) -> float | None:
         """The depth of the tag's center, or None without a calibration."""
         return None if self.translation_mm is None else self.translation_mm[2]
+
+    def scale(self, factor: float) -> "TagPose":
+        """Return the pose of a tag that looks the same, but is larger by a factor."""
+        if self.translation_mm is None:
+            return self
+        return replace(self, translation_mm=scale_vector(self.translation_mm, factor))
 
     @property
     def up(self) -> npt.NDArray[np.float64]:
@@ -198,11 +211,6 @@ class Detection:
     """The standard deviation of the diameter, or None if it is unavailable."""
     appearance: bytes = b""
     """The backbone's mean features over the mask as little-endian float16, or empty if unknown."""
-    link: int | None = None
-    """What the detections of one fruitlet share in the views of a `JointFit`.
-
-    Those that have a size all have the same one, which is a single measurement.
-    """
 
     @property
     def reach_px(self) -> float:
@@ -291,17 +299,6 @@ class Expectation:
         return self.tag_id == UNTAGGED_ID
 
 
-@dataclass(frozen=True, slots=True)
-class JointFit:
-    """A view's part in the one fit that gave a phone's whole pass its depth."""
-
-    id: str
-    """What the views of that fit share."""
-    rotation: tuple[tuple[float, float, float], ...]
-    translation_mm: tuple[float, float, float]
-    """With the rows of `rotation`, the map from the card's mean frame to this view's camera."""
-
-
 @dataclass(frozen=True, slots=True, eq=False)
 class AnalysisResult:
     """The analysis result of one view of a cluster.
@@ -332,8 +329,6 @@ class AnalysisResult:
     software_version: str = ""
     processor: str = ""
     """The CPU class that ran the networks. Rounding differs slightly between classes."""
-    joint_fit: JointFit | None = None
-    """Set for a phone's view, which has no `window`, and whose `calibration` was fitted too."""
     schema_version: int = RESULT_SCHEMA_VERSION
 
     @property
@@ -347,29 +342,14 @@ class AnalysisResult:
         return SizeSource.CAMERA if self.calibration.baseline_mm else SizeSource.PHONE
 
     def correct_tag_size(self, tag_size_mm: float) -> "AnalysisResult":
-        """Return the result with all that follows from the tag's size scaled to its true one."""
+        """Return the result with its tag as far away as the tag's true size puts it."""
         factor = tag_size_mm / self.settings.tag_size_mm
-        tag = self.tag
-        if tag is not None and tag.translation_mm is not None:
-            tag = replace(tag, translation_mm=_scale(tag.translation_mm, factor))
-        if self.joint_fit is None:
-            return replace(self, tag=tag)
-        fruitlets = tuple(
-            replace(
-                each,
-                diameter_mm=each.diameter_mm and factor * each.diameter_mm,
-                sd_mm=each.sd_mm and factor * each.sd_mm,
-                range_mm=each.range_mm and factor * each.range_mm,
-                centroid_mm=each.centroid_mm and _scale(each.centroid_mm, factor),
-            )
-            for each in self.fruitlets
-        )
-        fit = replace(self.joint_fit, translation_mm=_scale(self.joint_fit.translation_mm, factor))
-        return replace(self, tag=tag, fruitlets=fruitlets, joint_fit=fit)
+        return replace(self, tag=self.tag and self.tag.scale(factor))
 
 
-def _scale(point_mm: tuple[float, float, float], factor: float) -> tuple[float, float, float]:
-    x, y, z = point_mm
+def scale_vector(vector: Vector, factor: float) -> Vector:
+    """Multiply a vector by a factor."""
+    x, y, z = vector
     return factor * x, factor * y, factor * z
 
 

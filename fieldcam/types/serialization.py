@@ -1,4 +1,4 @@
-"""The JSON form of an `AnalysisResult`, and of the arrays in it.
+"""The JSON form of an `AnalysisResult` or a `PassResult`, and of the arrays in them.
 
 msgspec derives the format from the dataclasses, and this module adds the arrays. A round trip
 changes disparities by at most 1/128 px and cloud points by at most 0.005 mm.
@@ -29,6 +29,7 @@ from fieldcam.types import (
     FloatMap,
     Points,
 )
+from fieldcam.types.passes import PASS_SCHEMA_VERSION, OutlineRef, PassResult
 
 DISPARITY_STEPS_PER_PX = 64
 CLOUD_STEPS_PER_MM = 100
@@ -187,28 +188,14 @@ def dump_json(value: object) -> bytes:
 
 
 def load_result(content: bytes) -> AnalysisResult:
-    """Parse what `dump_json` made of a result.
-
-    Raises:
-        InvalidResultError: If the content is not a result, or has a newer format version.
-    """
-    try:
-        version = msgspec.json.decode(content, type=_Version).schema_version
-        if version <= RESULT_SCHEMA_VERSION:
-            result = msgspec.json.decode(content, type=AnalysisResult, dec_hook=unpack_array)
-            _check_shapes(result)
-            return result
-    except (msgspec.DecodeError, ValueError, RecursionError) as error:
-        raise InvalidResultError(CORRUPTED_MESSAGE) from error
-    raise InvalidResultError(
-        f"The result was stored by a newer version of fieldcam (format version {version};"
-        f" this one supports up to {RESULT_SCHEMA_VERSION}).",
-        "Update fieldcam on this machine.",
-    )
+    """Parse what `dump_json` made of a view's result. See `parse_result` for the errors."""
+    return parse_result(content).decoded
 
 
-class _Version(msgspec.Struct):
+class _Kind(msgspec.Struct):
     schema_version: int
+    views: list[msgspec.Raw] | None = None
+    """Only a pass has these."""
 
 
 def check_arrays(detection: Detection) -> None:
@@ -230,14 +217,55 @@ def _check_shapes(result: AnalysisResult) -> None:
         raise ValueError("the tag's pose is incomplete")
 
 
+def _check_pass(whole: PassResult) -> None:
+    refs = {
+        OutlineRef(index, k)
+        for index, view in enumerate(whole.views)
+        for k in range(len(view.outlines))
+    }
+    is_in_order = all(whole.views[view].outlines[k].id == k for view, k in refs)
+    if not (whole.views and is_in_order and refs.issuperset(whole.fruit_of)):
+        raise ValueError("the tracks do not fit the views")
+    for each in whole.view_results:
+        _check_shapes(each)
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class EncodedResult:
     """A result with its JSON, which is stored just as the worker wrote it."""
 
     content: bytes
     decoded: AnalysisResult
+    """Of a phone's pass, this is the first view, whose verdict is that of all."""
+    whole_pass: PassResult | None = None
+
+    @property
+    def view_results(self) -> tuple[AnalysisResult, ...]:
+        """The result of each view that it is about."""
+        return self.whole_pass.view_results if self.whole_pass else (self.decoded,)
 
 
 def parse_result(content: bytes) -> EncodedResult:
-    """Parse a result and keep its JSON. See `load_result` for the errors."""
-    return EncodedResult(content, load_result(content))
+    """Parse what `dump_json` made of the result of a view or a pass, and keep its JSON.
+
+    Raises:
+        InvalidResultError: If the content is not a result, or has a newer format version.
+    """
+    try:
+        kind = msgspec.json.decode(content, type=_Kind)
+        supported = RESULT_SCHEMA_VERSION if kind.views is None else PASS_SCHEMA_VERSION
+        if kind.schema_version <= supported and kind.views is None:
+            result = msgspec.json.decode(content, type=AnalysisResult, dec_hook=unpack_array)
+            _check_shapes(result)
+            return EncodedResult(content, result)
+        if kind.schema_version <= supported:
+            whole = msgspec.json.decode(content, type=PassResult, dec_hook=unpack_array)
+            _check_pass(whole)
+            return EncodedResult(content, whole.view_results[0], whole)
+    except (msgspec.DecodeError, ValueError, RecursionError) as error:
+        raise InvalidResultError(CORRUPTED_MESSAGE) from error
+    raise InvalidResultError(
+        "The result was stored by a newer version of fieldcam (format version"
+        f" {kind.schema_version}; this one supports up to {supported}).",
+        "Update fieldcam on this machine.",
+    )

@@ -5,7 +5,9 @@ from datetime import datetime
 
 import numpy as np
 
-from fieldcam.types.images import ImageU8
+from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.images import ImageU8, SavedPass
+from fieldcam.types.results import ReasonCode
 
 PREVIEWS_PER_S = 8
 """A video is cut into intervals at this rate, and only the first frame of each is looked at."""
@@ -28,6 +30,20 @@ class VideoInfo:
     """Whether that time rests on the container's claim to hold UTC, which some cameras break."""
     picture_px: tuple[int, int] = (0, 0)
     """The size of the first frame without any black bars, or zeros if it is all black."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadClip:
+    """What a phone's clip shows."""
+
+    passes: tuple[SavedPass, ...]
+    """Their times are from the start of the clip."""
+    flaws: tuple[tuple[int, ReasonCode], ...]
+    """Each tag that was aimed at without a pass, and why."""
+    seen: tuple[PreviewResult, ...]
+    is_damaged: bool
+    is_mirrored: bool
+    thumbnails: list[bytes]
 
 
 def compute_thumbnail(frame: ImageU8) -> bytes:

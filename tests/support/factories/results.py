@@ -18,6 +18,7 @@ from fieldcam.types import (
     TagPose,
     Verdict,
 )
+from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 
 CAMERA = Calibration(640, 480, 760.0, 320.0, 240.0, 60.0)
@@ -93,7 +94,7 @@ def make_analysis_result(
     )
 
 
-def encoded(result: AnalysisResult) -> EncodedResult:
+def encoded(result: AnyResult) -> EncodedResult:
     """Encode a result as the worker process does."""
     return parse_result(dump_json(result))
 
