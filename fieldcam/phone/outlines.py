@@ -41,6 +41,13 @@ class FruitOutline:
         return self.fit.center_px if self.fit else self.instance.visible.center_px
 
     @property
+    def width_px(self) -> float:
+        """The diameter of a circle that is as large as its ellipse, or else as its mask."""
+        if self.fit is None:
+            return 2 * math.sqrt(self.instance.visible.area_px / math.pi)
+        return math.sqrt(self.fit.ellipse.major_px * self.fit.ellipse.minor_px)
+
+    @property
     def width_sd(self) -> float:
         """The relative standard deviation of its width."""
         if self.rough.diameter_mm and self.rough.sd_mm:
@@ -56,9 +63,7 @@ class FruitOutline:
 
     def measure_width_px(self, camera: Calibration) -> float:
         """Return the focal length times its diameter, divided by its distance."""
-        if self.fit is None:
-            return 2 * math.sqrt(self.instance.visible.area_px / math.pi)
-        return measure_width_px(self.fit, camera)
+        return self.width_px if self.fit is None else measure_width_px(self.fit, camera)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -74,6 +79,8 @@ class OutlinedView:
     is_blurred: bool
     """Whether its tag shows that it is too blurred for sizes."""
     outlines: tuple[FruitOutline, ...] = ()
+    loop_frame: int = 0
+    """Its index among the frames of the pass's loop."""
 
 
 def find_tag(

@@ -1,0 +1,155 @@
+"""Following each outline of a pass through the frames between its views.
+
+A fruit hardly changes from one frame to the next, so its disc is found again by template matching.
+Dense optical flow fails here, because the background moves much faster than the fruit. A leaf that
+passes in front can drag a disc away, so two outlines are linked only if each leads to the other.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Self
+
+import cv2
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from fieldcam.phone.outlines import OutlinedView
+from fieldcam.tracking.tracks import F64
+from fieldcam.types import ImageU8
+from fieldcam.types.passes import OutlineRef, Track
+
+Image = cv2.typing.MatLike
+FRUIT_PX = 14
+"""Frames in which a typical fruit is wider are reduced, because that is faster and no worse."""
+DISC_RADIUS = 0.55
+"""In widths of the fruit, as are the next two. A smooth fruit has nothing to match but its rim."""
+REACH = 0.75
+"""How far from its predicted place a disc is searched for."""
+MAX_LANDING_GAP = 0.35
+"""How near to an outline's center a disc must arrive."""
+MAX_WIDTH_RATIO = 1.35
+MAX_DIFFERENCE = 30
+"""No pixel counts as more different, out of 255, so that a bright background cannot drag a disc."""
+LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
+"""A disc is lost if its pixels differ by more on average."""
+MEMORY = 0.7
+"""The weight of the earlier frames in a template. The fruit stays in it, and the rest fades."""
+
+
+class _Disc(NamedTuple):
+    """Where a fruit is in a reduced frame."""
+
+    center_px: F64
+    width_px: float
+    template: Image | None = None
+    """What it has looked like, or None in the frame in which it was outlined."""
+
+    def measure_gap(self, other: Self) -> float:
+        """Return the distance to another disc's center, in widths of this one."""
+        return math.dist(self.center_px, other.center_px) / self.width_px
+
+
+_Discs = Mapping[OutlineRef, _Disc]
+
+
+def follow_outlines(views: Sequence[OutlinedView], loop: Sequence[ImageU8]) -> list[Track]:
+    """Return the tracks that the frames show. An outline that is linked to no other is one too.
+
+    Args:
+        views: The views of a pass, in order.
+        loop: Its (h, w, 3) frames at any resolution, or none if they were not kept.
+    """
+    refs = [OutlineRef(v, k) for v, view in enumerate(views) for k in range(len(view.outlines))]
+    successors = _find_links(views, loop) if refs and loop else {}
+    tracks = []
+    for ref in sorted(set(refs).difference(successors.values())):
+        track = [ref]
+        while track[-1] in successors:
+            track.append(successors[track[-1]])
+        tracks.append(tuple(track))
+    return tracks
+
+
+def _find_links(
+    views: Sequence[OutlinedView], loop: Sequence[ImageU8]
+) -> dict[OutlineRef, OutlineRef]:
+    """Return the next outline of each one that was followed to it, and back again."""
+    typical_px = np.median([each.width_px for view in views for each in view.outlines])
+    full_px = views[0].size_px
+    scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
+    size_px = round(scale * full_px[0]), round(scale * full_px[1])
+    frames = [cv2.resize(each, size_px, interpolation=cv2.INTER_AREA) for each in loop]
+
+    outlined: list[dict[OutlineRef, _Disc]] = [{} for _ in frames]
+    for index, view in enumerate(views):
+        for k, each in enumerate(view.outlines):
+            center_px = (np.array(each.center_px) + 0.5) * scale - 0.5
+            outlined[view.loop_frame][OutlineRef(index, k)] = _Disc(
+                center_px, scale * each.width_px
+            )
+    forward = _follow(frames, outlined)
+    backward = _follow(frames[::-1], outlined[::-1])
+    return {start: end for start, end in forward.items() if backward.get(end) == start}
+
+
+def _follow(frames: Sequence[Image], outlined: Sequence[_Discs]) -> dict[OutlineRef, OutlineRef]:
+    """Return the outline at which each one's disc arrives, given the outlines of every frame.
+
+    A disc that meets no outline in a view goes on, because the detector may have missed its fruit.
+    """
+    arrivals = {}
+    moving = dict(outlined[0])
+    shift_px = np.zeros(2)
+    for before, after, outlines in zip(frames, frames[1:], outlined[1:], strict=False):
+        moved = {}
+        for ref, disc in moving.items():
+            if (found := _find_disc(before, after, disc, shift_px)) is not None:
+                moved[ref] = found
+        shifts_px = [disc.center_px - moving[ref].center_px for ref, disc in moved.items()]
+        shift_px = np.median(shifts_px, axis=0) if moved else np.zeros(2)
+
+        for end, outline in outlines.items():
+            gaps = {ref: disc.measure_gap(outline) for ref, disc in moved.items()}
+            # Discs that have run together all stop here, and only the nearest one arrives.
+            landed = {ref: moved.pop(ref) for ref in gaps if gaps[ref] < MAX_LANDING_GAP}
+            if landed:
+                start = min(landed, key=gaps.__getitem__)
+                width_ratio = outline.width_px / landed[start].width_px
+                if 1 / MAX_WIDTH_RATIO < width_ratio < MAX_WIDTH_RATIO:
+                    arrivals[start] = end
+        moving = {**moved, **outlines}
+    return arrivals
+
+
+def _find_disc(before: Image, after: Image, disc: _Disc, shift_px: F64) -> _Disc | None:
+    """Return where a disc is in the next frame, or None if it is lost. It is expected to shift."""
+    side = 2 * max(round(DISC_RADIUS * disc.width_px), 2) + 1
+    reach = math.ceil(REACH * disc.width_px)
+    expected_px = disc.center_px + shift_px
+    if (expected_px < 0).any() or (expected_px >= after.shape[1::-1]).any():
+        return None
+    template = cv2.getRectSubPix(before, (side, side), disc.center_px.tolist())
+    if disc.template is not None:
+        template = cv2.addWeighted(disc.template, MEMORY, template, 1 - MEMORY, 0)
+    window = cv2.getRectSubPix(after, (side + 2 * reach, side + 2 * reach), expected_px.tolist())
+    differences = _compare_discs(window, template)
+    least, _, (x, y), _ = cv2.minMaxLoc(differences)
+    is_at_edge = not (0 < x < 2 * reach and 0 < y < 2 * reach)
+    if is_at_edge or least > LOST_DIFFERENCE:
+        return None
+    # The differences rise like a V around their minimum, which places it between the pixels.
+    low, _, high = np.array([differences[y, x - 1 : x + 2], differences[y - 1 : y + 2, x]]).T
+    fraction = (low - high) / (2 * (np.maximum(low, high) - least)).clip(min=1e-6)
+    return _Disc(expected_px + np.array([x, y]) - reach + fraction, disc.width_px, template)
+
+
+def _compare_discs(window: Image, template: Image) -> F64:
+    """Return the mean difference of a square template's disc from each place in a square window."""
+    side = len(template)
+    places = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
+    patches = places.reshape(-1, template.size)
+    differences = cv2.absdiff(patches, np.tile(template.ravel(), (len(patches), 1)))
+    is_in_disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
+    capped = np.minimum(differences, MAX_DIFFERENCE * is_in_disc)
+    sums = cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S)
+    return np.asarray(sums / np.count_nonzero(is_in_disc)).reshape(places.shape[:2])
