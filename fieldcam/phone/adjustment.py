@@ -9,18 +9,20 @@ of a one-way arc.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import NamedTuple, Self
 
 import numpy as np
 import numpy.typing as npt
-from scipy.optimize import least_squares
+from scipy.linalg import cho_factor, cho_solve
 from scipy.spatial.transform import Rotation
-from threadpoolctl import threadpool_limits
 
 from fieldcam.phone.outlines import OutlinedView
 from fieldcam.phone.passes import guess_camera
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import Calibration
+from fieldcam.types.passes import CameraPlace, Track
+from fieldcam.types.results import TYPICAL_DIAMETER_MM
 
 CORNER_SD_PX, CENTER_SD_PX = 0.4, 0.7
 FOCAL_SD = 0.35
@@ -30,33 +32,24 @@ SWING_SD = (0.12, 2.5)
 SWING_PRIOR_COUNT = 1.0
 """How many observations that prior is worth."""
 DRIFT_SD_MM = 6.0
-CAMERA_SD = (0.3, 0.3, 0.3, 60.0, 60.0, 150.0)
-"""How far a camera may be from its first estimate. This only steadies views that show little."""
+TAGGED_SD = (0.3, 0.3, 0.3, 60.0, 60.0, 150.0)
+"""How far a camera may be from its estimate. With a tag, this only steadies the solver."""
+UNTAGGED_SD = (0.18, 0.18, 0.18, 15.0, 15.0, 25.0)
 OUTLIER_SD = 2.5
 """The residual at which the Cauchy loss halves its weight."""
-SPUR_MM, SWAY_RAD = 35.0, 0.08
-"""Farther from the aiming point, fruit may be another spur's, and so sways in proportion."""
-MAX_EVALUATIONS = 20
+SPUR_MM = 35.0
+"""About how far a cluster's fruit is from its middle. Beyond that, it may be another spur's."""
+SWAY_RAD = 0.08
+"""How such fruit sways with its distance, in a wind that gives the card its prior swing."""
+LOG_SIZE_SD = 0.5
+"""The spread of the log diameters of unrelated fruit."""
+RAY_SD_MM = 0.3
+TRIANGULATIONS = 5
+"""Each gives less weight to the rays that missed the last, so that a wrong link moves no ball."""
+MAX_STEPS = 12
+MIN_GAIN = 0.3
+"""The solver stops when a step lowers the sum of the squared residuals by less."""
 CORNERS = np.array([(-1, 1, 0), (1, 1, 0), (1, -1, 0), (-1, -1, 0)]) / 2
-
-
-class OutlineRef(NamedTuple):
-    """The indices of a view in its pass, and of an outline in that view."""
-
-    view: int
-    outline: int
-
-
-@dataclass(frozen=True, slots=True, eq=False)
-class Fruit:
-    """The outlines of one fruitlet in different views, and the ball that they show."""
-
-    refs: tuple[OutlineRef, ...]
-    center_mm: F64
-    """(3,)"""
-    covariance_mm2: F64
-    """The (3, 3) uncertainty of its center."""
-    diameter_mm: float
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -68,8 +61,8 @@ class Geometry:
     """(V, 3, 3)"""
     translations_mm: F64
     """(V, 3). With `rotations`, they map the card's mean frame to each camera's."""
-    aim_mm: F64
-    """The (3,) point that the camera circled."""
+    middle_mm: F64
+    """The (3,) middle of the cluster. Until fruit is fitted, it is the point that was circled."""
     swing_sd: tuple[float, float] = SWING_SD
 
     @classmethod
@@ -91,14 +84,33 @@ class Geometry:
         translations_mm[tagged] = tags_mm
         return cls(guess_camera(views[0].size_px), rotations, translations_mm, aim_mm)
 
+    def get_place(self, view: int) -> CameraPlace:
+        """Return a view's camera as it is stored."""
+        first, second, third = map(tuple, self.rotations[view].tolist())
+        return CameraPlace((first, second, third), tuple(self.translations_mm[view].tolist()))
+
     def to_camera(self, view: int, points_mm: F64) -> F64:
         """Map (..., 3) points to a view's camera frame."""
         return np.asarray(points_mm @ self.rotations[view].T + self.translations_mm[view])
 
     def estimate_sway_mm(self, centers_mm: F64) -> F64:
         """Return the (...) standard deviations of the sway of fruit at (..., 3) places."""
-        beyond_mm = np.linalg.norm(centers_mm - self.aim_mm, axis=-1) - SPUR_MM
-        return np.asarray(SWAY_RAD * beyond_mm.clip(min=0))
+        beyond_mm = np.linalg.norm(centers_mm - self.middle_mm, axis=-1) - SPUR_MM
+        wind = min(self.swing_sd[1] / SWING_SD[1], 1)
+        return np.asarray(wind * SWAY_RAD * beyond_mm.clip(min=0))
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Fruit:
+    """The ball that fits a track best."""
+
+    track: Track
+    center_mm: F64
+    """(3,)"""
+    scale_sd: float
+    """The relative error of its diameter that the geometry causes, without that of its outlines."""
+    misses_sd: F64
+    """The (K,) distances of its outlines' centers from the ball's, in standard deviations."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -107,8 +119,6 @@ class Adjustment:
 
     geometry: Geometry
     fruit: list[Fruit]
-    scale_sds: F64
-    """The (N,) relative errors of the diameters that the geometry causes, without the outlines'."""
 
 
 class _Unknowns(NamedTuple):
@@ -133,20 +143,22 @@ class _Problem:
         self,
         views: Sequence[OutlinedView],
         geometry: Geometry,
-        fruit: Sequence[Fruit],
+        tracks: Sequence[Track],
         tag_size_mm: float,
     ) -> None:
         self.geometry = geometry
         self.view_count = len(views)
-        refs = [ref for each in fruit for ref in each.refs]
+        self.fruit_count = len(tracks)
+        refs = [ref for track in tracks for ref in track]
         outlines = [views[ref.view].outlines[ref.outline] for ref in refs]
         self.view_of = np.array([ref.view for ref in refs])
-        self.fruit_of = np.repeat(range(len(fruit)), [len(each.refs) for each in fruit])
+        self.fruit_of = np.repeat(range(len(tracks)), [len(track) for track in tracks])
         middle_px = geometry.camera.cx_px, geometry.camera.cy_px
         self.centers_px = np.array([each.center_px for each in outlines]) - middle_px
         self.widths_px = np.array([each.measure_width_px(geometry.camera) for each in outlines])
         self.width_sds = np.array([each.width_sd for each in outlines])
-        sways = np.array([geometry.estimate_sway_mm(e.center_mm) / e.diameter_mm for e in fruit])
+        balls = self._triangulate()
+        sways = geometry.estimate_sway_mm(balls[:, :3]) / np.exp(balls[:, 3])
         wobbles = np.hypot(0.7 * self.width_sds, sways[self.fruit_of])
         self.center_sds_px = np.hypot(CENTER_SD_PX, wobbles * self.widths_px)[:, None]
 
@@ -168,10 +180,38 @@ class _Problem:
             )
         self.log_zoom = np.log(zoom)
         self.cameras = np.hstack([np.zeros((len(views), 3)), geometry.translations_mm])
-        balls = np.array([(*each.center_mm, np.log(each.diameter_mm)) for each in fruit])
+        self.camera_sds = np.array([TAGGED_SD if view.tag else UNTAGGED_SD for view in views])
         self.start = np.concatenate(
             [np.zeros(4), self.cameras.ravel(), swings.ravel(), balls.ravel()]
         )
+
+    def _triangulate(self) -> F64:
+        """Return the (N, 4) balls where each track's rays meet, or else near the middle."""
+        geometry = self.geometry
+        focal_px = geometry.camera.focal_px
+        rotations = geometry.rotations[self.view_of]
+        cameras_mm = -np.einsum("kij,ki->kj", rotations, geometry.translations_mm[self.view_of])
+        ahead = np.column_stack([self.centers_px, np.full(len(rotations), focal_px)])
+        sights = np.einsum("kij,ki->kj", rotations, ahead / np.linalg.norm(ahead, axis=1)[:, None])
+        is_own = np.arange(self.fruit_count)[:, None] == self.fruit_of
+
+        across = np.eye(3) - sights[:, :, None] * sights[:, None]
+        gaps_mm = np.zeros(len(sights))
+        for _ in range(TRIANGULATIONS):
+            variances_mm2 = RAY_SD_MM**2 + (self.width_sds * TYPICAL_DIAMETER_MM) ** 2
+            variances_mm2 *= 1 + (gaps_mm / SWING_SD[1]) ** 2
+            weighted = across / variances_mm2[:, None, None]
+            precisions = np.tensordot(is_own, weighted, 1) + np.eye(3) / SPUR_MM**2
+            pulls = is_own @ np.einsum("kij,kj->ki", weighted, cameras_mm)
+            pulls += geometry.middle_mm / SPUR_MM**2
+            centers_mm = np.linalg.solve(precisions, pulls[..., None])[..., 0]
+            arms_mm = centers_mm[self.fruit_of] - cameras_mm
+            gaps_mm = np.linalg.norm(np.cross(arms_mm, sights), axis=1)
+
+        distances_mm = np.linalg.norm(arms_mm, axis=1)
+        weights = is_own * self.width_sds**-2
+        log_mm = weights @ np.log(self.widths_px * distances_mm / focal_px) / weights.sum(axis=1)
+        return np.column_stack([centers_mm, log_mm])
 
     def unpack(self, x: F64) -> _Unknowns:
         """Name the parts of (..., P) parameters."""
@@ -222,7 +262,7 @@ class _Problem:
             _soften((log_widths - np.log(self.widths_px)) / self.width_sds),
             _soften((corners_px - self.corners_px) / CORNER_SD_PX),
             unknowns.swings / np.repeat(self.geometry.swing_sd, 3),
-            (unknowns.cameras - self.cameras) / CAMERA_SD,
+            (unknowns.cameras - self.cameras) / self.camera_sds,
             (unknowns.log_zoom + self.log_zoom) / FOCAL_SD,
             unknowns.drift_mm / DRIFT_SD_MM,
         )
@@ -234,20 +274,20 @@ class _Problem:
         A residual depends on only one view and one fruit, so all of them are varied at once.
         """
         views = self.view_count
-        fruit = self.fruit_of[-1] + 1
         groups = np.r_[
             0:4,
             np.tile(np.r_[4:10], views),
             np.tile(np.r_[10:16], views),
-            np.tile(np.r_[16:20], fruit),
+            np.tile(np.r_[16:20], self.fruit_count),
         ]
         step = 1e-6
         residuals = self._compute_batch(x + step * (np.arange(-1, 20)[:, None] == groups))
         slopes = (residuals[1:] - residuals[0]) / step
-        return np.asarray(slopes[groups].T * self._list_dependencies())
+        return np.asarray(slopes[groups].T * self._dependencies)
 
-    def _list_dependencies(self) -> npt.NDArray[np.bool_]:
-        """Return whether each of the (R, P) derivatives can differ from zero."""
+    @cached_property
+    def _dependencies(self) -> npt.NDArray[np.bool_]:
+        """Whether each of the (R, P) derivatives can differ from zero."""
         poses = np.repeat(range(self.view_count), 6)
         views = np.r_[
             self.view_of.repeat(2), self.view_of, self.tagged.repeat(8), poses, poses, [-1] * 4
@@ -255,46 +295,84 @@ class _Problem:
         fruit = np.full(len(views), -1)
         fruit[: 3 * len(self.fruit_of)] = np.r_[self.fruit_of.repeat(2), self.fruit_of]
         on_view = views[:, None] == poses
-        on_fruit = fruit[:, None] == np.repeat(range(self.fruit_of[-1] + 1), 4)
+        on_fruit = fruit[:, None] == np.repeat(range(self.fruit_count), 4)
         return np.hstack([np.ones((len(views), 4), np.bool_), on_view, on_view, on_fruit])
 
 
 def adjust(
-    views: Sequence[OutlinedView], geometry: Geometry, fruit: Sequence[Fruit], tag_size_mm: float
+    views: Sequence[OutlinedView], geometry: Geometry, tracks: Sequence[Track], tag_size_mm: float
 ) -> Adjustment:
-    """Fit a pass's geometry and at least one fruit, starting from their estimates.
+    """Fit a pass's geometry to its tags and to at least one track of several outlines.
 
-    The swing's size is estimated from the fit, so it takes effect in the next call.
+    The swing's size and the cluster's middle are estimated too, and take effect in the next call.
     """
-    problem = _Problem(views, geometry, fruit, tag_size_mm)
-    # With a second thread on a busy computer, the solver took twenty times as long.
-    with threadpool_limits(1, "blas"):
-        solution = least_squares(
-            problem.compute_residuals,
-            problem.start,
-            problem.compute_jacobian,
-            x_scale="jac",
-            ftol=1e-3,
-            max_nfev=MAX_EVALUATIONS,
-        )
-        jacobian = np.asarray(solution.jac, np.float64)
-        covariance = np.linalg.inv(jacobian.T @ jacobian + 1e-6 * np.eye(len(solution.x)))
-    found = problem.unpack(solution.x)
-    variances = problem.unpack(np.diag(covariance))
+    problem = _Problem(views, geometry, tracks, tag_size_mm)
+    solution, precision = _minimize(problem)
+    found = problem.unpack(solution)
+    variances = problem.unpack(np.diag(np.linalg.inv(precision)))
     rotations, translations_mm = problem.place_cameras(found)
-    camera = replace(
-        geometry.camera, focal_px=geometry.camera.focal_px * float(np.exp(found.log_zoom[0]))
-    )
+    focal_px = geometry.camera.focal_px * float(np.exp(found.log_zoom[0]))
+    camera = replace(geometry.camera, focal_px=focal_px)
     swing_sd = _estimate_swing_sd(found.swings, variances.swings, geometry.swing_sd)
-    fitted = [
-        replace(each, center_mm=ball[:3], diameter_mm=float(np.exp(ball[3])))
-        for each, ball in zip(fruit, found.balls, strict=True)
-    ]
+
+    softened = problem.compute_residuals(solution)[: problem.centers_px.size].reshape(-1, 2)
+    misses_sd = OUTLIER_SD * np.sqrt(np.expm1((softened / OUTLIER_SD) ** 2).sum(axis=1))
     of_outlines = 1 / np.bincount(problem.fruit_of, problem.width_sds**-2)
-    scale_sds = np.sqrt((variances.balls[:, 3] - of_outlines).clip(min=0))
-    return Adjustment(
-        Geometry(camera, rotations, translations_mm, geometry.aim_mm, swing_sd), fitted, scale_sds
-    )
+    scale_sds = np.sqrt((variances.balls[:, 3] - of_outlines).clip(min=0)).tolist()
+    centers_mm = found.balls[:, :3]
+    fruit = [
+        Fruit(track, centers_mm[k], scale_sds[k], misses_sd[problem.fruit_of == k])
+        for k, track in enumerate(tracks)
+    ]
+
+    # The point that was circled may be well behind the fruit, and the neighbors' is farther still.
+    apart = np.linalg.norm(centers_mm - geometry.middle_mm, axis=1) / SPUR_MM
+    middle_mm = np.average(centers_mm[problem.fruit_of], 0, 1 / (1 + apart[problem.fruit_of] ** 4))
+    return Adjustment(Geometry(camera, rotations, translations_mm, middle_mm, swing_sd), fruit)
+
+
+def predict_balls(
+    views: Sequence[OutlinedView], geometry: Geometry, tracks: Sequence[Track], tag_size_mm: float
+) -> tuple[F64, F64]:
+    """Return where each of N tracks, however short, puts its ball in an adjusted pass.
+
+    Returns:
+        The (N, 4) centers in mm with the log diameters, and their (4 N, 4 N) covariance. That
+        includes the errors of the cameras, which the balls share.
+    """
+    problem = _Problem(views, geometry, tracks, tag_size_mm)
+    jacobian = problem.compute_jacobian(problem.start)
+    balls = problem.unpack(problem.start).balls
+    prior = np.full(len(problem.start), 1e-6)
+    prior[-balls.size :] = np.tile([SPUR_MM, SPUR_MM, SPUR_MM, LOG_SIZE_SD], len(tracks)) ** -2
+    covariance = np.linalg.inv(jacobian.T @ jacobian + np.diag(prior))
+    return balls, np.asarray(covariance[-balls.size :, -balls.size :], np.float64)
+
+
+def _minimize(problem: _Problem) -> tuple[F64, F64]:
+    """Return the (P,) best parameters and their (P, P) precision, by Levenberg and Marquardt.
+
+    SciPy's solver decomposes the whole Jacobian in each step, which takes several times as long.
+    """
+    x = problem.start
+    residuals = problem.compute_residuals(x)
+    damping = 1e-6
+    for _ in range(MAX_STEPS):
+        jacobian = problem.compute_jacobian(x)
+        precision = jacobian.T @ jacobian + 1e-6 * np.eye(len(x))
+        gain = 0.0
+        while gain <= 0 and damping < 1e3:
+            damped = precision + damping * np.diag(np.diag(precision))
+            trial = x - cho_solve(cho_factor(damped), jacobian.T @ residuals)
+            after = problem.compute_residuals(trial)
+            gain = float(residuals @ residuals - after @ after)
+            damping *= 0.2 if gain > 0 else 10
+        if gain > 0:
+            x = trial
+            residuals = after
+        if gain < MIN_GAIN:
+            break
+    return x, precision
 
 
 def _estimate_swing_sd(

@@ -1,26 +1,25 @@
-"""The analysis of a phone's pass, from its frames to an `AnalysisResult` for each of them.
+"""The analysis of a phone's pass, from its frames to its one result.
 
-The results are like those of a stereo camera, without a depth map. All sizes of a pass share its
-scale, so a pass whose scale is uncertain gets no size at all, and its verdict says why.
+All sizes of a pass share its cameras and its scale, so a pass that fits badly or whose scale is
+uncertain gets no size at all, and its verdict says why.
 """
 
 import math
 from collections.abc import Sequence
 from dataclasses import replace
-from hashlib import sha256
 
 import numpy as np
+from threadpoolctl import threadpool_limits
 
 from fieldcam._util.cpu import detect_cpu_class
 from fieldcam._version import __version__
-from fieldcam.phone.adjustment import CORNERS, Adjustment, Fruit, Geometry, adjust
-from fieldcam.phone.linking import FITTED_SD_MM, ROUGH_SD_MM, link_outlines
+from fieldcam.phone.adjustment import CORNERS, Adjustment, Fruit, Geometry
+from fieldcam.phone.following import follow_outlines
+from fieldcam.phone.linking import MIN_LINKED_VIEWS, fit_pass
 from fieldcam.phone.outlines import FruitOutline, OutlinedView, find_tag, outline_fruit, place_tag
 from fieldcam.phone.passes import REMEDIES, guess_camera
-from fieldcam.tracking.surveys import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 from fieldcam.tracking.tracks import combine_views
 from fieldcam.types import (
-    AnalysisResult,
     Calibration,
     Detection,
     Expectation,
@@ -36,17 +35,22 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.results import JointFit
+from fieldcam.types.passes import OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.stages import Stages, StageTimer
 
 MIN_TAGGED_VIEWS = 3
-MIN_LINKED_VIEWS = 3
-"""Any two rays nearly meet, so it takes a third to show that they are of one fruit."""
 MAX_SCALE_SD = 0.025
 """On renders, three quarters of the sizes with a larger relative ± were off by more than 3%."""
 MAX_SD = 0.05
 """The largest relative ± of a size that is reported, including the errors of its outlines."""
+MAX_FRUIT_MISS_SD = 2.0
+"""A fruit whose outlines miss its ball by more, as an RMS, is not one ball at rest."""
+MAX_PASS_MISS_SD = 0.9
+"""The median outline of a good fit misses by half of its generous standard deviation.
+
+In fits that had mixed up a bunch of grapes, it missed by more than all of it.
+"""
 STRETCHES = np.linspace(-0.3, 0.3, 31)
 """The natural logs of the vertical scale factors that `estimate_stretch` tries."""
 MAX_STRETCH = 0.05
@@ -56,48 +60,60 @@ CALM_SWING_MM = 3.0
 
 
 def analyze_pass(
-    pipeline: Pipeline, saved: SavedPass, images: Sequence[ImageU8], settings: Settings
-) -> list[AnalysisResult]:
-    """Size the fruit in the (H, W, 3) images of a pass, and return the result of each.
+    pipeline: Pipeline,
+    saved: SavedPass,
+    images: Sequence[ImageU8],
+    loop: Sequence[ImageU8],
+    settings: Settings,
+) -> PassResult:
+    """Size the fruit of a pass.
 
-    Of the settings, only the tag's size matters.
+    Args:
+        pipeline: The networks.
+        saved: The pass.
+        images: The (H, W, 3) RGB image of each of its views.
+        loop: The small frames of its loop, or none if they were not kept.
+        settings: Of these, only the tag's size matters.
     """
     stages = pipeline.stages
+    tag_size_mm = settings.tag_size_mm
     timer = StageTimer()
-    with timer.stage("total"):
-        views = outline_views(stages, saved.frames, images, saved.tag_id, settings.tag_size_mm)
-        has_fruit = any(view.outlines for view in views)
-        fitted = fit_pass(views, settings.tag_size_mm) if has_fruit else None
+    # With a second thread on a busy computer, the adjustment took twenty times as long.
+    with timer.stage("total"), threadpool_limits(1, "blas"):
+        views = outline_views(stages, saved.frames, images, saved.tag_id, tag_size_mm)
+        tracks = follow_outlines(views, loop)
+        fitted = fit_pass(views, tracks, tag_size_mm) if tracks else None
     verdict = Verdict(Status.ACCEPT)
     if (flaw := judge_pass(views, fitted)) is not None:
         verdict = Verdict(Status.RETAKE, (Reason(flaw, REMEDIES[flaw]),))
         fitted = None
         views = [replace(view, outlines=()) for view in views]
+
     camera = fitted.geometry.camera if fitted else guess_camera(views[0].size_px)
-    detections = _list_detections(views, fitted)
-    results = []
+    fruit = tuple(measure_fruit(views, fitted.geometry, e) for e in fitted.fruit) if fitted else ()
+    fruit_of = {ref: each for each in fruit for ref in each.track}
+    described = []
     for index, view in enumerate(views):
-        tag = view.tag and place_tag(
-            view.tag, np.array(view.tag.corners_px), camera, settings.tag_size_mm
+        tag = view.tag and place_tag(view.tag, np.array(view.tag.corners_px), camera, tag_size_mm)
+        outlines = tuple(
+            _describe_outline(k, each, fruit_of.get(OutlineRef(index, k)))
+            for k, each in enumerate(view.outlines)
         )
-        instances = [each.instance for each in view.outlines]
-        result = AnalysisResult(
-            tag=tag,
-            tags_seen=() if tag is None else (tag.id,),
-            fruitlets=stages.cluster(tag, instances, detections[index]),
-            verdict=verdict,
-            window=None,
-            calibration=camera,
-            settings=settings,
-            expectation=Expectation(saved.tag_id, is_followed=True),
-            timing_ms={"total": timer.timing_ms["total"] / len(views)},
-            models=pipeline.models,
-            software_version=__version__,
-            processor=detect_cpu_class(),
-            joint_fit=_describe_fit(fitted.geometry, index) if fitted else None,
-        )
-        results.append(result)
-    return results
+        place = fitted.geometry.get_place(index) if fitted else None
+        described.append(PassView(tag, outlines, place))
+    result = PassResult(
+        tuple(described),
+        fruit,
+        verdict,
+        camera,
+        settings,
+        Expectation(saved.tag_id, is_followed=True),
+        timer.timing_ms,
+        pipeline.models,
+        __version__,
+        detect_cpu_class(),
+    )
+    return _mark_clusters(stages, views, result)
 
 
 def outline_views(
@@ -112,7 +128,8 @@ def outline_views(
     for frame, image in zip(frames, images, strict=True):
         size_px = image.shape[1], image.shape[0]
         tag, is_blurred = find_tag(stages, image, tag_id, tag_size_mm)
-        views.append(OutlinedView(frame.time_s, frame.attitude_deg, size_px, tag, is_blurred))
+        view = OutlinedView(frame.time_s, frame.attitude_deg, size_px, tag, is_blurred)
+        views.append(replace(view, loop_frame=frame.loop_frame))
     ranges_mm = {
         k: view.tag.range_mm for k, view in enumerate(views) if view.tag and view.tag.range_mm
     }
@@ -128,19 +145,6 @@ def outline_views(
     ]
 
 
-def fit_pass(views: Sequence[OutlinedView], tag_size_mm: float) -> Adjustment | None:
-    """Link and adjust a pass by turns, or return None if no fruit is in enough of its views."""
-    geometry, fruit = link_outlines(views, Geometry.guess(views), [], ROUGH_SD_MM)
-    fitted = None
-    for ray_sd_mm in (ROUGH_SD_MM, FITTED_SD_MM, FITTED_SD_MM):
-        geometry, fruit = link_outlines(views, geometry, fruit, ray_sd_mm)
-        if not (linked := [each for each in fruit if len(each.refs) >= MIN_LINKED_VIEWS]):
-            return None
-        fitted = adjust(views, geometry, linked, tag_size_mm)
-        geometry = fitted.geometry
-    return fitted
-
-
 def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> ReasonCode | None:
     """Return why a pass gives no sizes, or None if it does."""
     tagged = [view for view in views if view.tag is not None]
@@ -153,16 +157,18 @@ def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> Reas
     views_with_fruit = sum(any(e.rough.diameter_mm for e in view.outlines) for view in views)
     if fitted is None:
         is_empty = 2 * views_with_fruit < len(views)
-        return ReasonCode.NO_FRUITLETS if is_empty else ReasonCode.CARD_SWUNG
+        return ReasonCode.NO_FRUITLETS if is_empty else ReasonCode.BAD_FIT
+    if views_with_fruit < MIN_LINKED_VIEWS:
+        return ReasonCode.NO_FRUITLETS
     tags = [view.tag for view in views if view.tag is not None]
     if abs(estimate_stretch(tags, fitted.geometry.camera)) > MAX_STRETCH:
         return ReasonCode.STRETCHED
-    if fitted.scale_sds.min() <= MAX_SCALE_SD:
-        return None
-    if views_with_fruit < MIN_LINKED_VIEWS:
-        return ReasonCode.NO_FRUITLETS
-    _, swing_mm = fitted.geometry.swing_sd
-    return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
+    if min(each.scale_sd for each in fitted.fruit) > MAX_SCALE_SD:
+        _, swing_mm = fitted.geometry.swing_sd
+        return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
+    if np.median(np.concatenate([each.misses_sd for each in fitted.fruit])) > MAX_PASS_MISS_SD:
+        return ReasonCode.BAD_FIT
+    return None
 
 
 def estimate_stretch(tags: Sequence[TagPose], camera: Calibration) -> float:
@@ -182,12 +188,10 @@ def estimate_stretch(tags: Sequence[TagPose], camera: Calibration) -> float:
     return float(STRETCHES[misses_px.sum(axis=1).argmin()])
 
 
-def measure_fruit(
-    views: Sequence[OutlinedView], geometry: Geometry, fruit: Fruit, scale_sd: float
-) -> Sighting:
-    """Return a fruit's size from all of its good outlines, unless that is too uncertain."""
+def measure_fruit(views: Sequence[OutlinedView], geometry: Geometry, fruit: Fruit) -> PassFruit:
+    """Size a fruit from its good outlines, unless they fit no one ball or are too uncertain."""
     sizes = []
-    for ref in fruit.refs:
+    for ref in fruit.track:
         outline = views[ref.view].outlines[ref.outline]
         if outline.rough.diameter_mm is not None and not views[ref.view].is_blurred:
             distance_mm = float(np.linalg.norm(geometry.to_camera(ref.view, fruit.center_mm)))
@@ -198,45 +202,24 @@ def measure_fruit(
                 Sighting(Presence.SIZED, diameter_mm, sd_mm=outline.width_sd * diameter_mm)
             )
     size = combine_views(sizes)
-    if size.diameter_mm is None or size.sd_mm is None:
-        return size
-    sd_mm = math.hypot(size.sd_mm, scale_sd * size.diameter_mm)
-    if scale_sd > MAX_SCALE_SD or sd_mm > MAX_SD * size.diameter_mm:
-        return Sighting(Presence.SEEN)
-    return replace(size, sd_mm=sd_mm)
+    x, y, z = fruit.center_mm.tolist()
+    unsized = PassFruit(fruit.track, (x, y, z), None, None)
+    is_ball = math.sqrt(np.mean(fruit.misses_sd**2)) <= MAX_FRUIT_MISS_SD
+    if size.diameter_mm is None or size.sd_mm is None or not is_ball:
+        return unsized
+    sd_mm = math.hypot(size.sd_mm, fruit.scale_sd * size.diameter_mm)
+    if fruit.scale_sd > MAX_SCALE_SD or sd_mm > MAX_SD * size.diameter_mm:
+        return unsized
+    return replace(unsized, diameter_mm=size.diameter_mm, sd_mm=sd_mm)
 
 
-def _list_detections(
-    views: Sequence[OutlinedView], fitted: Adjustment | None
-) -> list[list[Detection]]:
-    """Return the detections of each view. Those that are linked have a depth, and most a size."""
-    found = [[_make_detection(k, each) for k, each in enumerate(view.outlines)] for view in views]
-    if fitted is None:
-        return found
-    for link, (fruit, scale_sd) in enumerate(zip(fitted.fruit, fitted.scale_sds, strict=True)):
-        size = measure_fruit(views, fitted.geometry, fruit, float(scale_sd))
-        for view, outline in fruit.refs:
-            flags = views[view].outlines[outline].rough.flags
-            if not flags and size.diameter_mm is None:
-                flags = (Flag.UNCERTAIN,)
-            own = Sighting(Presence.SEEN) if flags else size
-            # As with stereo, the range is that of the visible surface.
-            center_mm = fitted.geometry.to_camera(view, fruit.center_mm)
-            bulge_mm = SURFACE_FRACTION * (own.diameter_mm or TYPICAL_DIAMETER_MM) / 2
-            x, y, z = (center_mm * (1 - bulge_mm / center_mm[2])).tolist()
-            found[view][outline] = replace(
-                found[view][outline],
-                diameter_mm=own.diameter_mm,
-                sd_mm=own.sd_mm,
-                range_mm=z,
-                centroid_mm=(x, y, z),
-                flags=flags,
-                link=link,
-            )
-    return found
-
-
-def _make_detection(index: int, outline: FruitOutline) -> Detection:
+def _describe_outline(index: int, outline: FruitOutline, fruit: PassFruit | None) -> Detection:
+    """Return an outline as it is stored, with the reason if it does not show its fruit's size."""
+    flags = outline.rough.flags
+    if fruit is None:
+        flags = (Flag.NO_DEPTH,)
+    elif fruit.diameter_mm is None and not flags:
+        flags = (Flag.UNCERTAIN,)
     return Detection(
         id=index,
         in_target=False,
@@ -247,7 +230,7 @@ def _make_detection(index: int, outline: FruitOutline) -> Detection:
         disparity_px=None,
         range_mm=None,
         visible_fraction=outline.rough.visible_fraction,
-        flags=(Flag.NO_DEPTH,),
+        flags=flags,
         mask=outline.instance.visible,
         outline=outline.rough.outline,
         cluster=None,
@@ -257,10 +240,15 @@ def _make_detection(index: int, outline: FruitOutline) -> Detection:
     )
 
 
-def _describe_fit(geometry: Geometry, view: int) -> JointFit:
-    # The same pass may be fitted again, on another machine or with other networks.
-    key = sha256(geometry.rotations.round(3).tobytes()).hexdigest()[:16]
-    x, y, z = geometry.translations_mm[view].tolist()
-    return JointFit(
-        key, tuple((a, b, c) for a, b, c in geometry.rotations[view].tolist()), (x, y, z)
-    )
+def _mark_clusters(stages: Stages, views: Sequence[OutlinedView], result: PassResult) -> PassResult:
+    """Return a result whose outlines are grouped into clusters, as those of a stereo view are."""
+    marked = []
+    for view, stored, shown in zip(views, result.views, result.view_results, strict=True):
+        instances = [each.instance for each in view.outlines]
+        clustered = stages.cluster(shown.tag, instances, shown.fruitlets)
+        outlines = tuple(
+            replace(each, cluster=found.cluster, in_target=found.in_target)
+            for each, found in zip(stored.outlines, clustered, strict=True)
+        )
+        marked.append(replace(stored, outlines=outlines))
+    return replace(result, views=tuple(marked))

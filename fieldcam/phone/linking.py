@@ -1,148 +1,157 @@
-"""Finding the outlines of each fruitlet in the views of a phone's pass.
+"""Joining the tracks of a phone's pass across the moments in which a fruit was hidden.
 
-An outline is a ray, which is treated as a point whose depth is very uncertain. Each view in turn is
-matched with the fruit that the other views give, as the tracker matches stereo views. That also
-corrects the view's pose, which the card's swing has put off by a few millimeters.
+Each track gives a ball, and two tracks are of one fruit if their balls agree. The balls' errors are
+correlated through the cameras, so each join also makes the others surer, and the surest come first.
+Only the adjustment moves a camera, which weighs every track against the tags.
 """
 
 import math
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import compress
 
 import numpy as np
 
-from fieldcam.phone.adjustment import Fruit, Geometry, OutlineRef
+from fieldcam.phone.adjustment import Adjustment, Geometry, adjust, predict_balls
 from fieldcam.phone.outlines import OutlinedView
-from fieldcam.tracking.alignment import (
-    UNMATCHED,
-    Matching,
-    Motion,
-    PointSet,
-    compute_t_log_density,
-    match_points,
-)
-from fieldcam.tracking.appearance import compare_views
+from fieldcam.tracking.alignment import compute_t_log_density
+from fieldcam.tracking.appearance import Looks, compare_views
 from fieldcam.tracking.tracks import F64
-from fieldcam.types import TagPose
+from fieldcam.types import BoolMask
+from fieldcam.types.passes import Track
 
-DEPTH_SD_MM = 35.0
-"""How far a fruit may be in front of the aiming point, or behind it."""
-ROUGH_SD_MM, FITTED_SD_MM = 1.2, 0.5
-"""The error of a ray across its direction, before and after the cameras were adjusted."""
-TAGGED = Motion((0,), 0.25, 0.8, 0.1, 5.0, log_scale_sd=1e-4)
-UNTAGGED = Motion((0,), 0.35, 0.5, 0.18, 15.0, log_scale_sd=1e-4)
-"""The errors of a view's pose."""
-SEEN_AGAIN = 0.7
-NEW_PER_MM3 = 4e-6
-"""The density of the fruit that a further view reveals."""
-LOG_SIZE_SPREAD, WRONG_SIZES = 0.7, 0.05
-"""The range of unrelated fruit's log diameters, and the fraction of widths that are far off."""
-MIN_PROBABILITY = 0.5
-_ORIGIN = TagPose(0, (0, 0), (), (0, 0, 0), ((1, 0, 0), (0, 1, 0), (0, 0, 1)), 0.0)
+MIN_LINKED_VIEWS = 3
+"""Any two rays nearly meet, so it takes a third to show that they are of one fruit."""
+UNRELATED_DENSITY = 3e-6
+"""How many fruit that no other track shows there are, per cubic mm and unit of log diameter."""
+BALL_SD = (0.25, 0.25, 0.25, 0.025)
+"""How much a fruitlet's center in mm and its log diameter seem to vary, because it is no ball."""
+MIN_PROBABILITY = 0.8
+"""A wrong join can cost a wrong growth rate, and a missed one only some views of a fruit."""
+CONTRADICTING_SD = 6.0
+"""An outline that misses its fruit's ball by more is of something else, even if it was followed."""
+ROUNDS = 3
+GUESSES, MIN_CONFIRMED_JOINS = 4, 3
 
 
-def link_outlines(
-    views: Sequence[OutlinedView], geometry: Geometry, fruit: Sequence[Fruit], ray_sd_mm: float
-) -> tuple[Geometry, list[Fruit]]:
-    """Match each view once more, and return the corrected poses and every outline's fruit.
+def fit_pass(
+    views: Sequence[OutlinedView], followed: Sequence[Track], tag_size_mm: float
+) -> Adjustment | None:
+    """Adjust a pass and join its tracks by turns. Return None if no fruit is in enough views.
 
-    Args:
-        views: The views of a pass.
-        geometry: Their estimated poses.
-        fruit: The links so far, if there are any.
-        ray_sd_mm: `ROUGH_SD_MM` or `FITTED_SD_MM`.
+    `followed` holds each outline once, as from `follow_outlines`.
     """
-    geometry = replace(
-        geometry,
-        rotations=geometry.rotations.copy(),
-        translations_mm=geometry.translations_mm.copy(),
-    )
-    groups = [each.refs for each in fruit]
+    geometry = Geometry.guess(views)
+    tracks = list(followed)
+    for _ in range(ROUNDS):
+        geometry, tracks = _refit(views, geometry, tracks, tag_size_mm)
+        tracks = _join_tracks(views, geometry, tracks, tag_size_mm)
+    geometry, tracks = _refit(views, geometry, tracks, tag_size_mm)
+    linked = [track for track in tracks if len(track) >= MIN_LINKED_VIEWS]
+    return adjust(views, geometry, linked, tag_size_mm) if linked else None
+
+
+def _refit(
+    views: Sequence[OutlinedView], geometry: Geometry, tracks: Sequence[Track], tag_size_mm: float
+) -> tuple[Geometry, list[Track]]:
+    """Adjust a pass, and split the outlines that then contradict a track off into another."""
+    kept: list[Track] = [track for track in tracks if len(track) == 1]
+    linked = [track for track in tracks if len(track) > 1]
+    if not linked:
+        return geometry, kept
+    fitted = adjust(views, geometry, linked, tag_size_mm)
+    for fruit in fitted.fruit:
+        fits = fruit.misses_sd <= CONTRADICTING_SD
+        kept += [tuple(compress(fruit.track, fits)), tuple(compress(fruit.track, ~fits))]
+    return fitted.geometry, list(filter(None, kept))
+
+
+@dataclass(frozen=True, eq=False)
+class _Tracks:
+    """N tracks, with what is known about their fruit."""
+
+    tracks: list[Track]
+    looks: list[Looks]
+    balls: F64
+    covariance: F64
+    """Both as from `predict_balls`."""
+
+    @cached_property
+    def probabilities(self) -> F64:
+        """The (N, N) probabilities that two tracks are of one fruit, above the diagonal."""
+        views = [{ref.view for ref in track} for track in self.tracks]
+        shares_view = np.array([[not one.isdisjoint(other) for one in views] for other in views])
+        log_odds = _compare_balls(self.balls, self.covariance, ~shares_view)
+        odds = np.exp(log_odds + compare_views(self.looks, self.looks))
+        # Two tracks that share a view are different fruit, and so are rivals for a third track.
+        rivals = odds @ shares_view
+        return np.triu(odds / (1 + rivals + rivals.T - odds))
+
+    def join(self, rank: int = 0) -> "_Tracks":
+        """Join the likeliest pair, or the next likeliest, and update all balls (Kalman 1960)."""
+        pair = np.argsort(-self.probabilities, axis=None, kind="stable")[rank]
+        kept, joined = divmod(int(pair), len(self.tracks))
+        tracks = self.tracks.copy()
+        tracks[kept] = tuple(sorted(tracks[kept] + tracks.pop(joined)))
+        looks = self.looks.copy()
+        looks[kept] += looks.pop(joined)
+
+        one = 4 * kept + np.arange(4)
+        other = 4 * joined + np.arange(4)
+        with_gap = self.covariance[:, one] - self.covariance[:, other]
+        gain = with_gap @ np.linalg.inv(with_gap[one] - with_gap[other])
+        balls = self.balls - (gain @ (self.balls[kept] - self.balls[joined])).reshape(-1, 4)
+        covariance = np.delete(np.delete(self.covariance - gain @ with_gap.T, other, 0), other, 1)
+        return _Tracks(tracks, looks, np.delete(balls, joined, 0), covariance)
+
+    def join_sure_pairs(self) -> "_Tracks":
+        """Join the likeliest pair for as long as one is probable enough."""
+        state = self
+        while state.probabilities.max() >= MIN_PROBABILITY:
+            state = state.join()
+        return state
+
+
+def _join_tracks(
+    views: Sequence[OutlinedView], geometry: Geometry, tracks: list[Track], tag_size_mm: float
+) -> list[Track]:
+    """Return the tracks after all the joins that their balls and looks support.
+
+    If a view's camera is uncertain, none of its joins is sure by itself. A guess therefore stands
+    if it makes several others sure, because the arrangement of the fruit then fits.
+    """
+    balls, covariance = predict_balls(views, geometry, tracks, tag_size_mm)
+    covariance += np.diag(np.tile(BALL_SD, len(tracks)) ** 2)
+    state = _Tracks(tracks, _list_looks(views, tracks), balls, covariance).join_sure_pairs()
+    rank = 0
+    while rank < GUESSES and rank < (state.probabilities > 1 - MIN_PROBABILITY).sum():
+        guessed = state.join(rank).join_sure_pairs()
+        rank += 1
+        if len(state.tracks) - len(guessed.tracks) >= MIN_CONFIRMED_JOINS:
+            state = guessed
+            rank = 0
+    return state.tracks
+
+
+def _list_looks(views: Sequence[OutlinedView], tracks: Sequence[Track]) -> list[Looks]:
+    """Return how each track's outlines differ from the others of their views."""
+    differences: dict[tuple[int, int], Looks] = {}
     for index, view in enumerate(views):
-        others = (tuple(ref for ref in refs if ref.view != index) for refs in groups)
-        groups = [refs for refs in others if refs]
-        own = [(OutlineRef(index, k),) for k in range(len(view.outlines))]
-        if not (groups and own):
-            groups += own
-            continue
-        known = [_triangulate(views, geometry, refs, ray_sd_mm) for refs in groups]
-        rays = [_triangulate(views, geometry, refs, ray_sd_mm) for refs in own]
-        matching = _match_view(views, geometry, known, rays)
-        for column, row in enumerate(matching.partners):
-            if row != UNMATCHED and matching.probabilities[row, column] >= MIN_PROBABILITY:
-                groups[row] += own[column]
-            else:
-                groups.append(own[column])
-        geometry.translations_mm[index] = geometry.to_camera(
-            index, matching.pose.apply(np.zeros(3))
-        )
-        geometry.rotations[index] @= matching.pose.rotation
-    return geometry, [_triangulate(views, geometry, refs, ray_sd_mm) for refs in groups]
+        looks = {k: look for k, outline in enumerate(view.outlines) for look in outline.looks}
+        if len(looks) > 1:
+            mean = np.mean(list(looks.values()), axis=0)
+            differences |= {(index, k): (look - mean,) for k, look in looks.items()}
+    return [tuple(look for ref in track for look in differences.get(ref, ())) for track in tracks]
 
 
-def _triangulate(
-    views: Sequence[OutlinedView],
-    geometry: Geometry,
-    refs: tuple[OutlineRef, ...],
-    ray_sd_mm: float,
-) -> Fruit:
-    """Return the ball where some outlines' rays meet, near the aiming point."""
-    outlines = [views[ref.view].outlines[ref.outline] for ref in refs]
-    rotations = geometry.rotations[[ref.view for ref in refs]]
-    cameras_mm = -np.einsum(
-        "kij,ki->kj", rotations, geometry.translations_mm[[r.view for r in refs]]
-    )
-    ahead = geometry.camera.back_project(
-        np.array([e.center_px for e in outlines]), np.ones(len(refs))
-    )
-    sights = np.einsum("kij,ki->kj", rotations, ahead / np.linalg.norm(ahead, axis=1)[:, None])
-    widths = np.array([each.measure_width_px(geometry.camera) for each in outlines])
-    sds = np.array([each.width_sd for each in outlines])
-
-    across = np.eye(3) - sights[:, :, None] * sights[:, None]
-    across /= np.hypot(ray_sd_mm, 6 * sds)[:, None, None] ** 2
-    along = np.outer(sights[0], sights[0]) / DEPTH_SD_MM**2
-    covariance_mm2 = np.linalg.inv(across.sum(axis=0) + along)
-    center_mm = covariance_mm2 @ (
-        np.einsum("kij,kj->i", across, cameras_mm) + along @ geometry.aim_mm
-    )
-    distances_mm = np.linalg.norm(center_mm - cameras_mm, axis=1)
-    log_mm = np.average(np.log(widths * distances_mm / geometry.camera.focal_px), weights=sds**-2)
-    return Fruit(refs, center_mm, covariance_mm2, math.exp(log_mm))
-
-
-def _match_view(
-    views: Sequence[OutlinedView], geometry: Geometry, known: Sequence[Fruit], rays: Sequence[Fruit]
-) -> Matching:
-    """Match the rays of one view with the known fruit, by arrangement, size and look."""
-    index = rays[0].refs[0].view
-    view = views[index]
-    centers_mm = np.array([each.center_mm for each in known])
-    covariances_mm2 = np.array([each.covariance_mm2 for each in known])
-    sways_mm2 = geometry.estimate_sway_mm(centers_mm)[:, None, None] ** 2 * np.eye(3)
-    first = PointSet(centers_mm, covariances_mm2 + sways_mm2, _ORIGIN, geometry.aim_mm)
-    second = PointSet(
-        np.array([each.center_mm for each in rays]),
-        np.array([each.covariance_mm2 for each in rays]),
-        _ORIGIN,
-    )
-
-    outlines = [[views[r.view].outlines[r.outline] for r in each.refs] for each in known]
-    distances_mm = np.linalg.norm(geometry.to_camera(index, centers_mm), axis=1)
-    expected = geometry.camera.focal_px * np.array([e.diameter_mm for e in known]) / distances_mm
-    widths_px = np.array([each.measure_width_px(geometry.camera) for each in view.outlines])
-    # The range of a view without a tag is only a guess.
-    known_sds = np.array([min(each.width_sd for each in own) for own in outlines])
-    variances = np.add.outer(known_sds**2, [each.width_sd**2 for each in view.outlines])
-    variances += (0.025 if view.tag else 0.06) ** 2
-    squared = np.log(expected[:, None] / widths_px) ** 2 / variances
-    by_size: F64 = np.exp(compute_t_log_density(squared, variances, 1))
-    log_odds = np.log(LOG_SIZE_SPREAD * by_size + WRONG_SIZES)
-
-    # A fruit that few views showed is hard to see or is no fruit, so it attracts matches less.
-    counts = np.array([len(each.refs) for each in known])
-    seen_again = SEEN_AGAIN * 2 * counts / (counts + counts.max())
-    log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
-    looks = [tuple(look for each in own for look in each.looks) for own in outlines]
-    log_odds += compare_views(looks, [each.looks for each in view.outlines])
-    return match_points(first, second, log_odds, TAGGED if view.tag else UNTAGGED)
+def _compare_balls(balls: F64, covariance: F64, is_possible: BoolMask) -> F64:
+    """Return the (N, N) log odds that two of (N, 4) balls are one, for the possible pairs."""
+    one, other = np.nonzero(np.triu(is_possible))
+    blocks = covariance.reshape(len(balls), 4, len(balls), 4).swapaxes(1, 2)
+    spreads = blocks[one, one] + blocks[other, other] - blocks[one, other] - blocks[other, one]
+    gaps = balls[one] - balls[other]
+    squared = np.einsum("ki,ki->k", gaps, np.linalg.solve(spreads, gaps[..., None])[..., 0])
+    log_odds = np.full(is_possible.shape, -np.inf)
+    log_odds[one, other] = compute_t_log_density(squared, np.linalg.det(spreads), 4)
+    return np.asarray(np.maximum(log_odds, log_odds.T) - math.log(UNRELATED_DENSITY))

@@ -57,6 +57,7 @@ REMEDIES = {
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
     ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
     ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",
+    ReasonCode.BAD_FIT: "The fruit could not be followed. Move slowly, and keep the spur still.",
 }
 """What to say about a pass that gives no sizes."""
 
