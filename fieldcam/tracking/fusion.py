@@ -3,7 +3,7 @@
 The views are put in an order that depends only on their content, from the middle of the pass
 outward, and each is aligned with those before it. Each is then taken out and matched again with all
 the others, which corrects the early matches. The survey's frame is the mean of the camera frames.
-Views that were fitted jointly, as a phone's are, already have their poses and matches.
+A phone's pass is a survey already, so it is added whole, and its tracks are never taken apart.
 """
 
 import math
@@ -36,12 +36,13 @@ from fieldcam.tracking.surveys import (
     locate_detections,
     make_spot,
 )
-from fieldcam.tracking.tracks import F64, View
+from fieldcam.tracking.tracks import F64, Sized, View
 from fieldcam.types import (
     Flag,
     Status,
     TagPose,
 )
+from fieldcam.types.passes import CameraPlace, PassFruit
 from fieldcam.types.results import HARMLESS_FLAWS
 
 RANGE_SLACK = 1.35
@@ -52,6 +53,8 @@ SWAY_MM, SWAY_RAD = 0.7, 0.06
 A spur sways as a whole, so the fruit of other spurs moves more, in proportion to its distance.
 """
 BETWEEN_VIEWS = Motion((0, 30, 60, 90), 0.3, 0.9, 0.25, 6.0)
+BETWEEN_PASSES = Motion((0,), 0.3, 0.5, 0.15, 6.0, log_scale_sd=0.02)
+"""Both passes are in the frame of their card, which may have turned or moved in between."""
 SEEN_AGAIN = 0.75
 """The probability that a view shows a fruitlet that all others showed."""
 NEW_PER_MM3 = 6e-6
@@ -163,34 +166,86 @@ def _fuse(views: Sequence[View]) -> Survey:
     A view that does not fit is left out.
     """
     ordered = _sort_from_center(views)
-    survey = _adopt_joint_fit(ordered)
-    unplaced = [view for view in ordered if view not in dict(survey.poses)]
-    for view in unplaced:
+    survey = Survey()
+    for whole in _survey_passes(ordered):
+        survey = _add_pass(survey, whole)
+    single = [view for view in ordered if _get_place(view) is None]
+    for view in single:
         survey = _add_view(survey, view)
     if len(ordered) > 2:
         # The early views were matched with only a few others, so their matches may be wrong.
-        for view in unplaced:
+        for view in single:
             survey = _add_view(_remove_view(survey, view), view)
-    return _center_frame(Survey(survey.poses, _join_duplicates(survey)))
+    return _center_frame(Survey(survey.poses, _join_duplicates(survey) if single else survey.spots))
 
 
-def _adopt_joint_fit(views: Sequence[View]) -> Survey:
-    """Return a survey of the views that already have poses from a joint fit, as a phone's do.
+def _get_place(view: View) -> CameraPlace | None:
+    """Return where the fit of a phone's pass put a view's camera, or None for any other view."""
+    return view.part and view.part.whole.views[view.part.view].place
 
-    The detections that the fit linked become one spot. Of several fits, the one with the most views
-    is used. Without any, the survey is empty.
-    """
-    fits: dict[str, dict[View, Pose]] = {}
+
+def _survey_passes(views: Sequence[View]) -> list[Survey]:
+    """Return the survey of each phone's pass among some views, the one with the most first."""
+    passes: dict[tuple[PassFruit, ...], dict[View, Pose]] = {}
     for view in views:
-        if (fit := view.result.joint_fit) is not None:
-            pose = Pose(np.zeros(3), np.array(fit.rotation), np.array(fit.translation_mm))
-            fits.setdefault(fit.id, {})[view] = pose
-    poses = max(fits.values(), key=len, default={})
-    linked: dict[Hashable, list[PlacedDetection]] = {}
-    for view in poses:
-        for each in locate_detections(view):
-            linked.setdefault(each.link, []).append(each)
-    return Survey(tuple(poses.items()), tuple(make_spot(each, poses) for each in linked.values()))
+        if view.part and (place := _get_place(view)):
+            pose = Pose(np.zeros(3), np.array(place.rotation), np.array(place.translation_mm))
+            passes.setdefault(view.part.whole.fruit, {})[view] = pose
+    surveys = []
+    for poses in sorted(passes.values(), key=len, reverse=True):
+        tracks: dict[Hashable, list[PlacedDetection]] = {}
+        for each in (each for view in poses for each in locate_detections(view)):
+            tracks.setdefault(each.measurement, []).append(each)
+        spots = tuple(make_spot(track, poses) for track in tracks.values())
+        surveys.append(Survey(tuple(poses.items()), spots))
+    return surveys
+
+
+def _add_pass(survey: Survey, other: Survey) -> Survey:
+    """Return a survey with that of another pass added, or unchanged if it shows another cluster."""
+    if not survey.spots:
+        return other
+    known = [spot for spot in survey.spots if len(spot.detections) > 1]
+    seen = [spot for spot in other.spots if len(spot.detections) > 1]
+    if not (known and seen):
+        return survey
+    log_odds = _compute_size_log_odds(known, [spot.sighting for spot in seen])
+    log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / NEW_PER_MM3)
+    log_odds += compare_views([spot.looks for spot in known], [spot.looks for spot in seen])
+    matching = match_points(
+        _list_points(survey, known), _list_points(other, seen), log_odds, BETWEEN_PASSES
+    )
+    comparable_count = min(len(known), len(seen))
+    if comparable_count >= MIN_COMPARABLE and matching.log_evidence < comparable_count:
+        return survey
+
+    moved = matching.pose
+    poses = dict(survey.poses)
+    for view, pose in other.poses:
+        rotation = pose.rotation @ moved.rotation
+        poses[view] = Pose(moved.origin_mm, rotation, pose.apply(moved.center_mm), moved.scale)
+    partners = {spot: known[k] for spot, k in zip(seen, matching.partners, strict=True) if k >= 0}
+    tracks = {spot: spot.detections for spot in survey.spots}
+    for spot in other.spots:
+        partner = partners.get(spot, spot)
+        tracks[partner] = tracks.get(partner, ()) + spot.detections
+    return Survey(tuple(poses.items()), tuple(make_spot(each, poses) for each in tracks.values()))
+
+
+def _list_points(survey: Survey, spots: Sequence[Spot]) -> PointSet:
+    """Return some of a survey's spots for matching, allowing for their sway."""
+    centers_mm = np.array([spot.center_mm for spot in spots])
+    # The cluster's center is the median of the views' estimates of it, in the survey's frame.
+    focuses_mm = []
+    for view, pose in survey.poses:
+        if (in_view_mm := _find_focus(view)) is not None:
+            focuses_mm.append(pose.invert(in_view_mm))
+    focus_mm = np.median(focuses_mm, axis=0)
+    # The farther a spot is from the cluster's center, the more it may have swayed between views.
+    sway_mm2 = SWAY_MM**2 + SWAY_RAD**2 * ((centers_mm - focus_mm) ** 2).sum(axis=1)
+    covariances_mm2 = np.array([spot.covariance_mm2 for spot in spots])
+    covariances_mm2 += sway_mm2[:, None, None] * np.eye(3)
+    return PointSet(centers_mm, covariances_mm2, survey.tag, focus_mm)
 
 
 def _sort_from_center(views: Sequence[View]) -> list[View]:
@@ -316,45 +371,30 @@ def _match_view(survey: Survey, view: View) -> Matching:
     """Match a view's detections to a survey's spots, by arrangement, size and appearance."""
     spots = survey.spots
     detections = locate_detections(view)
-    centers_mm = np.array([spot.center_mm for spot in spots])
-    # The cluster's center is the median of the views' estimates of it, in the survey's frame.
-    focuses_mm = []
-    for other, pose in survey.poses:
-        if (in_view_mm := _find_focus(other)) is not None:
-            focuses_mm.append(pose.invert(in_view_mm))
-    focus_mm = np.median(focuses_mm, axis=0)
-    # The farther a spot is from the cluster's center, the more it may have swayed between views.
-    sway_mm2 = SWAY_MM**2 + SWAY_RAD**2 * ((centers_mm - focus_mm) ** 2).sum(axis=1)
-    survey_points = PointSet(
-        centers_mm,
-        np.array([spot.covariance_mm2 for spot in spots]) + sway_mm2[:, None, None] * np.eye(3),
-        survey.tag,
-        focus_mm,
-    )
     view_points = PointSet(
         np.reshape([each.center_mm for each in detections], (-1, 3)),
         np.reshape([each.covariance_mm2 for each in detections], (-1, 3, 3)),
         view.result.tag,
         _find_focus(view),
     )
-    log_odds = _compute_size_log_odds(spots, detections)
+    log_odds = _compute_size_log_odds(spots, [each.fruitlet for each in detections])
     # A spot that few views showed is hard to see or is no fruit, so it attracts matches less.
     support = np.array([spot.support for spot in spots])
     seen_again = SEEN_AGAIN * 2 * support / (support + len(survey.poses))
     log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
     log_odds += compare_views([spot.looks for spot in spots], [each.looks for each in detections])
-    return match_points(survey_points, view_points, log_odds, BETWEEN_VIEWS)
+    return match_points(_list_points(survey, spots), view_points, log_odds, BETWEEN_VIEWS)
 
 
-def _compute_size_log_odds(spots: Sequence[Spot], detections: Sequence[PlacedDetection]) -> F64:
-    """Return the (N, M) log odds, by size, that each spot and each detection are one fruitlet.
+def _compute_size_log_odds(spots: Sequence[Spot], sizes: Sequence[Sized]) -> F64:
+    """Return the (N, M) log odds that each spot and each of some sizes are of one fruitlet.
 
     The density of their size difference is compared with that of an unrelated size, 1 /
     `SIZE_SPREAD_MM`. `WRONG_SIZES` keeps one bad size from ruling out a match. A missing size gives
     0, which is no evidence.
     """
     known_mm, known_sd = list_sizes_mm([spot.sighting for spot in spots])
-    seen_mm, seen_sd = list_sizes_mm([each.fruitlet for each in detections])
+    seen_mm, seen_sd = list_sizes_mm(sizes)
     variance = np.add.outer(known_sd**2, seen_sd**2)
     squared = np.subtract.outer(known_mm, seen_mm) ** 2 / variance
     density = np.exp(compute_t_log_density(squared, variance, 1))

@@ -13,11 +13,12 @@ import numpy as np
 from fieldcam.growth.rates import judge_growth
 from fieldcam.tracking.fusion import list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
-from fieldcam.tracking.surveys import TYPICAL_DIAMETER_MM, Survey
+from fieldcam.tracking.surveys import Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import Ellipse, Presence, Sighting, TagPose
 from fieldcam.types.aiming import measure_angle_deg
+from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,

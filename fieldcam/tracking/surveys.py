@@ -5,7 +5,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Collection, Hashable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from statistics import median
@@ -28,12 +28,9 @@ from fieldcam.types import (
     Sighting,
     TagPose,
 )
+from fieldcam.types.passes import OutlineRef, PassFruit
+from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 
-SURFACE_FRACTION = 0.7
-"""Half of a sphere's visible surface lies more than this fraction of its radius before its center.
-"""
-TYPICAL_DIAMETER_MM = 8.0
-"""The diameter that is assumed in placing a fruitlet that has no size."""
 TOUCHING = 0.8
 """The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
 SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
@@ -66,15 +63,12 @@ class PlacedDetection:
         return DetectionRef(self.view.id, self.fruitlet.id)
 
     @property
-    def link(self) -> DetectionRef | tuple[str, int]:
-        """A key that is equal for the detections that a joint fit linked as one fruit.
-
-        A phone's views are fitted jointly. Any other detection has its own `ref` as a unique key.
-        """
-        fit = self.view.result.joint_fit
-        if fit is None or self.fruitlet.link is None:
-            return self.ref
-        return fit.id, self.fruitlet.link
+    def measurement(self) -> Detection | PassFruit:
+        """What holds its size: the fruit of a phone's pass, or else the detection itself."""
+        if self.view.part is None:
+            return self.fruitlet
+        whole, index = self.view.part
+        return whole.fruit_of.get(OutlineRef(index, self.fruitlet.id), self.fruitlet)
 
     @property
     def support(self) -> float:
@@ -113,16 +107,9 @@ class Spot:
         return combine_views(self.measurements)
 
     @property
-    def measurements(self) -> list[Detection]:
-        """The detections that give independent sizes of this spot.
-
-        Detections that a joint fit linked share one size, so only the first of them is included.
-        """
-        distinct: dict[Hashable, Detection] = {}
-        for each in self.detections:
-            if each.fruitlet.diameter_mm is not None:
-                distinct.setdefault(each.link, each.fruitlet)
-        return list(distinct.values())
+    def measurements(self) -> list[Sized]:
+        """Its independent sizes: one from each stereo view, and one from each phone's pass."""
+        return list(dict.fromkeys(each.measurement for each in self.detections))
 
     @property
     def diameter_mm(self) -> float:

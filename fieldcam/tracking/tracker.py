@@ -30,7 +30,6 @@ from fieldcam.tracking.missing import (
     update_fall_probability,
 )
 from fieldcam.tracking.surveys import (
-    TYPICAL_DIAMETER_MM,
     Spot,
     Survey,
     apply_numbers,
@@ -48,6 +47,7 @@ from fieldcam.tracking.tracks import (
     combine_views,
 )
 from fieldcam.types import Answer, DetectionRef, NumberScope, Presence, Sighting, SizeSource
+from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.types.scans import Ambiguity
 
 MIN_MATCH_PROBABILITY = 0.3

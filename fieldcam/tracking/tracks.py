@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 from operator import attrgetter
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -28,6 +28,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
+from fieldcam.types.passes import PassPart
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.warps import PixelWarp
 
@@ -136,7 +137,7 @@ class Association(StrEnum):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class View:
-    """One analyzed stereo pair of a cluster, with the operator's corrections."""
+    """One analyzed view of a cluster, with the operator's corrections."""
 
     id: str
     """The capture's ID."""
@@ -149,6 +150,13 @@ class View:
     """Whether the operator kept it, so that it counts whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
+    part: PassPart | None = None
+    """For a phone's view, the result of its whole pass, of which `result` shows one frame."""
+
+    @classmethod
+    def from_part(cls, key: str, part: PassPart) -> Self:
+        """Return one view of a phone's pass, under the ID `key`."""
+        return cls(key, part.whole.view_results[part.view], part=part)
 
     @property
     def is_followed(self) -> bool:
