@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fieldcam.errors import CalibrationError
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, group_by_analysis
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.messages import AnalysisFailed
 from fieldcam.session.results import AnalysisService, analyze_capture, plan_analysis
@@ -39,12 +39,13 @@ def analyze_backlog(store: Store, analyzer: AnalysisService) -> Iterator[Backlog
     without a calibration use the current one.
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
-    for season, capture in list_backlog(store):
+    seasons = {capture: season for season, capture in list_backlog(store)}
+    for group in group_by_analysis(seasons):
         try:
-            request = plan_analysis(season, capture, calibration)
+            request = plan_analysis(seasons[group[0]], group[0], calibration)
         except CalibrationError as error:
-            yield BacklogOutcome(capture.tag_id, error.message)
-            continue
-        outcome = analyze_capture(store, analyzer, request)
-        problem = outcome.error.message if isinstance(outcome, AnalysisFailed) else ""
-        yield BacklogOutcome(capture.tag_id, problem)
+            problem = error.message
+        else:
+            outcome = analyze_capture(store, analyzer, request)
+            problem = outcome.error.message if isinstance(outcome, AnalysisFailed) else ""
+        yield from (BacklogOutcome(each.tag_id, problem) for each in group)

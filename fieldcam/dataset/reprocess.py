@@ -15,7 +15,7 @@ from fieldcam._version import __version__
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
 from fieldcam.journal import events
 from fieldcam.journal.lists import align_corrections
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, group_by_analysis
 from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.results import plan_analysis
 from fieldcam.store.seasons import StoredSeason
@@ -98,13 +98,15 @@ def reprocess_captures(
         RemoteError: If the pool is lost.
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
-    waiting: dict[Future[bytes], Candidate] = {}
-    for each in candidates:
+    by_capture = {each.capture: each for each in candidates}
+    waiting: dict[Future[bytes], list[Candidate]] = {}
+    for captures in group_by_analysis(by_capture):
+        group = [by_capture[each] for each in captures]
         try:
-            request = plan_analysis(each.season, each.capture, calibration)
-            waiting[pool.submit(request.saved, request.expectation)] = each
+            request = plan_analysis(group[0].season, group[0].capture, calibration)
+            waiting[pool.submit(request.saved, request.expectation)] = group
         except FieldcamError as error:
-            yield ReprocessOutcome(each, str(error))
+            yield from (ReprocessOutcome(each, str(error)) for each in group)
         if len(waiting) >= pool.size * QUEUE_DEPTH:
             yield from _collect_finished(store, pool, waiting)
     while waiting:
@@ -112,7 +114,7 @@ def reprocess_captures(
 
 
 def _collect_finished(
-    store: Store, pool: Pool, waiting: dict[Future[bytes], Candidate]
+    store: Store, pool: Pool, waiting: dict[Future[bytes], list[Candidate]]
 ) -> Iterator[ReprocessOutcome]:
     """Wait for at least one analysis in `waiting`, and yield the finished outcomes.
 
@@ -128,26 +130,28 @@ def _collect_finished(
             "The results so far are saved. Run the same command again.",
         )
     lost = None
-    for each in done:
-        candidate = waiting.pop(each)
+    for future in done:
+        group = waiting.pop(future)
         try:
-            result = pool.outcome(each)
+            result = pool.outcome(future)
         except RemoteError as error:
             lost = error  # Store the other finished results first.
         except FieldcamError as error:
-            yield ReprocessOutcome(candidate, error.message)
+            yield from (ReprocessOutcome(each, error.message) for each in group)
         else:
             store.space.check()  # The remaining space is needed for captures.
             duration_ms = result.decoded.timing_ms.get("total", 0.0)
-            capture = candidate.capture
-            made = store.save_result(
+            capture = group[0].capture
+            store.save_result(
                 capture.id,
                 result,
                 duration_ms,
                 is_comparison=True,
                 correction=capture.correction_name,
             )
-            yield ReprocessOutcome(replace(candidate, made=made))
+            for each in group:
+                made = store.load_capture(each.capture.id).results[-1]
+                yield ReprocessOutcome(replace(each, made=made))
     if lost is not None:
         raise lost
 

@@ -220,11 +220,10 @@ def check_whole_passes(
     imported: Iterable[ImportedCapture], withdrawn: Collection[ImportedCapture]
 ) -> None:
     """Raise ContradictionError if withdrawing some captures would leave a part of a pass behind."""
-    passes = {(e.capture.entry.device, e.capture.taken.pass_id): e for e in withdrawn}
+    passes = {each.capture.pass_key: each for each in withdrawn}
     for each in set(imported).difference(withdrawn):
         taken = each.capture.taken
-        other = passes.get((each.capture.entry.device, taken.pass_id))
-        if other is not None and taken.pass_id is not None:
+        if (other := passes.get(each.capture.pass_key)) is not None:
             raise ContradictionError(
                 f"A pass of tag {taken.tag_expected} spans {other.video_name} and"
                 f" {each.video_name}. Nothing was changed.",

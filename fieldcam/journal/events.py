@@ -74,7 +74,10 @@ class VideoFrame(msgspec.Struct, frozen=True, omit_defaults=True):
     thumbnail: Annotated[bytes, Meta(min_length=THUMBNAIL_BYTES, max_length=THUMBNAIL_BYTES)]
     """As from `compute_thumbnail`. It identifies the frame in a converted copy of the video."""
     attitude_deg: tuple[_Angle, _Angle, _Angle] | None = None
-    """As in `PassFrame`, for a phone. It is all that is kept of the frames between the views."""
+    loop_frame: Count = 0
+    """Both as in `PassFrame`, for a phone."""
+    loop: StoredFile | None = None
+    """As in `SavedPass`."""
 
 
 class UndoScope(Enum):
@@ -467,6 +470,8 @@ class Captured(VisitEvent, frozen=True):
         files = [self.left, self.right]
         if self.calibration is not None:
             files.append(self.calibration)
+        if self.frame is not None and self.frame.loop is not None:
+            files.append(self.frame.loop)
         return tuple(dict.fromkeys(files))  # Both images may be in one file.
 
 
@@ -675,7 +680,7 @@ class Analyzed(CaptureEvent, frozen=True):
     """The capture has a new result. The other fields repeat the parts that lists need."""
 
     file: StoredFile
-    """The `AnalysisResult` as JSON."""
+    """The `AnalysisResult` as JSON, or the `PassResult` that all views of a phone's pass share."""
     status: Status
     reasons: tuple[Line, ...]
     """`ReasonCode` values, of which a later version may have more."""
@@ -694,6 +699,8 @@ class Analyzed(CaptureEvent, frozen=True):
     """The capture's earlier result if that was unreadable. Nobody needs that file any longer."""
     correction: FileName | None = None
     """The corrected calibration that it was made with, or None for the capture's own."""
+    pass_view: Count | None = None
+    """The capture's index among the views of a `PassResult`."""
 
     @property
     def files(self) -> tuple[StoredFile, ...]:

@@ -3,7 +3,7 @@
 These are immutable values. Whatever is in them counts, because undone and replaced events are gone.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import date
 from functools import cached_property
@@ -194,6 +194,18 @@ class Capture:
         return self.entry.id
 
     @property
+    def pass_key(self) -> Hashable:
+        """What the views of one pass and its extra looks share. A single photo has its own."""
+        if self.taken.pass_id is None:
+            return self.id
+        return self.entry.device, self.taken.pass_id  # Two devices may use one pass ID.
+
+    @property
+    def analysis_key(self) -> Hashable:
+        """What the captures share that get one result together, as those of a phone's pass do."""
+        return self.pass_key if self.taken.is_phone else self.id
+
+    @property
     def name(self) -> str:
         """A label such as `tag 17 on 19 May 2026, view 1`."""
         what = "a photo without a tag" if self.tag_id is None else cluster_name(self.tag_id)
@@ -265,6 +277,14 @@ class Capture:
         if self.facts.last(events.TagCorrected):
             return None
         return self.result.tag_read
+
+
+def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
+    """Group captures so that analyzing the first of each group gives all of them a result."""
+    groups: dict[Hashable, list[Capture]] = {}
+    for each in captures:
+        groups.setdefault(each.analysis_key, []).append(each)
+    return list(groups.values())
 
 
 @dataclass(frozen=True, eq=False)
@@ -368,10 +388,7 @@ class Scan:
 
         This includes the pass's extra looks. A photo that is not part of a pass is returned alone.
         """
-        if capture.taken.pass_id is None:
-            return [capture]
-        key = capture.entry.device, capture.taken.pass_id  # Two devices may use one pass ID.
-        return [each for each in self.captures if (each.entry.device, each.taken.pass_id) == key]
+        return [each for each in self.captures if each.pass_key == capture.pass_key]
 
     @property
     def is_confirmed(self) -> bool:
@@ -611,6 +628,13 @@ class Season:
     def get_settings(self, tree: str | None = None) -> dict[Setting, float]:
         """Return the block's settings, overridden by a tree's own."""
         return {**self.settings.get(None, {}), **self.settings.get(tree, {})}
+
+    def list_analyzed_with(self, capture: Capture) -> list[Capture]:
+        """Return the captures that share a capture's result, also those that were set aside."""
+        if capture.analysis_key == capture.id:
+            return [capture]
+        known = self.withdrawn if capture.is_withdrawn else self.captures
+        return [each for each in known.values() if each.pass_key == capture.pass_key]
 
     def get_cluster(self, tag_id: int) -> Cluster:
         """Return a cluster, which is empty if nothing was recorded about it."""

@@ -17,7 +17,7 @@ from fieldcam.errors import (
     WorkerStoppedError,
 )
 from fieldcam.journal import events
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, group_by_analysis
 from fieldcam.session.actions.captures import add_outline
 from fieldcam.session.actions.scans import finish_if_done, walk_on
 from fieldcam.session.calibration import CameraCalibration
@@ -274,20 +274,20 @@ class AnalysisQueue:
             lambda done: self.post(partial(self._handle_outcome, request, started, done))
         )
 
-    def reanalyze(self, capture: Capture) -> None:
-        """Analyze a capture again, because its tag was corrected or its result is unreadable."""
-        self._submit(capture.id, urgent=True)
+    def reanalyze(self, captures: Iterable[Capture]) -> None:
+        """Analyze captures again, because their tag was corrected or their result is unreadable."""
+        for each, *_ in group_by_analysis(captures):
+            self._submit(each.id, urgent=True)
 
     def repair(self, unreadable: Iterable[EntryId]) -> None:
         """Report each capture whose result is unreadable, and analyze it again, once."""
-        for key in set(unreadable) - self._repaired:
-            self._repaired.add(key)
-            capture = self.visit.now.season.captures[key]
-            message = (
-                f"The result for {capture.name} is corrupted. The photo will be analyzed again."
-            )
+        new = set(unreadable) - self._repaired
+        self._repaired.update(new)
+        captures = [self.visit.now.season.captures[key] for key in new]
+        for each, *_ in group_by_analysis(captures):
+            message = f"The result for {each.name} is corrupted. The photo will be analyzed again."
             self.notify(CorruptionFound(message))
-            self.reanalyze(capture)
+        self.reanalyze(captures)
 
     def measure_at(self, key: EntryId, at_px: PointPx | SpanPx) -> None:
         """Have the worker measure the fruit at a point or span, which is then added to the capture.
@@ -337,9 +337,10 @@ class AnalysisQueue:
         Captures that failed `MAX_ATTEMPTS` times are skipped unless `again` is true.
         """
         season = self.visit.now.season
-        for each in season.captures.values():
+        pending = (each for each in season.captures.values() if each.result is None)
+        for each, *_ in group_by_analysis(pending):
             may_try = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
-            if each.result is None and each.id not in self.in_progress and may_try:
+            if each.id not in self.in_progress and may_try:
                 self._submit(each.id, urgent=False, again=again)
 
     def _handle_outcome(

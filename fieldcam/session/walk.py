@@ -274,8 +274,7 @@ class LiveWalk:
             self._machine.reopen_scan(outcome.reopened)
         if outcome.retaken is not None:
             self._machine.repeat_pass(outcome.retaken)
-        for key in outcome.to_reanalyze:
-            self._results.reanalyze(now.season.captures[key])
+        self._results.reanalyze(now.season.captures[key] for key in outcome.to_reanalyze)
         if now.location != before and self._machine.cancel_press():
             return (
                 f"{outcome.message} The queued photo of {cluster_name(before.tag_id)} was canceled."

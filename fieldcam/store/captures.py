@@ -1,15 +1,19 @@
 """The files of a capture: its images as the camera delivered them, and its results."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from functools import lru_cache
 from hashlib import sha256
 from pathlib import Path
 
+import msgspec
+
 from fieldcam.errors import CorruptResultError, ImageReadError, InvalidResultError, StorageError
 from fieldcam.io.images_raw import decode_raw, encode_raw, raw_suffix
 from fieldcam.journal.events import StoredFile
 from fieldcam.store.folder import DataFolder, Objects
+from fieldcam.store.old_passes import convert_old_pass
 from fieldcam.types import (
     AnalysisResult,
     DataKind,
@@ -20,10 +24,12 @@ from fieldcam.types import (
     SideBySideFrame,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.serialization import load_result
+from fieldcam.types.passes import PassPart, PassResult
+from fieldcam.types.serialization import EncodedResult, parse_result
 
 CACHED_RESULTS = 32
 """A cluster's views of a whole season."""
+REPAIR_HINT = "Run `fieldcam recover` to analyze the photo again."
 
 Decode = Callable[[bytes, str], ImageU8]
 """A function that decodes a file's content. It uses the file name in error messages."""
@@ -71,16 +77,14 @@ class CaptureContent:
     saved: SavedCapture
     left: bytes
     right: bytes
-    pass_images: tuple[bytes, ...] = ()
-    """Those of `saved.phone_pass`."""
+    pass_files: tuple[bytes, ...] = ()
+    """The content of `saved.phone_pass.files`."""
 
-    def decode_pass(self, decode: Decode) -> list[ImageU8]:
-        """Verify and decode the frames of a phone's pass, raising as `decode_pair` does."""
-        frames = self.saved.phone_pass.frames if self.saved.phone_pass else ()
-        return [
-            _decode_image("phone's", frame.image.name, content, decode)
-            for frame, content in zip(frames, self.pass_images, strict=True)
-        ]
+    def get_pass_file(self, path: Path) -> bytes:
+        """Return the content of a file of a phone's pass, raising as `decode_pair` does."""
+        assert self.saved.phone_pass is not None
+        content = self.pass_files[self.saved.phone_pass.files.index(path)]
+        return _verify("phone's", path.name, content)
 
     def decode_pair(self, decode: Decode = decode_raw) -> RawPair:
         """Verify and decode both images.
@@ -106,8 +110,8 @@ def read_capture(saved: SavedCapture) -> CaptureContent:
     try:
         left = saved.left.read_bytes()
         right = left if saved.right == saved.left else saved.right.read_bytes()
-        frames = saved.phone_pass.frames if saved.phone_pass else ()
-        return CaptureContent(saved, left, right, tuple(e.image.read_bytes() for e in frames))
+        others = saved.phone_pass.files if saved.phone_pass else ()
+        return CaptureContent(saved, left, right, tuple(path.read_bytes() for path in others))
     except OSError as error:
         raise StorageError(f"Cannot read capture {saved.key}: {error}.") from error
 
@@ -118,25 +122,72 @@ def load_raw(saved: SavedCapture, decode: Decode = decode_raw) -> RawPair:
 
 
 def _decode_image(side: str, name: str, content: bytes, decode: Decode) -> ImageU8:
+    return decode(_verify(side, name, content), name)
+
+
+def _verify(side: str, name: str, content: bytes) -> bytes:
     if sha256(content).hexdigest() != name.partition(".")[0]:
         raise ImageReadError(
             f"The {side} image of this photo is corrupted (its checksum does not match).",
             "Import the original again, or restore it from a copy of the data folder.",
         )
-    return decode(content, name)
+    return content
 
 
-@lru_cache(maxsize=CACHED_RESULTS)
-def read_result(path: Path) -> AnalysisResult:
-    """Load a stored result as the analysis gave it, without the operator's corrections.
+def read_result(path: Path, pass_view: int | None = None) -> AnalysisResult:
+    """Load a view's result as the analysis gave it, without the operator's corrections.
+
+    `pass_view` is as in `Analyzed`.
 
     Raises:
         CorruptResultError: If the file is missing, corrupted, or of a newer version.
     """
-    hint = "Run `fieldcam recover` to analyze the photo again."
+    views = read_result_file(path).view_results
+    if (pass_view or 0) >= len(views):
+        raise CorruptResultError(f"The result {path.stem[:8]} lacks a view.", REPAIR_HINT)
+    return views[pass_view or 0]
+
+
+def read_pass_part(
+    path: Path, pass_view: int | None, of_pass: tuple[Path, ...], tag_size_mm: float
+) -> PassPart:
+    """Load a phone's view as a part of its pass, or raise as `read_result` does.
+
+    Args:
+        path: Its result file.
+        pass_view: As in `Analyzed`.
+        of_pass: The result files of all of the pass's views, which differ only for version 0.6.0.
+        tag_size_mm: The true size of the tag.
+    """
+    read_result(path, pass_view)
+    whole = read_result_file(path).whole_pass
+    part = PassPart(whole, pass_view or 0) if whole else _read_old_pass(of_pass)[path]
+    return PassPart(_scale_pass(part.whole, tag_size_mm), part.view)
+
+
+_scale_pass = lru_cache(maxsize=CACHED_RESULTS)(PassResult.correct_tag_size)
+
+
+@lru_cache(maxsize=CACHED_RESULTS)
+def _read_old_pass(paths: tuple[Path, ...]) -> dict[Path, PassPart]:
+    readable = {}
+    for path in paths:
+        with suppress(CorruptResultError):  # That view is reported when it is asked for.
+            readable[path] = read_result_file(path)
+    try:
+        return convert_old_pass({k: e for k, e in readable.items() if e.whole_pass is None})
+    except msgspec.DecodeError as error:
+        raise CorruptResultError("The fit of a pass cannot be read.", REPAIR_HINT) from error
+
+
+@lru_cache(maxsize=CACHED_RESULTS)
+def read_result_file(path: Path) -> EncodedResult:
+    """Load the result of a view or a pass, raising as `read_result` does."""
     try:
         if sha256(content := path.read_bytes()).hexdigest() == path.stem:
-            return load_result(content)
+            return parse_result(content)
     except (OSError, InvalidResultError) as error:
-        raise CorruptResultError(f"The result {path.stem[:8]} cannot be read.", hint) from error
-    raise CorruptResultError(f"The result {path.stem[:8]} is corrupted.", hint)
+        raise CorruptResultError(
+            f"The result {path.stem[:8]} cannot be read.", REPAIR_HINT
+        ) from error
+    raise CorruptResultError(f"The result {path.stem[:8]} is corrupted.", REPAIR_HINT)

@@ -33,7 +33,7 @@ from fieldcam.journal.lists import (
     select_scans,
 )
 from fieldcam.journal.season import Capture, Cluster, Season
-from fieldcam.store.captures import CACHED_RESULTS, read_result
+from fieldcam.store.captures import CACHED_RESULTS, read_pass_part, read_result
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DataFolder, find_database
 from fieldcam.tracking.tracks import (
@@ -51,6 +51,7 @@ from fieldcam.types import (
     Status,
 )
 from fieldcam.types.images import PassFrame, SavedPass
+from fieldcam.types.passes import PassPart
 from fieldcam.types.scans import FruitletList
 
 CACHED_CLUSTERS = 1000
@@ -99,33 +100,34 @@ class StoredSeason(Season):
         )
 
     def _locate_pass(self, capture: Capture) -> SavedPass:
-        """Return all frames of a phone's pass, also those that the operator has set aside."""
-        known = self.withdrawn if capture.is_withdrawn else self.captures
+        path = self.folder.objects.path
         frames = []
-        for each in known.values():
-            taken = each.taken
-            is_same_pass = (each.entry.device, taken.pass_id) == (
-                capture.entry.device,
-                capture.taken.pass_id,
-            )
-            if is_same_pass and taken.frame and taken.frame.attitude_deg:
-                image = self.folder.objects.path(taken.left.name)
-                frames.append(
-                    PassFrame(image, taken.exposure.taken_at.timestamp(), taken.frame.attitude_deg)
-                )
-        return SavedPass(capture.taken.tag_expected, tuple(frames))
+        loop = None
+        for taken in (each.taken for each in self.list_analyzed_with(capture)):
+            if (frame := taken.frame) and frame.attitude_deg:
+                time_s = taken.exposure.taken_at.timestamp()
+                image = path(taken.left.name)
+                frames.append(PassFrame(image, time_s, frame.attitude_deg, frame.loop_frame))
+                loop = path(frame.loop.name) if frame.loop else None
+        return SavedPass(capture.taken.tag_expected, tuple(frames), loop)
 
     def load_result(self, result: events.Analyzed) -> AnalysisResult:
         """Load a result without the operator's corrections, or raise CorruptResultError."""
-        return read_result(self.folder.objects.path(result.file.name))
+        return read_result(self.folder.objects.path(result.file.name), result.pass_view)
 
     def load_view(self, capture: Capture) -> View:
         """Load an analyzed capture with the operator's corrections, or raise CorruptResultError."""
         assert capture.result is not None
-        path = self.folder.objects.path(capture.result.file.name)
+        path = self.folder.objects.path
+        own = path(capture.result.file.name)
+        result: Path | PassPart = own
+        if capture.taken.is_phone:
+            of_pass = (each.result for each in self.list_analyzed_with(capture))
+            files = tuple(path(each.file.name) for each in of_pass if each)
+            result = read_pass_part(own, capture.result.pass_view, files, self.tag_size_mm)
         is_kept = capture.is_kept and capture.result.status is Status.RETAKE
         stated = _list_corrections(capture)
-        return _load_view(capture.id, path, stated, capture.correction, is_kept, self.tag_size_mm)
+        return _load_view(capture.id, result, stated, capture.correction, is_kept, self.tag_size_mm)
 
     def load_scans(self, tag_id: int, open_day: date | None = None) -> list[ScanInput]:
         """Load the tracker's input: the finished scans, and that of `open_day` if it has begun.
@@ -231,14 +233,17 @@ def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
 @lru_cache(maxsize=CACHED_RESULTS)
 def _load_view(
     capture: EntryId,
-    path: Path,
+    result: Path | PassPart,
     corrections: Sequence[Statement[events.Event]],
     recalibrated: events.Recalibrated | None,
     is_kept: bool,
     tag_size_mm: float,
 ) -> View:
     """Load a view. The cache returns the same object again, whose fusion is then cached too."""
-    view = View(capture, read_result(path).correct_tag_size(tag_size_mm), is_kept=is_kept)
+    if isinstance(result, Path):
+        view = View(capture, read_result(result).correct_tag_size(tag_size_mm), is_kept=is_kept)
+    else:
+        view = replace(View.from_part(capture, result), is_kept=is_kept)
     if recalibrated is not None:
         view = replace(view, warp=recalibrated.warp)
     return apply_corrections(view, align_corrections(corrections, recalibrated))

@@ -425,29 +425,41 @@ class Store(StoreReader):
         is_comparison: bool = False,
         correction: str | None = None,
     ) -> events.Analyzed:
-        """Durably save a capture's new result, and return its event, which describes the rest."""
-        result = encoded.decoded
-        before = self.load_capture(capture).result
+        """Durably save a capture's new result, and return its event, which describes the rest.
+
+        The result of a phone's pass is recorded for all of its views at once.
+        """
+        captures = [self.load_capture(capture)]
+        if encoded.whole_pass is not None:
+            season = self.load_season(self.find_block_of(capture) or "")
+            captures = season.list_analyzed_with(captures[0])
+        if len(captures) != len(encoded.view_results):
+            raise StorageError("A pass changed while it was analyzed.", "Run the command again.")
         file = self._with_reserve(lambda: save_file(self.objects, encoded.content, RESULT_SUFFIX))
-        is_repair = before and not is_comparison and not self.objects.is_intact(before.file.name)
-        analyzed = events.Analyzed(
-            capture,
-            file,
-            status=result.verdict.status,
-            reasons=tuple(reason.code.value for reason in result.verdict.reasons),
-            tag_read=None if result.tag is None else result.tag.id,
-            models=result.models,
-            method=result.settings.method,
-            stereo=result.settings.stereo,
-            software_version=result.software_version,
-            duration_ms=round(duration_ms, 1),
-            is_followed=result.expectation.is_followed,
-            is_comparison=is_comparison,
-            replaces=before.file.name if before and is_repair else None,
-            correction=correction,
-        )
-        self.append(analyzed)
-        return analyzed
+        stated = []
+        for index, result in enumerate(encoded.view_results):
+            before = captures[index].result
+            is_repair = before and not (is_comparison or self.objects.is_intact(before.file.name))
+            analyzed = events.Analyzed(
+                captures[index].id,
+                file,
+                status=result.verdict.status,
+                reasons=tuple(reason.code.value for reason in result.verdict.reasons),
+                tag_read=None if result.tag is None else result.tag.id,
+                models=result.models,
+                method=result.settings.method,
+                stereo=result.settings.stereo,
+                software_version=result.software_version,
+                duration_ms=round(duration_ms, 1),
+                is_followed=result.expectation.is_followed,
+                is_comparison=is_comparison,
+                replaces=before.file.name if before and is_repair else None,
+                correction=correction,
+                pass_view=index if encoded.whole_pass else None,
+            )
+            stated.append(analyzed)
+        self.append(*stated)
+        return next(each for each in stated if each.capture == capture)
 
     def ensure_block(self, block: events.BlockCreated) -> EntryId:
         """Return the ID of the block that has this name, creating it if necessary."""

@@ -16,6 +16,7 @@ from fieldcam.calibration.rectification import (
 )
 from fieldcam.errors import CalibrationError, InputError
 from fieldcam.io.images import decode_stored, find_damaged_sides
+from fieldcam.io.loops import decode_loop
 from fieldcam.phone.analysis import analyze_pass
 from fieldcam.store.captures import CaptureContent, load_raw, read_capture
 from fieldcam.types import (
@@ -29,6 +30,7 @@ from fieldcam.types import (
     StereoPair,
 )
 from fieldcam.types.images import SavedPass
+from fieldcam.types.passes import AnyResult, PassResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
@@ -53,7 +55,7 @@ class VisionBackend:
         )
         _ = self.analyzer
 
-    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnyResult:
         """Analyze a saved stereo pair, given the expected tag and fruitlet count."""
         return self.analyzer.analyze(saved, expectation)
 
@@ -92,9 +94,8 @@ class CaptureAnalyzer:
         self._pipeline = pipeline
         self._camera = None if camera is None else load_calibrated_camera(camera)
         self._settings = settings
-        self._last_pass: dict[object, list[AnalysisResult]] = {}
 
-    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnyResult:
         """Load and analyze a saved stereo pair, using its block's tag size if one is set.
 
         `expectation` holds the expected tag and fruitlet count.
@@ -106,17 +107,15 @@ class CaptureAnalyzer:
         content: CaptureContent,
         calibration: Path | None,
         expectation: Expectation,
-    ) -> AnalysisResult:
+    ) -> AnyResult:
         """Analyze a pair that was loaded from disk on this or another machine.
 
-        `calibration` is the pair's own calibration file, if any.
+        `calibration` is the pair's own calibration file, if any. Any view of a phone's pass gives
+        the result of the whole pass.
         """
         saved = content.saved
         if saved.phone_pass is not None:
-            index = [each.image for each in saved.phone_pass.frames].index(saved.left)
-            return replace(
-                self._analyze_pass(content, saved.phone_pass)[index], expectation=expectation
-            )
+            return self._analyze_pass(content, saved.phone_pass)
         raw = content.decode_pair(decode_stored)
         pair = demosaic_pair(raw)
         is_yuyv = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
@@ -137,15 +136,12 @@ class CaptureAnalyzer:
             camera.rectify(pair), camera.calibration, expectation, settings
         )
 
-    def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> list[AnalysisResult]:
-        """Return the results of a phone's whole pass, which its other views then get at once."""
+    def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> PassResult:
+        read = content.get_pass_file
+        images = [decode_stored(read(each.image), each.image.name) for each in saved.frames]
+        loop = decode_loop(read(saved.loop), saved.loop.name) if saved.loop else []
         settings = self._get_settings(content.saved.tag_size_mm)
-        if (saved, settings) not in self._last_pass:
-            results = analyze_pass(
-                self._pipeline, saved, content.decode_pass(decode_stored), settings
-            )
-            self._last_pass = {(saved, settings): results}
-        return self._last_pass[saved, settings]
+        return analyze_pass(self._pipeline, saved, images, loop, settings)
 
     def load_pair(self, saved: SavedCapture) -> StereoPair:
         """Load and rectify a saved pair. A phone's one image is both of its sides."""

@@ -35,7 +35,8 @@ from fieldcam.errors import (
 )
 from fieldcam.store.captures import CaptureContent, read_capture
 from fieldcam.store.folder import CALIBRATION_SUFFIX
-from fieldcam.types import AnalysisResult, Calibration, Expectation, SavedCapture, Settings
+from fieldcam.types import Calibration, Expectation, SavedCapture, Settings
+from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
@@ -134,7 +135,7 @@ def _deadline() -> Iterator[None]:
         timer.cancel()
 
 
-def _serialize_result(analyze: Callable[[], AnalysisResult]) -> bytes:
+def _serialize_result(analyze: Callable[[], AnyResult]) -> bytes:
     """Run `analyze` and return its result as JSON, turning bugs into AnalysisError."""
     try:
         return dump_json(analyze())
@@ -177,7 +178,7 @@ class _Workspace:
             WorkerConfig(bundle.camera, bundle.settings, models=self._folder)
         ).analyzer
 
-    def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnalysisResult:
+    def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnyResult:
         """Analyze a capture sent to this remote worker, saving its calibration to a file.
 
         `expectation` holds the expected tag and fruitlet count.

@@ -21,6 +21,7 @@ from fieldcam.types import (
     Expectation,
     SavedCapture,
 )
+from fieldcam.types.passes import AnyResult, PassResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import (
     EncodedResult,
@@ -63,7 +64,7 @@ class Ping:
 
 
 Request = WarmUp | Analyze | MeasureManually | Ping
-Answer = AnalysisResult | FieldcamError | None
+Answer = AnyResult | FieldcamError | None
 """The outcomes of `Analyze`, a failed request, and `WarmUp` or `Ping`."""
 Reply = EncodedResult | FieldcamError | None
 """An answer as the app receives it."""
@@ -95,7 +96,7 @@ def encode_reply(answer: Answer) -> bytes:
     match answer:
         case None:
             reply: _Reply = _DoneReply()
-        case AnalysisResult():
+        case AnalysisResult() | PassResult():
             return msgspec.json.encode(_ResultReply(msgspec.Raw(dump_json(answer))))
         case FieldcamError(message=message, hint=hint):
             reply = _ErrorReply(
@@ -136,7 +137,7 @@ class Backend(Protocol):
     def warm_up(self) -> None:
         """Run the networks once, so that the first capture is fast."""
 
-    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnalysisResult:
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnyResult:
         """Analyze a saved capture, given the expected tag and fruitlet count."""
 
     def measure_at(

@@ -14,7 +14,7 @@ from fieldcam.journal.entries import EventT, Moment
 from fieldcam.journal.events import Analyzed, BlockCreated, Decided, TagAssigned, TreeListed
 from fieldcam.journal.season import Season
 from fieldcam.store import seasons
-from fieldcam.store.captures import read_result
+from fieldcam.store.captures import read_result_file
 from fieldcam.store.folder import DATABASE_NAME, DiskSpace
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader, open_store
@@ -167,6 +167,6 @@ def delete_database(folder: Path) -> None:
 
 def forget_caches() -> None:
     """Forget the results and lists that this process has read, as a restart does."""
-    read_result.cache_clear()
+    read_result_file.cache_clear()
     vars(seasons)["_load_view"].cache_clear()
     vars(seasons)["_cached_lists"].clear()
