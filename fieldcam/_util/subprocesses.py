@@ -18,6 +18,8 @@ import traceback
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
+from itertools import islice
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from subprocess import PIPE, Popen, TimeoutExpired
@@ -310,6 +312,17 @@ class FunctionProcess:
             raise error
         return cast(Result, result)
 
+    def iterate(
+        self,
+        function: Callable[[*Arguments], Iterator[Result]],
+        *arguments: *Arguments,
+        timeout_s: float | None = None,
+    ) -> Iterator[Result]:
+        """Run a generator in the subprocess, one item at a time. Each raises as `call` does."""
+        self.call(_start_generator, partial(function, *arguments), timeout_s=timeout_s)
+        while items := self.call(_advance_generator, timeout_s=timeout_s):
+            yield cast(Result, items[0])
+
     def close(self) -> None:
         """Kill the subprocess, even in the middle of a call."""
         self._process.kill()
@@ -333,6 +346,18 @@ def run_task(
 
 
 # The remaining functions run in the subprocess.
+
+
+_generators: list[Iterator[object]] = []
+"""The one that `FunctionProcess.iterate` is running."""
+
+
+def _start_generator(start: Callable[[], Iterator[object]]) -> None:
+    _generators[:] = [start()]
+
+
+def _advance_generator() -> list[object]:
+    return list(islice(_generators[0], 1))
 
 
 def prepare_child(parent_pid: int) -> None:

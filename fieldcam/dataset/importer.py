@@ -83,6 +83,8 @@ class IncomingPair:
     frame: events.VideoFrame | None = None
     pass_number: int | None = None
     """What the views of one pass share within this import."""
+    loop: Path | None = None
+    """As in `SavedPass`."""
 
     def read(self) -> PairFiles:
         """Load its files, raising InputError if it could not be analyzed."""
@@ -124,6 +126,8 @@ class PairWriter:
         left, right = (
             save_file(objects, each.content, each.suffix) for each in (pair.left, pair.right)
         )
+        if incoming.loop is not None:
+            save_file(objects, incoming.loop.read_bytes(), incoming.loop.suffix)
         # Hold the write lock, so that concurrent imports add each pair only once.
         stored = self.store.transact(self._record, incoming, pair, left, right)
         return replace(stored, repaired=repaired)
@@ -307,7 +311,12 @@ def stage_pairs(
     frames: dict[int | None, list[PassFrame]] = {}
     for each in pairs:
         if each.image and each.frame and each.frame.attitude_deg:
-            frame = PassFrame(each.image, each.file.local_time.timestamp(), each.frame.attitude_deg)
+            frame = PassFrame(
+                each.image,
+                each.file.local_time.timestamp(),
+                each.frame.attitude_deg,
+                each.frame.loop_frame,
+            )
             frames.setdefault(each.pass_number, []).append(frame)
     staged = []
     for each in pairs:
@@ -317,7 +326,7 @@ def stage_pairs(
         exposure = Exposure(files.pixel_format, each.file.local_time)
         saved = SavedCapture(left.stem, left, right, exposure, tag_size_mm=tag_size_mm)
         if files.calibration is None:
-            whole = SavedPass(each.file.tag_id, tuple(frames[each.pass_number]))
+            whole = SavedPass(each.file.tag_id, tuple(frames[each.pass_number]), each.loop)
             staged.append(replace(saved, phone_pass=whole))
         else:
             calibration = scratch.save(files.calibration, CALIBRATION_SUFFIX)
@@ -430,7 +439,11 @@ def _analyze_pair(
     if stored.pending is None:
         return ImportOutcome(file, stored.storage, problem=stored.problem, repaired=stored.repaired)
     season = intake.open_visit(file.day).now.season
-    request = plan_analysis(season, season.captures[stored.pending.key], is_next_view=True)
+    capture = season.captures[stored.pending.key]
+    if capture.result is not None:  # It came with that of its pass.
+        verdict = season.load_result(capture.result).verdict
+        return ImportOutcome(file, stored.storage, verdict, repaired=stored.repaired)
+    request = plan_analysis(season, capture, is_next_view=True)
     outcome = analyze_capture(intake.store, reader, request, retryable)
     if isinstance(outcome, VerdictReady):
         return ImportOutcome(file, stored.storage, outcome.verdict, repaired=stored.repaired)

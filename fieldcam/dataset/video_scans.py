@@ -29,6 +29,7 @@ from fieldcam.types import (
     Status,
     WalkRoute,
 )
+from fieldcam.types.passes import PassPart, PassResult
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
 
@@ -66,10 +67,18 @@ def scan_clusters(
         for tag_id, group in groupby(pairs, key=lambda each: each.file.tag_id):
             staged = stage_pairs(list(group), scratch, tag_size_mm)
             expected = Expectation(tag_id, is_followed=True)
-            views = {
-                View(f"{video.day} view {number}", analyzer.analyze(saved, expected)): saved
-                for number, saved in enumerate(staged, 1)
-            }
+            views = {}
+            passes: dict[object, PassResult] = {}
+            for number, saved in enumerate(staged, 1):
+                key = f"{video.day} view {number}"
+                result = passes.get(saved.phone_pass) or analyzer.analyze(saved, expected)
+                if isinstance(result, PassResult):
+                    assert saved.phone_pass is not None
+                    passes[saved.phone_pass] = result
+                    index = [each.image for each in saved.phone_pass.frames].index(saved.left)
+                    views[View.from_part(key, PassPart(result, index))] = saved
+                else:
+                    views[View(key, result)] = saved
             survey = fuse_views(list(views))
             shown = Counter(each.view for spot in survey.chosen for each in spot.detections)
             best = max(views, key=lambda view: shown[view])

@@ -5,13 +5,17 @@ phone's are chosen from all of a video's frames at once, and then fetched in a s
 """
 
 from collections import Counter
-from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from datetime import date
+from datetime import date, timedelta
+from pathlib import Path
 
-from fieldcam.camera.recording import RecordedCamera
+from msgspec import structs
+
+from fieldcam._util import system
+from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
+from fieldcam.camera.recording import MEMORY_BYTES, TIMEOUT_S, RecordedCamera
 from fieldcam.dataset.decoder import load_stored_image
 from fieldcam.dataset.importer import IncomingPair
 from fieldcam.dataset.videos import (
@@ -24,8 +28,8 @@ from fieldcam.dataset.videos import (
 )
 from fieldcam.errors import VideoError
 from fieldcam.io.capture_folders import CaptureFile
-from fieldcam.journal.events import VideoFrame
-from fieldcam.phone.passes import REMEDIES, PhonePass, find_passes, guess_camera
+from fieldcam.journal.events import StoredFile, VideoFrame
+from fieldcam.phone.passes import REMEDIES
 from fieldcam.session.capture import CaptureMachine, MoveTo, PhotoRole, TakePhoto, TakePreview
 from fieldcam.session.messages import PassEnded
 from fieldcam.store.folder import Objects
@@ -35,13 +39,12 @@ from fieldcam.types import (
     Preview,
     Reason,
     Settings,
-    SideBySideFrame,
     WalkRoute,
 )
 from fieldcam.types.aiming import Guide, PreviewResult
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import WorkerConfig
-from fieldcam.types.videos import PREVIEWS_PER_S, compute_thumbnail
+from fieldcam.types.videos import PREVIEWS_PER_S, ReadClip, compute_thumbnail
 from fieldcam.worker.previews import PreviewProcess
 
 MIRROR_CHECK_EVERY_S = 1.0
@@ -73,7 +76,7 @@ def choose_views(
         closing(PreviewProcess(config, finds_motion=not videos[0].is_phone)) as previews,
         closing(PreviewProcess(WorkerConfig(None), finds_motion=False)) as mirror,
     ):
-        chooser = _Chooser(route, scratch, previews, mirror, on_progress)
+        chooser = _Chooser(route, scratch, previews, mirror, on_progress, tag_size_mm)
         for video in videos:
             chooser.play(video)
     if not any(each.views or each.refusals for each in chooser.played):
@@ -90,6 +93,7 @@ class _Chooser:
     previews: PreviewProcess
     mirror: PreviewProcess
     on_progress: Callable[[float], None]
+    tag_size_mm: float
     played: list[PlayedVideo] = field(default_factory=list)
     _machine: CaptureMachine | None = None
     _views: Counter[tuple[date, int]] = field(default_factory=Counter)
@@ -104,17 +108,14 @@ class _Chooser:
             self._machine = None
         played = PlayedVideo(video)
         self.played.append(played)
-        with RecordedCamera(
-            video.path, video.started_at, keeps_thumbnails=True, is_phone=video.is_phone
-        ) as camera:
-            if not video.is_phone:
+        if video.is_phone:
+            try:
+                self._play_phone(played)
+            except VideoError as error:  # One bad clip must not hold up the others.
+                played.error = error
+        else:
+            with RecordedCamera(video.path, video.started_at, keeps_thumbnails=True) as camera:
                 self._play_stereo(played, camera)
-            else:
-                try:
-                    self._play_phone(played, camera)
-                except VideoError as error:  # One bad clip must not hold up the others.
-                    played.views.clear()
-                    played.error = error
         self._offset_s += played.end_s + 1 / PREVIEWS_PER_S
 
     def _play_stereo(self, played: PlayedVideo, camera: RecordedCamera) -> None:
@@ -134,7 +135,9 @@ class _Chooser:
                 case TakePhoto(int(tag_id)):
                     if machine.role is PhotoRole.STARTS_PASS:
                         self._passes += 1
-                    self._save_view(played, tag_id, camera.capture(0))
+                    frame = camera.capture(0)
+                    image = self.scratch.save(frame.content, frame.suffix)
+                    self._add_view(played, tag_id, image, frame.timestamp_ns / 1e9)
                     machine.note_outcome(is_saved=True)
                 case MoveTo(tag_id):
                     self._current = tag_id
@@ -155,39 +158,38 @@ class _Chooser:
     def _note_walk(self, machine: CaptureMachine) -> None:
         machine.note_walk(self.route, self._current, FruitletList(), frozenset())
 
-    def _play_phone(self, played: PlayedVideo, camera: RecordedCamera) -> None:
-        guessed = guess_camera(camera.info.frame_px)
-        times_s = []
-        seen = []
-        with ThreadPoolExecutor(1) as decoder:  # The next frame is decoded meanwhile.
-            ahead = decoder.submit(camera.preview, 0)
-            while (preview := ahead.result()) is not None:
-                ahead = decoder.submit(camera.preview, 0)
-                times_s.append(preview.time_s)
-                seen.append(self._look_at(played, preview, guessed))
-        _check_single(played.video, seen)
-        played.thumbnails = camera.read_thumbnails()
-        played.is_damaged = camera.is_damaged()
-
-        wanted: dict[int, tuple[PhonePass, int]] = {}
-        for each in find_passes(times_s, seen):
+    def _play_phone(self, played: PlayedVideo) -> None:
+        video = played.video
+        for step in iter_clip(video.path, self.scratch, self.tag_size_mm):
+            if isinstance(step, ReadClip):
+                clip = step
+            else:
+                played.end_s = step
+                self.on_progress(self._offset_s + step)
+        _check_single(video, clip.seen)
+        played.thumbnails = clip.thumbnails
+        played.is_damaged = clip.is_damaged
+        played.has_read_tag = any(each.tags for each in clip.seen)
+        played.has_mirrored_tag = clip.is_mirrored
+        for tag_id, flaw in clip.flaws:
+            played.refusals.append(Refusal(video.day, tag_id, Reason(flaw, REMEDIES[flaw])))
+        for each in clip.passes:
+            assert each.tag_id is not None and each.loop is not None
             self._passes += 1
             if self.route.planned and self.route.find_stop(each.tag_id) is None:
                 played.guides[each.tag_id] = Guide.FOREIGN_TAG
-            elif each.flaw is not None:
-                played.refusals.append(
-                    Refusal(played.video.day, each.tag_id, Reason(each.flaw, REMEDIES[each.flaw]))
+                continue
+            loop = StoredFile(each.loop.name, each.loop.stat().st_size)
+            for frame in each.frames:
+                view = self._add_view(played, each.tag_id, frame.image, frame.time_s)
+                assert view.frame is not None
+                origin = structs.replace(
+                    view.frame,
+                    attitude_deg=frame.attitude_deg,
+                    loop_frame=frame.loop_frame,
+                    loop=loop,
                 )
-            else:
-                wanted |= dict.fromkeys(each.attitudes_deg, (each, self._passes))
-        camera.rewind()
-        for index in range(max(wanted, default=-1) + 1):
-            camera.preview(0)
-            if index in wanted:
-                found, number = wanted[index]
-                self._save_view(
-                    played, found.tag_id, camera.capture(0), number, found.attitudes_deg[index]
-                )
+                played.views[-1] = replace(view, frame=origin, loop=each.loop)
 
     def _look_at(
         self, played: PlayedVideo, preview: Preview, camera: Calibration | None
@@ -198,24 +200,37 @@ class _Chooser:
         self.on_progress(self._offset_s + preview.time_s)
         return seen
 
-    def _save_view(
-        self,
-        played: PlayedVideo,
-        tag_id: int,
-        frame: SideBySideFrame,
-        pass_number: int | None = None,
-        attitude_deg: tuple[float, float, float] | None = None,
-    ) -> None:
+    def _add_view(
+        self, played: PlayedVideo, tag_id: int, image: Path, time_s: float
+    ) -> IncomingPair:
         video = played.video
         self._views[video.day, tag_id] += 1
         view = self._views[video.day, tag_id]
-        source = video.path.with_name(f"{video.path.name}{MOMENT}{frame.timestamp_ns / 1e9:.2f}")
-        file = CaptureFile(
-            video.day, tag_id, view, source, source, video.calibration, frame.taken_at
-        )
-        image = self.scratch.save(frame.content, frame.suffix)
-        origin = VideoFrame(video.sha256, compute_thumbnail(load_stored_image(image)), attitude_deg)
-        played.views.append(IncomingPair(file, image, origin, pass_number or self._passes))
+        source = video.path.with_name(f"{video.path.name}{MOMENT}{time_s:.2f}")
+        taken_at = video.started_at + timedelta(seconds=time_s)
+        file = CaptureFile(video.day, tag_id, view, source, source, video.calibration, taken_at)
+        origin = VideoFrame(video.sha256, compute_thumbnail(load_stored_image(image)))
+        played.views.append(IncomingPair(file, image, origin, self._passes))
+        return played.views[-1]
+
+
+def iter_clip(path: Path, scratch: Objects, tag_size_mm: float) -> Iterator[float | ReadClip]:
+    """Run `read_clip` in a subprocess, and raise VideoError if that crashes."""
+    try:
+        with FunctionProcess() as process:
+            yield from process.iterate(_read_clip, path, scratch, tag_size_mm, timeout_s=TIMEOUT_S)
+    except (SubprocessExitedError, TimeoutError, MemoryError) as error:
+        raise VideoError(
+            f"The decoder failed on {path.name}.",
+            "The file is probably damaged. Copy it again, or export it as MP4.",
+        ) from error
+
+
+def _read_clip(path: Path, scratch: Objects, tag_size_mm: float) -> Iterator[float | ReadClip]:
+    system.limit_resources(MEMORY_BYTES)
+    from fieldcam.worker.clips import read_clip
+
+    return read_clip(path, scratch, tag_size_mm)
 
 
 def _explain_no_pass(played: Sequence[PlayedVideo]) -> VideoError:
