@@ -25,6 +25,7 @@ GOOD_SIZE = 0.1
 FIGURES = {
     "right_rate_pct": ("right", "stayed", 100),
     "wrong_rate_pct": ("wrong", "rates", 100),
+    "mixed_row_pct": ("mixed", "rows", 100),
     "exact_count_pct": ("exact", "clusters", 100),
     "false_done_pct": ("false_done", "done", 100),
     "question_pct": ("questions", "scans", 100),
@@ -73,13 +74,18 @@ class PassedCluster:
 
     def find_owner(self, row: ListedFruitlet) -> int | None:
         """Return the true ID that most of a row's detections have, or None if it is not ours."""
+        votes = self.count_owners(row)
+        return votes.most_common(1)[0][0] if votes else None
+
+    def count_owners(self, row: ListedFruitlet) -> Counter[int | None]:
+        """Count a row's detections by their true ID, which is None if they are not ours."""
         views = {view.id: view for scan in self.scans for view in scan.views}
         votes = Counter[int | None]()
         for ref in row.refs:
             (found,) = (each for each in views[ref.view].fruitlets if each.id == ref.detection)
             true = self.identify(views[ref.view], found)
             votes[None if true is None else true.id] += 1
-        return votes.most_common(1)[0][0] if votes else None
+        return votes
 
     def get_sizes_mm(self, day: int) -> dict[int, float]:
         """Return the true diameter of each fruitlet on the tree by its ID."""
@@ -111,6 +117,8 @@ def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
         true_mm = cluster.get_sizes_mm(day)
         sized = set()
         for row in listed.fruitlets:
+            owners = cluster.count_owners(row).keys() - {None}
+            yield from (("rows", bool(owners)), ("mixed", len(owners) > 1))
             if row.diameter_mm and (owner := cluster.find_owner(row)) is not None:
                 error_mm = abs(row.diameter_mm - true_mm[owner])
                 yield from (("sizes", 1), ("size_error_mm", error_mm))

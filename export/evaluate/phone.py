@@ -27,7 +27,7 @@ from fieldcam.types import TAG_SIZE_MM
 
 FOLDER = Path("export/.cache/phone")
 BLOCK = "Phone"
-FIGURES = ("right_rate_pct", "wrong_rate_pct", "size_mae_mm", "within_1.96_sd_pct")
+FIGURES = ("right_rate_pct", "wrong_rate_pct", "mixed_row_pct", "size_mae_mm", "within_1.96_sd_pct")
 
 
 def describe_view(filmed: PhoneLoop, time_s: float) -> ViewTruth:
