@@ -884,7 +884,7 @@ class Block:
             _check_assumptions(answers, baseline),
             method=_check_choice("associate", associate or Association.GEOMETRY, Association),
             size_rule=None if same_day is None else _check_choice("same_day", same_day, SizeRule),
-            with_thumbnails=photos,
+            with_strips=photos,
             progress=progress,
         )
         return Forecast(details)

@@ -1,6 +1,6 @@
 """Each fruitlet's best view on one visit and on the visit before, for checking a cluster by eye."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from functools import cache
@@ -9,7 +9,16 @@ from statistics import median
 from fieldcam.report.photos import get_outline
 from fieldcam.session.state import DisplayedCapture
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Detection, Ellipse, EntryId, Presence
+from fieldcam.tracking.tracks import View
+from fieldcam.types import (
+    AnalysisResult,
+    Detection,
+    DetectionRef,
+    Ellipse,
+    EntryId,
+    Presence,
+    SavedCapture,
+)
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 
@@ -17,11 +26,13 @@ from fieldcam.types.scans import FruitletList, ListedFruitlet
 class FruitletView:
     """A fruitlet in one photo."""
 
-    photo: DisplayedCapture
+    files: SavedCapture
     outline: Ellipse
     """In the pixels of the rectified left image."""
     px_per_mm: float
     """The photo's scale at the fruitlet's distance."""
+    photo: DisplayedCapture | None = None
+    """None while it is not in the journal."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,9 +116,24 @@ def load_comparison(
         if view is None and is_sought and row.expected is not None and listed.used:
             photo = load_photo(listed.used[-1])
             if photo is not None and photo.result is not None:
-                view = FruitletView(photo, row.expected, _measure_scale(photo, photo.target))
+                px_per_mm = _measure_scale(photo.result, photo.target)
+                view = FruitletView(photo.files, row.expected, px_per_mm, photo)
         before = _find_last_seen(row.number, earlier, load_photo)
         pairs.append(FruitletPair(before, FruitletVisit(day, row, view)))
+    return Comparison(tag_id, day, listed, tuple(pairs))
+
+
+def show_views(
+    tag_id: int, day: date, listed: FruitletList, views: Mapping[View, SavedCapture]
+) -> Comparison:
+    """Find the best views of the fruitlets that some views list by themselves, without a season."""
+    shown = {DetectionRef(v.id, each.id): (v, each) for v in views for each in v.fruitlets}
+    pairs = []
+    for row in listed.fruitlets:
+        view, best = max((shown[ref] for ref in row.refs), key=lambda each: rank_view(each[1]))
+        px_per_mm = _measure_scale(view.result, view.target if best.range_mm is None else [best])
+        seen = FruitletView(views[view], get_outline(best), px_per_mm)
+        pairs.append(FruitletPair(None, FruitletVisit(day, row, seen)))
     return Comparison(tag_id, day, listed, tuple(pairs))
 
 
@@ -138,15 +164,15 @@ def _choose_view(row: ListedFruitlet, load_photo: _PhotoLoader) -> FruitletView 
     if not candidates:
         return None
     photo, best = max(candidates, key=lambda each: rank_view(each[1]))
-    neighbors = photo.target if best.range_mm is None else [best]
-    return FruitletView(photo, get_outline(best), _measure_scale(photo, neighbors))
-
-
-def _measure_scale(photo: DisplayedCapture, detections: Sequence[Detection]) -> float:
-    """Return the pixels per mm at some detections, or else at the tag or in the working range."""
     assert photo.result is not None
-    camera = photo.result.calibration
-    tag = photo.result.tag
+    px_per_mm = _measure_scale(photo.result, photo.target if best.range_mm is None else [best])
+    return FruitletView(photo.files, get_outline(best), px_per_mm, photo)
+
+
+def _measure_scale(result: AnalysisResult, detections: Sequence[Detection]) -> float:
+    """Return the pixels per mm at some detections, or else at the tag or in the working range."""
+    camera = result.calibration
+    tag = result.tag
     if ranges_mm := [each.range_mm for each in detections if each.range_mm is not None]:
         return camera.px_per_mm(median(ranges_mm))
     if tag is not None and tag.range_mm is not None:

@@ -37,7 +37,7 @@ def forecast_block(
     *,
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
-    with_thumbnails: bool = False,
+    with_strips: bool = False,
     progress: Progress | None = None,
 ) -> ForecastSummary:
     """Compute a block's forecast from its fruitlet lists, with all warnings about its data.
@@ -48,7 +48,7 @@ def forecast_block(
         assumptions: The user's answers to what the measurements leave open.
         method: How to match fruitlets. Only the default's lists are cached.
         size_rule: Which of a day's sizes counts; by default, the method's own rule.
-        with_thumbnails: Whether to render a small photo of each cluster, which loads OpenCV.
+        with_strips: Whether to render each cluster's strip, which reads its photos.
         progress: Shows the progress of tracking, which takes nearly all the time.
 
     Raises:
@@ -74,13 +74,13 @@ def forecast_block(
     }
     known = {tree: each for tree, each in plans.items() if each is not None}
     trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
-    thumbnails = None
-    if with_thumbnails:
-        from fieldcam.dataset.images import render_thumbnails
+    strips = None
+    if with_strips:
+        from fieldcam.dataset.strips import render_strips
 
-        thumbnails = render_thumbnails(season, clusters, report.forecast.end.days[-1])
+        strips = render_strips(season, clusters, report.forecast.end.days[-1])
     return summarize_forecast(
-        report, tuple(_iter_notes(season)), season.is_simulated, trees, thumbnails
+        report, tuple(_iter_notes(season)), season.is_simulated, trees, strips
     )
 
 
@@ -207,7 +207,7 @@ def write_block_report(
     """
     with open_read_only(data) as store:
         season = store.load_season(block)
-    forecast = forecast_block(season, assumptions=assumptions, with_thumbnails=True)
+    forecast = forecast_block(season, assumptions=assumptions, with_strips=True)
     return write_report(get_documents_folder(), forecast.block_name, forecast)
 
 

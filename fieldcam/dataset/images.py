@@ -1,23 +1,16 @@
-"""Rectified images of stored captures, and the thumbnails derived from them.
+"""Rectified images of stored captures.
 
 The UI process must not import this module, because it loads OpenCV.
 """
 
-from collections.abc import Mapping
-from contextlib import suppress
-from datetime import date
-
 from fieldcam.calibration.history import find_current_calibration
 from fieldcam.calibration.rectification import demosaic_pair, load_cached_camera
-from fieldcam.dataset.history import find_fullest_photo
-from fieldcam.errors import CalibrationError, ImageReadError, StorageError
+from fieldcam.errors import CalibrationError
 from fieldcam.io.images import decode_stored
-from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Capture
-from fieldcam.report.overlay import render_thumbnail
 from fieldcam.store.captures import load_raw
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Calibration, DetectionRef, StereoPair
+from fieldcam.types import Calibration, StereoPair
 
 
 def load_rectified_pair(
@@ -46,25 +39,3 @@ def load_rectified_pair(
             " current."
         )
     return camera.rectify(pair)
-
-
-def render_thumbnails(
-    season: StoredSeason, clusters: Mapping[int, ClusterLists], until: date
-) -> dict[int, bytes]:
-    """Return by tag a JPEG of each cluster's last photo up to a day, with its fruitlets' numbers.
-
-    Clusters without a capture, or whose files are missing or corrupted, are omitted.
-    """
-    found = {}
-    for tag_id, lists in clusters.items():
-        earlier = [listed for day, listed in lists.by_day.items() if day <= until]
-        if (capture := find_fullest_photo(season, earlier)) is None:
-            continue
-        with suppress(StorageError, ImageReadError, CalibrationError):
-            result = season.load_view(capture).result
-            numbers = earlier[-1].numbers
-            refs = {DetectionRef(capture.id, each.id): each for each in result.fruitlets}
-            labeled = {str(numbers[ref]): each for ref, each in refs.items() if ref in numbers}
-            left = load_rectified_pair(season, capture, result.calibration).left
-            found[tag_id] = render_thumbnail(left, labeled)
-    return found

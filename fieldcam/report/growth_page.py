@@ -134,8 +134,8 @@ def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
     rows = [_cluster_row(each) for each in clusters]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
     columns = "<<>>>"
-    if any(each.thumbnail for each in clusters):
-        rows = [[_thumbnail(each), *row] for each, row in zip(clusters, rows, strict=True)]
+    if any(each.strip for each in clusters):
+        rows = [[_strip(each), *row] for each, row in zip(clusters, rows, strict=True)]
         head = ["", *head]
         columns = f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."
@@ -152,10 +152,10 @@ def _cluster_row(cluster: ClusterSummary) -> list[str]:
     return [_lines(name), _lines(cluster.fruitlet_lines), *map(str, counts)]
 
 
-def _thumbnail(cluster: ClusterSummary) -> str:
-    if cluster.thumbnail is None:
+def _strip(cluster: ClusterSummary) -> str:
+    if cluster.strip is None:
         return ""
-    return inline_image(cluster.thumbnail, f"The cluster at tag {cluster.tag_id}")
+    return inline_image(cluster.strip, f"The cluster at tag {cluster.tag_id}")
 
 
 def _lines(lines: Iterable[str]) -> Html:

@@ -4,8 +4,7 @@
 lengths are given for a picture of `DESIGN_WIDTH_PX`, and `unit` scales them to a wider one.
 """
 
-import io
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from statistics import median
 
@@ -27,7 +26,6 @@ from fieldcam.report.photos import (
     Patch,
     Ring,
     draw_labels,
-    draw_photo,
     draw_rings,
     get_outline,
     list_extremes,
@@ -53,10 +51,6 @@ PADDING_PX = 14
 LABEL_PX = 36
 LABEL_DISTANCES_PX = (10, 26, 44, 66, 92)
 SCALE_BAR_MM = 10.0
-THUMBNAIL_PX = 360
-"""The side of a square thumbnail."""
-THUMBNAIL_LABEL_PX = 36
-JPEG_QUALITY = 85
 CLOSE_UPS_PER_ROW = 6
 CLOSE_UP_WIDTHS = 4.0
 """The side of the square that is kept around a fruitlet, relative to its length."""
@@ -166,22 +160,6 @@ def draw_close_ups(rows: Sequence[tuple[ListedFruitlet, CloseUp | None]], width_
         y, x = line * side_px + 1, column * side_px + 1
         sheet[y : y + size[1], x : x + size[0]] = canvas.to_array()
     return sheet
-
-
-def render_thumbnail(left: ImageU8, fruitlets: Mapping[str, Detection]) -> bytes:
-    """Return a JPEG crop of a cluster from the rectified (H, W, 3) or (H, W) left image.
-
-    `fruitlets` maps labels to the fruitlets to outline. If it is empty, the image's central square
-    is shown.
-    """
-    rings = [
-        Ring(get_outline(each), text, TARGET, contour=_trace_mask(each))
-        for text, each in fruitlets.items()
-    ]
-    picture = draw_photo(left, rings, (THUMBNAIL_PX, THUMBNAIL_PX), THUMBNAIL_LABEL_PX)
-    jpeg = io.BytesIO()
-    Image.fromarray(picture).save(jpeg, "JPEG", quality=JPEG_QUALITY)
-    return jpeg.getvalue()
 
 
 def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -> Ring:

@@ -13,7 +13,7 @@ from fieldcam.types import ImageU8
 
 MAX_TILE_LINES = 13
 """The side of the largest tile in lines of text. A larger one would only show more blur."""
-NOTE_FILL = "#d4d4d8"
+GOOD_FILL, ASK_FILL, EARLIER_FILL, NOTE_FILL = "#4ade80", "#fbbf24", "#7dd3fc", "#d4d4d8"
 TEXT_SCALE = 0.8
 """The size of a caption's text relative to its height."""
 

@@ -195,7 +195,7 @@ class ClusterSummary:
     counts: Counts
     fruitlet_lines: tuple[str, ...]
     """Each fruitlet's name, first and last size, state and flags."""
-    thumbnail: bytes | None
+    strip: bytes | None
     """A JPEG, if one was requested and the cluster has a photo."""
 
 
@@ -277,7 +277,7 @@ def summarize_forecast(
     notes: Sequence[str] = (),
     simulated: bool = False,
     trees: Sequence[TreeForecast] = (),
-    thumbnails: Mapping[int, bytes] | None = None,
+    strips: Mapping[int, bytes] | None = None,
     table: TableSummary | None = None,
 ) -> ForecastSummary:
     """Decide what is shown of a growth report.
@@ -287,7 +287,7 @@ def summarize_forecast(
         notes: The assumptions that were made in reading the data, one sentence each.
         simulated: Whether the data is simulated.
         trees: The forecast of each tree.
-        thumbnails: A JPEG of each cluster by its tag.
+        strips: A JPEG of each cluster's strip by its tag.
         table: What was read, if the sizes are from a file.
     """
     forecast = report.forecast
@@ -326,7 +326,7 @@ def summarize_forecast(
         trend=tuple(map(_summarize_prediction, report.trend)),
         visits=tuple(_summarize_visits(report)),
         trees=tuple(trees),
-        clusters=tuple(_summarize_clusters(forecast, thumbnails or {})),
+        clusters=tuple(_summarize_clusters(forecast, strips or {})),
         fruitlets=forecast.fruitlets,
         uncertain_matches=find_uncertain_matches(forecast),
     )
@@ -418,7 +418,7 @@ def _summarize_visits(report: GrowthReport) -> Iterator[VisitSummary]:
 
 
 def _summarize_clusters(
-    forecast: Forecast, thumbnails: Mapping[int, bytes]
+    forecast: Forecast, strips: Mapping[int, bytes]
 ) -> Iterator[ClusterSummary]:
     visits = visits_between(forecast.block, forecast.start, forecast.end)
     for tag_id, fruitlets in forecast.by_tag.items():
@@ -427,5 +427,5 @@ def _summarize_clusters(
             forecast.block.tree_of.get(tag_id),
             count_states(fruitlets),
             tuple(growth_text.format_fruitlet(each, forecast, visits) for each in fruitlets),
-            thumbnails.get(tag_id),
+            strips.get(tag_id),
         )

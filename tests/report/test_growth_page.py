@@ -4,11 +4,9 @@ from dataclasses import replace
 from datetime import date
 from functools import cache
 
-import cv2
 import numpy as np
 import pytest
 from support.factories.blocks import Measuring, day_date, measured_block
-from support.factories.results import gray_image, made_fruitlet
 from support.html import extract_page_text
 
 from export.simulator.plan import BlockPlan
@@ -17,7 +15,6 @@ from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.growth_text import format_reason
 from fieldcam.report.growth_warnings import format_warnings
-from fieldcam.report.overlay import THUMBNAIL_PX, render_thumbnail
 from fieldcam.report.plots import compute_bin_edges
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, SprayRecord
@@ -55,7 +52,7 @@ def test_page_shows_verdict_warnings_and_assumptions() -> None:
     assert crop is not None
     text = extract_page_text(
         render_forecast_page(
-            summarize_forecast(growth, ("Somebody guessed.",), True, thumbnails={8: JPEG_BYTES})
+            summarize_forecast(growth, ("Somebody guessed.",), True, strips={8: JPEG_BYTES})
         )
     )
     assert f"{crop.fruit:.0f} fruit/tree" in text
@@ -115,17 +112,6 @@ def test_unsized_fruitlet_is_not_called_unseen() -> None:
     assert "4: \N{EN DASH} → 14.3 no earlier size" in text
     assert "5: 8.0 → \N{EN DASH} no later size" in text
     assert "6: 8.0 → \N{EN DASH} unsized" in text
-
-
-def test_a_thumbnail_shows_the_numbered_fruitlets() -> None:
-    left = gray_image()
-    shown = {"1": made_fruitlet(0, (300.0, 200.0)), "2": made_fruitlet(1, (340.0, 220.0))}
-    image = cv2.imdecode(np.frombuffer(render_thumbnail(left, shown), np.uint8), 1)
-    assert image is not None and image.shape == (THUMBNAIL_PX, THUMBNAIL_PX, 3)
-    colorful = np.ptp(image.astype(int), axis=2) > 60
-    assert colorful.any() and colorful.mean() < 0.2
-    empty = cv2.imdecode(np.frombuffer(render_thumbnail(left[..., 0], {}), np.uint8), 1)
-    assert empty is not None and np.ptp(empty) < 10
 
 
 def test_plot_and_text_show_the_same_target() -> None:

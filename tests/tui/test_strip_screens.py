@@ -16,6 +16,7 @@ from textual.widgets import Footer
 
 from fieldcam.dataset.best_views import Comparison, load_comparison, rank_view
 from fieldcam.dataset.decoder import load_rectified_region
+from fieldcam.dataset.strips import load_tiles
 from fieldcam.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Appearance, ImageStyle
@@ -23,7 +24,7 @@ from fieldcam.tui.terminal import LINK
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch
-from fieldcam.tui.widgets.strip import StripSketch, load_tiles
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Answer, ImageU8, Region, SavedCapture
 from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import Ambiguity, NextStep
@@ -81,7 +82,7 @@ def test_each_fruitlet_is_shown_from_a_view_that_has_it(cluster: Revisited) -> N
     photo = comparison.find_photo(MISSING)
     assert photo is not None and photo.id == full
     for pair in comparison.pairs:
-        assert pair.before and pair.before.view and pair.before.view.photo.id == cluster.first
+        assert pair.before and pair.before.view and pair.before.view.files.key == cluster.first
     for each in comparison.visits:
         assert each.view is not None
         drawn_mm = each.view.outline.minor_px / each.view.px_per_mm
@@ -232,7 +233,7 @@ def test_no_close_up_is_read_on_the_ui_thread(
         await driven.send(done)
         await driven.press("o", "v")
 
-    monkeypatch.setattr("fieldcam.tui.widgets.strip.load_rectified_region", load)
+    monkeypatch.setattr("fieldcam.dataset.strips.load_rectified_region", load)
     drive(LARGE, script, PIXELS)
     assert threads and threading.current_thread() not in threads
 

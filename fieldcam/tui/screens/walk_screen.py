@@ -12,6 +12,7 @@ from textual.containers import Horizontal
 
 from fieldcam.dataset.best_views import Comparison, load_comparison
 from fieldcam.dataset.history import load_last_photo
+from fieldcam.dataset.strips import load_tiles
 from fieldcam.session.actions import captures, fruitlets, navigation, scans
 from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.interface import Walk
@@ -38,7 +39,6 @@ from fieldcam.tui.text.walk import Band, build_band, format_tally, get_answer_la
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
-from fieldcam.tui.widgets.strip import load_tiles
 from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import CameraState

@@ -14,7 +14,6 @@ from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     Ambiguity,
     FruitletList,
-    ListedFruitlet,
     NextStep,
 )
 from fieldcam.types.state import AnalysisState, CameraState
@@ -25,11 +24,6 @@ AMBIGUITIES = {
     Ambiguity.MIXED_VIEWS: "A photo shows this tag on another cluster.",
 }
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
-PRESENCE_LABELS = {
-    Presence.SEEN: "no size",
-    Presence.FALLEN: "fallen",
-    Presence.NOT_SEEN: "not seen",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,19 +98,6 @@ def format_question(listed: FruitletList) -> str:
     if asked.refs:
         return f"Number {asked.number} has no size. Is it a fruitlet?"
     return f"Is number {asked.number} still on the tree?"
-
-
-def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
-    """Say in a word or two why a row of a list has no growth rate, or return ""."""
-    if row.may_be is not None:
-        return f"is it {row.may_be}?"
-    if row.diameter_mm is not None:
-        if row.is_uncertain:
-            return "match?"
-        return "new" if row.before is None and listed.count_before is not None else ""
-    if not row.is_settled and row.found_as is not None:
-        return f"may be {row.found_as}"
-    return str(row.answer or PRESENCE_LABELS[row.presence])
 
 
 def format_tally(listed: FruitletList, has_dots: bool = False) -> str:

@@ -1,0 +1,214 @@
+"""A cluster's strip, for the screens and the report: what each fruitlet's card shows and says.
+
+`best_views.py` chooses the views, and `report.strip` draws the cards.
+"""
+
+import io
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import date
+from functools import lru_cache
+from math import ceil
+
+from PIL import Image
+
+from fieldcam.dataset.best_views import (
+    Comparison,
+    FruitletPair,
+    FruitletView,
+    FruitletVisit,
+    load_comparison,
+)
+from fieldcam.dataset.decoder import load_raw_image, load_rectified_region
+from fieldcam.errors import ImageReadError
+from fieldcam.journal.lists import ClusterLists
+from fieldcam.report.canvas import Rect, Size
+from fieldcam.report.growth_warnings import format_day
+from fieldcam.report.photos import Ring
+from fieldcam.report.strip import (
+    ASK_FILL,
+    EARLIER_FILL,
+    GOOD_FILL,
+    NOTE_FILL,
+    Card,
+    Palette,
+    Tile,
+    draw_strip,
+)
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource
+from fieldcam.types.images import brighten
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+
+FIELD_MARGIN = 1.7
+"""A tile's side relative to the largest fruitlet, which leaves room for its calyx and stalk."""
+MIN_FIELD_MM = 16.0
+CACHED_CLOSE_UPS = 48
+"""Enough for two clusters, so that selecting a fruitlet reads no file."""
+PRESENCE_LABELS = {
+    Presence.SEEN: "no size",
+    Presence.FALLEN: "fallen",
+    Presence.NOT_SEEN: "not seen",
+}
+PAPER_COLORS = {
+    "background": "#ffffff",
+    "panel": "#e4e4e7",
+    "foreground": "#18181b",
+    "primary": "#166534",
+    "secondary": "#52525b",
+    "warning": "#92400e",
+}
+PAPER_CARD_PX, PAPER_LINE_PX, PAPER_COLUMNS = (300, 190), 22, 3
+JPEG_QUALITY = 80
+
+
+def draw_comparison(
+    comparison: Comparison,
+    size: Size,
+    line_px: int,
+    colors: Mapping[str, str],
+    chosen: int | None = None,
+) -> tuple[ImageU8, dict[int, Rect]]:
+    """Read the photos of at least one fruitlet, and return what `draw_strip` does.
+
+    `colors` has the keys of `PAPER_COLORS`, and `chosen` is the number of the fruitlet to frame.
+    """
+    tiles = load_tiles(comparison)
+    cards = [_build_card(pair, comparison, tiles, colors) for pair in comparison.pairs]
+    cards = [replace(each, is_chosen=each.number == chosen) for each in cards]
+    palette = Palette(
+        colors["background"], colors["panel"], colors["foreground"], colors["primary"]
+    )
+    return draw_strip(cards, _compute_field_mm(comparison), size, line_px, palette)
+
+
+def render_strips(
+    season: StoredSeason, clusters: Mapping[int, ClusterLists], until: date
+) -> dict[int, bytes]:
+    """Return by tag a JPEG of the strip of each cluster's last scan with photos, up to a day."""
+    found = {}
+    for tag_id, lists in clusters.items():
+        days = [day for day, listed in lists.by_day.items() if day <= until and listed.used]
+        if not days:
+            continue
+        comparison = load_comparison(season, tag_id, max(days), lists.by_day[max(days)])
+        if not comparison.pairs:
+            continue
+        width_px, height_px = PAPER_CARD_PX
+        size = PAPER_COLUMNS * width_px, ceil(len(comparison.pairs) / PAPER_COLUMNS) * height_px
+        picture, _ = draw_comparison(comparison, size, PAPER_LINE_PX, PAPER_COLORS)
+        jpeg = io.BytesIO()
+        Image.fromarray(picture).save(jpeg, "JPEG", quality=JPEG_QUALITY)
+        found[tag_id] = jpeg.getvalue()
+    return found
+
+
+def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
+    """Say in a word or two why a row of a list has no growth rate, or return ""."""
+    if row.may_be is not None:
+        return f"is it {row.may_be}?"
+    if row.diameter_mm is not None:
+        if row.is_uncertain:
+            return "match?"
+        return "new" if row.before is None and listed.count_before is not None else ""
+    if not row.is_settled and row.found_as is not None:
+        return f"may be {row.found_as}"
+    return str(row.answer or PRESENCE_LABELS[row.presence])
+
+
+def _build_card(
+    pair: FruitletPair,
+    comparison: Comparison,
+    tiles: Mapping[FruitletVisit, Tile],
+    colors: Mapping[str, str],
+) -> Card:
+    row = pair.now.row
+    shown = [tiles[pair.now]]
+    if comparison.day_before is not None:
+        shown.insert(0, Tile() if pair.before is None else tiles[pair.before])
+    sizes = _format_sizes(pair)
+    remark = format_remark(row, comparison.listed)
+    if row.is_uncertain or row.may_be or not row.is_settled:
+        fill = ASK_FILL
+        color = "warning"
+    elif row.diameter_mm is None:
+        fill = NOTE_FILL
+        color = "secondary"
+    else:
+        fill = GOOD_FILL
+        color = "primary"
+    if row.rate_mm_per_day is not None:
+        remark = f"{row.rate_mm_per_day:+.2f}"
+    return Card(row.number, fill, tuple(shown), sizes, remark, colors[color])
+
+
+def load_tiles(comparison: Comparison) -> dict[FruitletVisit, Tile]:
+    """Cut each fruitlet out of its photos. This is slow the first time, and then cached.
+
+    A tile whose photo cannot be read says so, and shows only the size.
+    """
+    field_mm = _compute_field_mm(comparison)
+    # Only the last few photos stay decoded, so the close-ups of each are cut together.
+    visits = sorted(comparison.visits, key=lambda each: each.view.files.key if each.view else "")
+    return {each: _build_tile(each, comparison, field_mm) for each in visits}
+
+
+def _build_tile(visit: FruitletVisit, comparison: Comparison, field_mm: float) -> Tile:
+    row = visit.row
+    view = visit.view
+    is_today = visit.day == comparison.day
+    fill = GOOD_FILL if is_today else EARLIER_FILL
+    notes = []
+    if not is_today and visit.day != comparison.day_before:
+        notes.append(format_day(visit.day))
+    if row.source is SizeSource.CALIPERS:
+        notes.append("hand")
+    tile = Tile()
+    if row.diameter_mm is not None:
+        circle = Ellipse((0.0, 0.0), row.diameter_mm, row.diameter_mm, 0.0)
+        tile = Tile(ring=Ring(circle, "", fill))
+    if view is not None:
+        is_unsized = row.diameter_mm is None
+        color = ASK_FILL if is_unsized else fill
+        try:
+            image, outline = _load_close_up(view, field_mm)
+            tile = Tile(image, Ring(outline, "", color, is_dashed=is_unsized), view.px_per_mm)
+        except FileNotFoundError:
+            notes.append("file missing")
+        except (OSError, ImageReadError):
+            notes.append("unreadable")
+    if not row.refs and row.diameter_mm is None:
+        notes.append(format_remark(row, comparison.listed))
+    return replace(tile, note=", ".join(notes))
+
+
+def _format_sizes(pair: FruitletPair) -> str:
+    before_mm = None if pair.before is None else pair.before.row.diameter_mm
+    now_mm = pair.now.row.diameter_mm
+    if now_mm is None:
+        return "" if before_mm is None else f"was {before_mm:.1f}"
+    return f"{now_mm:.1f}" if before_mm is None else f"{before_mm:.1f} > {now_mm:.1f}"
+
+
+def _compute_field_mm(comparison: Comparison) -> float:
+    """Return the side of all tiles, which the longest fruitlet of either visit decides."""
+    lengths_mm = [each.row.diameter_mm for each in comparison.visits if each.row.diameter_mm]
+    for each in comparison.visits:
+        # An outline without a size may be that of a whole leaf, and would shrink all the others.
+        if each.view is not None and each.row.diameter_mm is not None:
+            lengths_mm.append(each.view.outline.major_px / each.view.px_per_mm)
+    return max(MIN_FIELD_MM, FIELD_MARGIN * max(lengths_mm, default=0.0))
+
+
+def _load_close_up(view: FruitletView, field_mm: float) -> tuple[ImageU8, Ellipse]:
+    """Return the (h, w, 3) square around a fruitlet, and its outline in that square's pixels."""
+    x, y = view.outline.center_px
+    reach_px = ceil(field_mm * view.px_per_mm / 2) + 2
+    x0, y0 = round(x) - reach_px, round(y) - reach_px
+    region = Region(x0, y0, x0 + 2 * reach_px + 1, y0 + 2 * reach_px + 1)
+    return _load_region(view.files, region), replace(view.outline, center_px=(x - x0, y - y0))
+
+
+@lru_cache(CACHED_CLOSE_UPS)
+def _load_region(files: SavedCapture, region: Region) -> ImageU8:
+    return brighten(load_rectified_region(files, region), load_raw_image(files))
