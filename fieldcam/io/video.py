@@ -103,12 +103,12 @@ class VideoReader:
                 "Copy it again, or convert it to H.264.",
             )
         first = self._to_rgb(self._next.pixels)
-        recorded_at, is_utc = find_recording_time(self._container.metadata, path.name)
+        recorded_at, other_time = find_recording_time(self._container.metadata, path.name)
         self.info = VideoInfo(
             (first.shape[1], first.shape[0]),
             self._read_duration_s(),
             recorded_at,
-            is_utc,
+            other_time,
             _measure_picture_px(first),
         )
 

@@ -19,11 +19,16 @@ NAMED_TIME = re.compile(
     r"(?:(?:[ _T-]| at )?(\d\d)[-_.:]?(\d\d)[-_.:]?(\d\d)|(?!\d))"
 )
 """A date with an optional time, as in `VID_20260521_091403` or `2026-05-21 09-14-03`."""
-NAMED_IN_UTC = "PXL_"
-"""The prefix of Google's phones, which are alone in naming their files in UTC."""
+NAMED_IN_UTC = re.compile(r"PXL_\d{8}_|\d{9}_iOS")
+"""Google's phones and Microsoft's cloud drive name their files in UTC."""
+SAME_CLOCK = timedelta(minutes=20)
+"""A name has the start of a recording, and a container may have its end."""
+DAYLIGHT_HOURS = range(6, 21)
 
 
-def find_recording_time(metadata: Mapping[str, str], name: str) -> tuple[datetime | None, bool]:
+def find_recording_time(
+    metadata: Mapping[str, str], name: str
+) -> tuple[datetime | None, datetime | None]:
     """Return a video's timezone-aware local time, or None if it is unknown.
 
     Args:
@@ -31,23 +36,32 @@ def find_recording_time(metadata: Mapping[str, str], name: str) -> tuple[datetim
         name: The file's name.
 
     Returns:
-        The time, and whether it rests on the container's claim to hold UTC. It is then converted to
-        this computer's time zone.
+        The time, and another one that the file may mean instead, or None if there is no such doubt.
+        A time in UTC is converted to this computer's time zone.
     """
     if (by_apple := _parse_time(metadata.get(APPLE_DATE, ""))) is not None:
-        return by_apple, False
+        return by_apple, None
     created = _parse_time(metadata.get("creation_time", ""))
     if created is not None:
         with suppress(ValueError):
             zone = datetime.strptime(metadata.get(SAMSUNG_ZONE, ""), "%z").tzinfo
-            return created.astimezone(zone), False
+            return created.astimezone(zone), None
     named, has_time = _parse_name(name)
     if created is None:
-        return named, False
+        return named, None
+
+    if_utc = created.astimezone()
+    if_local = created.astimezone(UTC).replace(tzinfo=None).astimezone()
     # A name that is much later than the container's time is that of an export.
-    if named is not None and has_time and named < created + MAX_ZONE_OFFSET:
-        return named, False
-    return created.astimezone(), True
+    if named is None or not has_time or named >= created + MAX_ZONE_OFFSET:
+        is_doubtful = if_utc.hour not in DAYLIGHT_HOURS and if_local.hour in DAYLIGHT_HOURS
+        return if_utc, if_local if is_doubtful else None
+    if NAMED_IN_UTC.search(name) or abs(named - if_local) > SAME_CLOCK:
+        return named, None
+    # The name repeats the container, so both are in UTC or neither is. Nobody films by night.
+    if if_utc.date() == named.date() or if_utc.hour not in DAYLIGHT_HOURS:
+        return named, None
+    return if_utc, named if named.hour in DAYLIGHT_HOURS else None
 
 
 def _parse_time(text: str) -> datetime | None:
@@ -64,7 +78,7 @@ def _parse_name(name: str) -> tuple[datetime | None, bool]:
     if (found := NAMED_TIME.search(name)) is None:
         return None, False
     year, month, day, hour, minute, second = found.groups()
-    zone = UTC if name.startswith(NAMED_IN_UTC) else None
+    zone = UTC if NAMED_IN_UTC.search(name) else None
     with suppress(ValueError):
         clock = f"{hour}:{minute}:{second}" if hour else "12:00"
         named = datetime.fromisoformat(f"{year}-{month}-{day}T{clock}").replace(tzinfo=zone)

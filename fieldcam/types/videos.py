@@ -26,8 +26,8 @@ class VideoInfo:
     duration_s: float | None
     recorded_at: datetime | None
     """The timezone-aware time in its metadata or its name. It is never the file system's."""
-    is_utc: bool = False
-    """Whether that time rests on the container's claim to hold UTC, which some cameras break."""
+    other_time: datetime | None = None
+    """What it may mean instead, because some cameras write their local time in place of UTC."""
     picture_px: tuple[int, int] = (0, 0)
     """The size of the first frame without any black bars, or zeros if it is all black."""
 

@@ -123,6 +123,8 @@ UTC_TIME = {"creation_time": "2026-05-21T22:14:03.000000Z"}
         (UTC_TIME, "a.mp4", "2026-05-21T15:14:03-07:00"),
         (UTC_TIME, "VID_20260521_221403.mp4", "2026-05-21T22:14:03-07:00"),
         (UTC_TIME, "PXL_20260521_221403123.mp4", "2026-05-21T15:14:03-07:00"),
+        (UTC_TIME, "Copy of PXL_20260521_221403123.mp4", "2026-05-21T15:14:03-07:00"),
+        (UTC_TIME, "20260521_221403000_iOS.mp4", "2026-05-21T15:14:03-07:00"),
         (UTC_TIME, "export 2026-05-28 08-00-00.mp4", "2026-05-21T15:14:03-07:00"),
         ({}, "2026-05-21 09-14-03.mkv", "2026-05-21T09:14:03-07:00"),
         ({}, "walk 2026-05-21.mkv", "2026-05-21T12:00:00-07:00"),
@@ -134,6 +136,19 @@ def test_local_time_comes_from_the_best_source(
 ) -> None:
     found, _ = find_recording_time(metadata, name)
     assert (found and found.isoformat()) == expected
+
+
+@pytest.mark.usefixtures("west_coast")
+@pytest.mark.parametrize(
+    ("clock", "is_named", "days"),
+    [("0914", True, [21]), ("0130", True, [20]), ("0914", False, [21, 21]), ("1800", False, [21])],
+)
+def test_daylight_settles_whether_a_time_is_in_utc(
+    clock: str, is_named: bool, days: list[int]
+) -> None:
+    metadata = {"creation_time": f"2026-05-21T{clock[:2]}:{clock[2:]}:00Z"}
+    found = find_recording_time(metadata, f"clip_20260521_{clock}00.mp4" if is_named else "a.mp4")
+    assert [each.day for each in found if each] == days
 
 
 def test_apples_date_is_read_from_the_file(tmp_path: Path) -> None:
