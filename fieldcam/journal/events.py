@@ -447,6 +447,8 @@ class Captured(VisitEvent, frozen=True):
     """Set for a view of an imported video, except by version 0.5.0."""
     is_followed: bool = False
     """As in `Expectation`."""
+    tag_size_mm: Millimeters | None = None
+    """The size of the tags as it was measured for this capture's import, if it was."""
 
     def __post_init__(self) -> None:
         """Reject an impossible date or GPS position, and a phone view without pass or attitude."""

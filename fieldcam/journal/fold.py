@@ -20,7 +20,7 @@ from collections.abc import Collection, Container, Hashable, Iterable, Iterator,
 from dataclasses import replace
 from datetime import date, datetime
 from functools import lru_cache
-from itertools import chain
+from itertools import chain, groupby
 from operator import attrgetter
 
 import msgspec
@@ -38,6 +38,7 @@ from fieldcam.journal.season import (
     Facts,
     Scan,
     Season,
+    StatedTagSize,
     Visit,
 )
 from fieldcam.types import Action, EntryId, Setting, SprayRecord, Status
@@ -97,6 +98,10 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     tree_of = {tag_id: successors.get(tree or "", tree) for tag_id, (tree, _) in tags.items()}
     unlisted_trees = [tree for tree in tree_of.values() if tree and tree not in trees]
 
+    settings = _fold_settings(setup, successors)
+    if tag_sizes := _fold_tag_sizes(setup, captures.values()):
+        settings.setdefault(None, {})[Setting.TAG_SIZE_MM] = tag_sizes[-1].size_mm
+
     conflicts = [*catalog.conflicts[merged_block.id], *setup.conflicts]
     for visit in visits.values():
         conflicts.extend(_iter_visit_conflicts(visit))
@@ -108,7 +113,8 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         tree_of=tree_of,
         route=_fold_route(setup, tags, tree_of),
         is_planned=setup.last(events.RoutePlanned) is not None,
-        settings=_fold_settings(setup, successors),
+        settings=settings,
+        tag_sizes=tag_sizes,
         sprays=_fold_sprays(setup),
         visits=visits,
         days=days,
@@ -801,6 +807,21 @@ def _fold_settings(
         if change.value is not None:
             values[change.name] = change.value
     return settings
+
+
+def _fold_tag_sizes(setup: Facts, captures: Iterable[Capture]) -> tuple[StatedTagSize, ...]:
+    """Return each change of the tags' size, by Setup or by an import that was not withdrawn."""
+    stated = [
+        StatedTagSize(each.entry, each.taken.tag_size_mm, is_correction=False)
+        for each in captures
+        if each.taken.tag_size_mm is not None
+    ]
+    for change in setup.select(events.SettingChanged):
+        if change.event.name is Setting.TAG_SIZE_MM and change.event.value is not None:
+            stated.append(StatedTagSize(change.entry, change.event.value, is_correction=True))
+    stated.sort(key=lambda each: each.entry.order)
+    runs = groupby(stated, key=attrgetter("size_mm", "is_correction"))
+    return tuple(next(run) for _, run in runs)
 
 
 def _fold_sprays(setup: Facts) -> tuple[SprayRecord, ...]:

@@ -583,6 +583,16 @@ class Correction:
     capture: EntryId | None
 
 
+@dataclass(frozen=True, slots=True)
+class StatedTagSize:
+    """The size of a block's tags, as an import that counts or the Setup screen gave it."""
+
+    entry: Entry
+    size_mm: float
+    is_correction: bool
+    """Whether it was entered in Setup."""
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class Season:
     """Everything that the journal says about one block."""
@@ -601,6 +611,8 @@ class Season:
     """Whether the route was imported rather than learned by walking."""
     settings: Mapping[str | None, Mapping[Setting, float]]
     """The numbers that were entered for each tree, and under None those for the block."""
+    tag_sizes: tuple[StatedTagSize, ...]
+    """Oldest first, without those that only repeat the one before."""
     sprays: tuple[SprayRecord, ...]
     visits: Mapping[date, Visit]
     """In date order."""
@@ -622,8 +634,18 @@ class Season:
 
     @property
     def tag_size_mm(self) -> float:
-        """The side length of the black square on the block's tags."""
+        """The side length of the black square on the block's tags, as it was last stated."""
         return self.get_settings().get(Setting.TAG_SIZE_MM, TAG_SIZE_MM)
+
+    def get_tag_size_mm(self, capture: Capture) -> float | None:
+        """Return the size of the tag in a capture, or None if nobody has stated it.
+
+        An import's size does not apply to earlier captures, but a correction in Setup does.
+        """
+        for stated in reversed(self.tag_sizes):
+            if stated.is_correction or stated.entry.order <= capture.entry.order:
+                return stated.size_mm
+        return None
 
     def get_settings(self, tree: str | None = None) -> dict[Setting, float]:
         """Return the block's settings, overridden by a tree's own."""

@@ -13,8 +13,10 @@ from fieldcam.journal.season import Season
 from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.store.folder import LOG_NAME
 from fieldcam.store.store import Store, StoreReader, open_read_only
-from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute, Setting
+from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute
 
+MAX_TAG_SIZE_ERROR = 0.1
+"""Printers shrink pages by less."""
 MAX_LISTED_TREES = 6
 
 
@@ -178,24 +180,12 @@ def get_visit_days(store: StoreReader, name: str) -> set[date]:
     return set(season.visits) if season else set()
 
 
-def check_season(
-    store: StoreReader, name: str, days: Iterable[date], ignored: Iterable[date] = ()
-) -> None:
-    """Raise InputError if any of `days` is more than a season from all of a block's visits.
-
-    Args:
-        store: The open data folder.
-        name: The block's name. A block without visits accepts any day.
-        days: The dates that are about to be added.
-        ignored: The dates of visits to disregard, such as those that an import replaces.
-    """
-    visit_days = get_visit_days(store, name).difference(ignored)
-    if not visit_days:
-        return
-    last = max(visit_days)
+def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
+    """Raise InputError if any of `days` is more than a season from all of a block's visits."""
+    visit_days = get_visit_days(store, name)
     for day in sorted(days):
-        gap = min(abs(day - walked) for walked in visit_days)
-        if gap > MAX_SEASON:
+        if is_out_of_season(day, visit_days):
+            last = max(visit_days)
             # Suggest a block name with a year that differs from that of this block's visits.
             other_year = day.year + 1 if day.year == last.year else day.year
             raise InputError(
@@ -207,33 +197,37 @@ def check_season(
             )
 
 
-def find_tag_size_mm(store: StoreReader, name: str) -> float:
-    """Return a named block's tag size, or the default for a new block."""
-    season = find_season(store, name)
-    return season.tag_size_mm if season else TAG_SIZE_MM
+def is_out_of_season(day: date, visit_days: Collection[date]) -> bool:
+    """Return whether a day is more than a season from all visits. Without any, it is not."""
+    return bool(visit_days) and all(abs(day - each) > MAX_SEASON for each in visit_days)
 
 
-def needs_tag_size(data: Path, block: str) -> bool:
-    """Return whether a phone's import must ask for the tags' size. The folder may be new."""
-    if not (data / LOG_NAME).exists():
-        return True
-    with open_read_only(data) as store:
-        return not is_tag_size_measured(store, block)
+def find_measured_tag_size_mm(season: Season | None) -> float | None:
+    """Return the size of a block's tags if an import that counts has asked for it, or else None.
 
-
-def is_tag_size_measured(store: StoreReader, name: str) -> bool:
-    """Return whether the size of a named block's tags is known to have been measured.
-
-    The first phone import asks for that measurement, so any phone capture proves it. The block's
-    tag size setting does not, because `tags-print` stores the nominal size there too.
+    A setting alone proves nothing, because version 0.6.0 stored the size that it printed there.
     """
-    season = find_season(store, name)
-    captures = [] if season is None else [*season.captures.values(), *season.withdrawn.values()]
-    return any(each.taken.is_phone for each in captures)
+    if season is None:
+        return None
+    taken = (each.taken for each in season.captures.values())
+    return season.tag_size_mm if any(e.is_phone or e.tag_size_mm for e in taken) else None
 
 
-def set_tag_size(store: Store, block: events.BlockCreated, size_mm: float) -> None:
-    """Set a block's tag size, creating the block if necessary."""
-    key = store.ensure_block(block)
-    if size_mm != store.load_season(key).get_settings().get(Setting.TAG_SIZE_MM):
-        store.append(events.SettingChanged(key, Setting.TAG_SIZE_MM, size_mm))
+def load_block(data: Path, name: str) -> Season | None:
+    """Return the season of a named block, or None if it is new. The data folder may be new too."""
+    if not (data / LOG_NAME).exists():
+        return None
+    with open_read_only(data) as store:
+        return find_season(store, name)
+
+
+def doubt_tag_size(size_mm: float, season: Season | None) -> str:
+    """Return the question about a measured tag size that is far from the expected one, or ""."""
+    expected_mm = season.tag_size_mm if season else TAG_SIZE_MM
+    if abs(size_mm / expected_mm - 1) <= MAX_TAG_SIZE_ERROR:
+        return ""
+    border_mm, card_mm = (cells / 8 * expected_mm for cells in (10, 12))
+    return (
+        f"Is the black square really {size_mm:g} mm wide? {expected_mm:g} mm is expected. With its"
+        f" white border, it would be {border_mm:.1f} mm, and the whole card is {card_mm:.1f} mm."
+    )

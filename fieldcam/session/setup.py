@@ -27,7 +27,7 @@ from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
 from fieldcam.session.messages import DateChange
 from fieldcam.session.visit import find_last_walk
 from fieldcam.store.store import Store, now
-from fieldcam.types import DataKind, EntryId, PlannedRoute, Setting, SprayRecord
+from fieldcam.types import TAG_SIZE_MM, DataKind, EntryId, PlannedRoute, Setting, SprayRecord
 from fieldcam.types.plausibility import format_setting_warning
 
 MAX_TREES = 10_000
@@ -294,10 +294,13 @@ class WalkSetup:
 
         The arguments are as in `set_setting`, so a value of None or 0 means unknown.
         """
+        before = self._store.load_season(self._require_block())
         self._store.append(events.SettingChanged(self._require_block(), name, value or None, tree))
         if not value:
             return "The value is now unknown."
         season = self._load_season()
+        if name is Setting.TAG_SIZE_MM:
+            return " ".join(("Saved.", *_describe_rescaling(before, value)))
         unusual = find_unusual_values([season.get_settings(label) for label in season.trees])
         warnings = format_warnings(check_tree_settings(unusual))
         return " ".join(("Saved.", *warnings))
@@ -451,3 +454,16 @@ def format_typical_load(variety: str) -> str:
     return (
         f" The typical value for young {listed_variety} trees is {USUAL_PER_CM2[listed_variety]}."
     )
+
+
+def _describe_rescaling(before: Season, tag_size_mm: float) -> list[str]:
+    """Return a sentence for each factor by which a tag size changes a phone's diameters."""
+    scans: dict[float, set[tuple[date, int | None]]] = {}
+    for each in before.captures.values():
+        factor = tag_size_mm / (before.get_tag_size_mm(each) or TAG_SIZE_MM)
+        if each.taken.is_phone and factor != 1:
+            scans.setdefault(factor, set()).add((each.day, each.tag_id))
+    return [
+        f"The diameters of {format_count(len(own), 'scan')} by phone changed by {factor - 1:+.1%}."
+        for factor, own in scans.items()
+    ]

@@ -43,11 +43,11 @@ from fieldcam.tracking.tracks import (
     View,
 )
 from fieldcam.types import (
+    TAG_SIZE_MM,
     AnalysisResult,
     DataKind,
     EntryId,
     SavedCapture,
-    Setting,
     Status,
 )
 from fieldcam.types.images import PassFrame, SavedPass
@@ -94,7 +94,7 @@ class StoredSeason(Season):
             path(taken.right.name),
             taken.exposure,
             None if capture.calibration is None else path(capture.calibration.name),
-            self.get_settings().get(Setting.TAG_SIZE_MM),
+            self.get_tag_size_mm(capture),
             capture.correction_name,
             self._locate_pass(capture) if taken.is_phone else None,
         )
@@ -121,13 +121,14 @@ class StoredSeason(Season):
         path = self.folder.objects.path
         own = path(capture.result.file.name)
         result: Path | PassPart = own
+        tag_size_mm = self.get_tag_size_mm(capture) or TAG_SIZE_MM
         if capture.taken.is_phone:
             of_pass = (each.result for each in self.list_analyzed_with(capture))
             files = tuple(path(each.file.name) for each in of_pass if each)
-            result = read_pass_part(own, capture.result.pass_view, files, self.tag_size_mm)
+            result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
         is_kept = capture.is_kept and capture.result.status is Status.RETAKE
         stated = _list_corrections(capture)
-        return _load_view(capture.id, result, stated, capture.correction, is_kept, self.tag_size_mm)
+        return _load_view(capture.id, result, stated, capture.correction, is_kept, tag_size_mm)
 
     def load_scans(self, tag_id: int, open_day: date | None = None) -> list[ScanInput]:
         """Load the tracker's input: the finished scans, and that of `open_day` if it has begun.
@@ -185,7 +186,8 @@ class StoredSeason(Season):
     def compute_key(self, tag_id: int, open_day: date | None = None) -> str:
         """Return a hash of everything that a cluster's lists depend on, including the code."""
         cluster = self.get_cluster(tag_id)
-        parts: list[object] = [get_code_version(), tag_id, self.tag_size_mm, cluster.numbers]
+        parts: list[object] = [get_code_version(), tag_id, cluster.numbers]
+        parts.append([self.get_tag_size_mm(each) for each in cluster.captures])
         parts.append(sorted(list_used_numbers(cluster)))
         for scan in select_scans(cluster, open_day):
             facts = scan.facts, *(each.facts for each in list_needed_captures(scan))
