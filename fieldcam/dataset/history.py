@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from datetime import date
 
 from fieldcam.dataset.best_views import Comparison, load_comparison
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
@@ -38,6 +39,22 @@ class BlockDay:
     """The tags of finished scans that lost sight of a fruitlet, which nobody has explained."""
     tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
     """For the tag of each finished scan, its fruitlets with a size and those on the tree."""
+    is_adequate: Mapping[int, bool] = field(default_factory=dict)
+    """As from `judge_clusters`."""
+
+
+def judge_clusters(season: StoredSeason, day: date) -> dict[int, bool]:
+    """Return by tag whether a visit has enough sizes of each cluster that it has finished.
+
+    A cluster lacks them if fewer than half of its fruitlets have a size. The days next to `day` are
+    part of its visit, so a retake on the next morning counts.
+    """
+    judged = {}
+    for tag_id in season.clusters:
+        lists = season.load_lists(tag_id).by_day
+        if own := [each for on, each in lists.items() if abs((on - day).days) < MIN_DAYS]:
+            judged[tag_id] = not all(each.is_mostly_unsized for each in own)
+    return judged
 
 
 def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
@@ -57,6 +74,7 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             times=visit.compute_times(),
             questions=frozenset(tag_id for tag_id, listed in lists.items() if listed.has_question),
             tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
+            is_adequate=judge_clusters(season, day),
         )
         if visit.captures or visit.calipered:
             found.append(summary)

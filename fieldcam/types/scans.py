@@ -170,6 +170,11 @@ class FruitletList:
         }
 
     @property
+    def is_mostly_unsized(self) -> bool:
+        """Whether fewer than half of the fruitlets that were seen have a size."""
+        return 2 * self.count(Presence.SIZED) < self.present
+
+    @property
     def has_question(self) -> bool:
         """Whether the cluster is ambiguous, or a fruitlet is lost or may be listed twice."""
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)

@@ -1,5 +1,6 @@
 """The Route screen, with the state of each cluster today and a summary of each visit."""
 
+from collections.abc import Mapping
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
@@ -33,7 +34,7 @@ from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
-from fieldcam.types import ScanState
+from fieldcam.types import ScanState, Stop
 
 SYMBOLS = {
     ScanState.TODO: ("○", "$foreground"),
@@ -142,12 +143,12 @@ class RouteScreen(Page):
         rows = []
         today = self._today
         questions, tallies = (today.questions, today.tallies) if today else (frozenset(), {})
+        is_adequate = today.is_adequate if today else {}
         to_count = _list_to_count(state)
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
-                is_open = stop.state.is_finished and stop.tag_id in questions
-                symbol, color = QUESTION if is_open else SYMBOLS[stop.state]
+                symbol, color = _choose_symbol(stop, is_adequate.get(stop.tag_id), questions)
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
                 tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
@@ -155,7 +156,7 @@ class RouteScreen(Page):
                 cells.append((f"{symbol} {name:<3}{tally}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
         grid.fill(["<tree", *["<"] * longest], rows)
-        self.query_one(BandPanel).show(_build_band(state, len(questions)))
+        self.query_one(BandPanel).show(_build_band(state, len(questions), is_adequate))
         if is_first and self._tags:
             here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
             grid.move_cursor(row=here.row, column=here.column)
@@ -211,6 +212,19 @@ class RouteScreen(Page):
         self.walk.do(undo_last)
 
 
+def _choose_symbol(
+    stop: Stop, is_adequate: bool | None, questions: frozenset[int]
+) -> tuple[str, str]:
+    """Return a cluster's symbol and color. `is_adequate` is None if its visit has not finished it."""
+    if is_adequate is False:
+        return SYMBOLS[ScanState.DISCARDED]
+    if stop.state.is_finished and stop.tag_id in questions:
+        return QUESTION
+    if is_adequate and stop.state in (ScanState.TODO, ScanState.DISCARDED):
+        return SYMBOLS[ScanState.BY_CAMERA]  # It was finished on another day of this visit.
+    return SYMBOLS[stop.state]
+
+
 def _list_to_count(state: WalkState) -> frozenset[int]:
     """Return the chosen clusters that lack their count or, after a first visit, the next visit's.
 
@@ -222,10 +236,10 @@ def _list_to_count(state: WalkState) -> frozenset[int]:
     return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
 
 
-def _build_band(state: WalkState, questions: int) -> Band:
+def _build_band(state: WalkState, questions: int, is_adequate: Mapping[int, bool]) -> Band:
     """Return the band that says what is left to do. At the end, it is the Walk screen's."""
     route = state.route
-    left = sum(not stop.state.is_settled for stop in route.stops)
+    left = sum(not is_adequate.get(stop.tag_id, stop.state.is_settled) for stop in route.stops)
     asked = f"{format_count(questions, 'cluster')} with an open question: select one and press V."
     if not route.stops:
         return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
