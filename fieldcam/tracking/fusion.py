@@ -8,7 +8,7 @@ A phone's pass is a survey already, so it is added whole, and its tracks are nev
 
 import math
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
 
 import numpy as np
@@ -54,7 +54,9 @@ A spur sways as a whole, so the fruit of other spurs moves more, in proportion t
 """
 BETWEEN_VIEWS = Motion((0, 30, 60, 90), 0.3, 0.9, 0.25, 6.0)
 BETWEEN_PASSES = Motion((0,), 0.3, 0.5, 0.15, 6.0, log_scale_sd=0.02)
-"""Both passes are in the frame of their card, which may have turned or moved in between."""
+"""Two passes see a cluster from the same side, and its card may have turned or moved a little."""
+SAME_PASS_LOG_ODDS = 4.0
+"""The evidence per fruitlet that two passes need. On renders, other clusters stayed below 3."""
 SEEN_AGAIN = 0.75
 """The probability that a view shows a fruitlet that all others showed."""
 NEW_PER_MM3 = 6e-6
@@ -201,33 +203,52 @@ def _survey_passes(views: Sequence[View]) -> list[Survey]:
     return surveys
 
 
-def _add_pass(survey: Survey, other: Survey) -> Survey:
-    """Return a survey with that of another pass added, or unchanged if it shows another cluster."""
-    if not survey.spots:
-        return other
-    known = [spot for spot in survey.spots if len(spot.detections) > 1]
-    seen = [spot for spot in other.spots if len(spot.detections) > 1]
+@dataclass(frozen=True, slots=True)
+class SurveyMatch:
+    """How the surveys of two passes fit each other, if nothing has grown or moved in between."""
+
+    pose: Pose
+    """From the frame of the first to that of the second."""
+    partners: dict[Spot, Spot]
+    """The first one's spot for each of the second one's that has a match."""
+    is_same: bool
+    """Whether they fit as two passes of one cluster on one day do."""
+
+
+def match_surveys(one: Survey, other: Survey) -> SurveyMatch:
+    """Match the spots of two passes, by their arrangement, sizes and appearance."""
+    known, seen = (
+        [spot for spot in each.spots if len(spot.detections) > 1 or spot.support >= 1]
+        for each in (one, other)
+    )
     if not (known and seen):
-        return survey
+        return SurveyMatch(IDENTITY, {}, is_same=False)
     log_odds = _compute_size_log_odds(known, [spot.sighting for spot in seen])
     log_odds += math.log(SEEN_AGAIN / (1 - SEEN_AGAIN) / NEW_PER_MM3)
     log_odds += compare_views([spot.looks for spot in known], [spot.looks for spot in seen])
     matching = match_points(
-        _list_points(survey, known), _list_points(other, seen), log_odds, BETWEEN_PASSES
+        _list_points(one, known), _list_points(other, seen), log_odds, BETWEEN_PASSES
     )
-    comparable_count = min(len(known), len(seen))
-    if comparable_count >= MIN_COMPARABLE and matching.log_evidence < comparable_count:
-        return survey
+    partners = {spot: known[k] for spot, k in zip(seen, matching.partners, strict=True) if k >= 0}
+    count = max(min(len(known), len(seen), len(one.chosen), len(other.chosen)), 1)
+    return SurveyMatch(matching.pose, partners, matching.log_evidence >= count * SAME_PASS_LOG_ODDS)
 
-    moved = matching.pose
+
+def _add_pass(survey: Survey, other: Survey) -> Survey:
+    """Return a survey with that of another pass added, or unchanged if it shows another cluster."""
+    if not survey.spots:
+        return other
+    match = match_surveys(survey, other)
+    if not match.is_same:
+        return survey
+    moved = match.pose
     poses = dict(survey.poses)
     for view, pose in other.poses:
         rotation = pose.rotation @ moved.rotation
         poses[view] = Pose(moved.origin_mm, rotation, pose.apply(moved.center_mm), moved.scale)
-    partners = {spot: known[k] for spot, k in zip(seen, matching.partners, strict=True) if k >= 0}
     tracks = {spot: spot.detections for spot in survey.spots}
     for spot in other.spots:
-        partner = partners.get(spot, spot)
+        partner = match.partners.get(spot, spot)
         tracks[partner] = tracks.get(partner, ()) + spot.detections
     return Survey(tuple(poses.items()), tuple(make_spot(each, poses) for each in tracks.values()))
 
