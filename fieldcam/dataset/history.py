@@ -15,7 +15,15 @@ from fieldcam.journal.season import Capture, Correction, Scan, Season
 from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import ClusterCount, EntryId, Presence, ScanState, Sighting, VisitTimes
+from fieldcam.types import (
+    ClusterCount,
+    EntryId,
+    Presence,
+    ScanState,
+    Sighting,
+    SizeSource,
+    VisitTimes,
+)
 from fieldcam.types.scans import FruitletList
 
 
@@ -46,13 +54,17 @@ class BlockDay:
 def judge_clusters(season: StoredSeason, day: date) -> dict[int, bool]:
     """Return by tag whether a visit has enough sizes of each cluster that it has finished.
 
-    A cluster lacks them if fewer than half of its fruitlets have a size. The days next to `day` are
-    part of its visit, so a retake on the next morning counts.
+    A cluster lacks them if fewer than half of its fruitlets have a size. A phone's user learns that
+    only in the evening, so their scans of the days next to `day` count too.
     """
     judged = {}
     for tag_id in season.clusters:
-        lists = season.load_lists(tag_id).by_day
-        if own := [each for on, each in lists.items() if abs((on - day).days) < MIN_DAYS]:
+        own = []
+        for on, listed in season.load_lists(tag_id).by_day.items():
+            is_same_visit = listed.source is SizeSource.PHONE and abs((on - day).days) < MIN_DAYS
+            if on == day or is_same_visit:
+                own.append(listed)
+        if own:
             judged[tag_id] = not all(each.is_mostly_unsized for each in own)
     return judged
 

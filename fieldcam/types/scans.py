@@ -171,8 +171,8 @@ class FruitletList:
 
     @property
     def is_mostly_unsized(self) -> bool:
-        """Whether fewer than half of the fruitlets that were seen have a size."""
-        return 2 * self.count(Presence.SIZED) < self.present
+        """Whether fewer than half of the fruitlets that were seen have a size or an answer."""
+        return 2 * sum(each.presence is Presence.SEEN for each in self.unsettled) > self.present
 
     @property
     def has_question(self) -> bool:

@@ -215,7 +215,7 @@ class RouteScreen(Page):
 def _choose_symbol(
     stop: Stop, is_adequate: bool | None, questions: frozenset[int]
 ) -> tuple[str, str]:
-    """Return a cluster's symbol and color. `is_adequate` is None if its visit has not finished it."""
+    """Return a cluster's symbol and color. `is_adequate` is None if it is not finished."""
     if is_adequate is False:
         return SYMBOLS[ScanState.DISCARDED]
     if stop.state.is_finished and stop.tag_id in questions:
