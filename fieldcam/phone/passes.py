@@ -11,13 +11,14 @@ This module loads no OpenCV, because it also runs in the app.
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
+from itertools import pairwise
 
 import numpy as np
 from scipy.spatial.transform import Rotation
 
 from fieldcam.types import Calibration, Floats, ReasonCode, TagPose
-from fieldcam.types.aiming import AIM_MM, PreviewResult
+from fieldcam.types.aiming import AIM_MM, PreviewResult, compute_bearing
 from fieldcam.types.images import MIN_PX_PER_MM
 from fieldcam.types.videos import PREVIEWS_PER_S
 
@@ -32,6 +33,9 @@ CHANGE_PREVIEWS = MAX_UNREAD_S * PREVIEWS_PER_S / 2
 """The cost of a change of tag. A neighbor must lead for `MAX_UNREAD_S` to interrupt a pass."""
 MIN_AIMED_FRAMES = 6
 """A tag that is in the middle of fewer previews was only passed by."""
+MIN_LOOP_PREVIEWS = 4 * PREVIEWS_PER_S
+MAX_CUT_CORRELATION = 0.6
+"""Consecutive previews of a loop correlate by about 0.9, and those of two days by under 0.5."""
 SAME_SCALE = 1.3
 """The factor by which a view's tag may be larger or smaller than is usual in its pass.
 
@@ -71,6 +75,8 @@ class PhonePass:
     """By each view's index among the previews, the rotation vector from the card to the camera."""
     flaw: ReasonCode | None = None
     """Why it has no views, if it has none."""
+    stay: range = field(default=range(0), compare=False)
+    """The indices of its previews."""
 
 
 def guess_camera(size_px: tuple[int, int]) -> Calibration:
@@ -80,11 +86,14 @@ def guess_camera(size_px: tuple[int, int]) -> Calibration:
     return Calibration(width, height, focal_px, (width - 1) / 2, (height - 1) / 2, 0.0)
 
 
-def find_passes(times_s: Sequence[float], seen: Sequence[PreviewResult]) -> list[PhonePass]:
+def find_passes(
+    times_s: Sequence[float], seen: Sequence[PreviewResult], sketches: Floats | None = None
+) -> list[PhonePass]:
     """Return the passes of a video in order, given its previews as `guess_camera` sees them.
 
     Each preview belongs to at most one pass. A tag that was aimed at, but only during the passes of
-    other tags, gets a pass without views and with a reason.
+    other tags, gets a pass without views and with a reason. `sketches` holds the (N, K) pixels of a
+    tiny copy of each preview, which show where one tag has a second loop.
     """
     stays: list[tuple[int, range]] = []
     unclaimed = [each.aimed.id if each.aimed else None for each in seen]
@@ -101,11 +110,34 @@ def find_passes(times_s: Sequence[float], seen: Sequence[PreviewResult]) -> list
             if tag_id in tag_ids or index in claimed:
                 unclaimed[index] = None
     stays.sort(key=lambda each: each[1].start)
-    passes = [_choose_views(tag_id, stay, seen) for tag_id, stay in stays]
+    if sketches is not None:
+        stays = [(k, loop) for k, stay in stays for loop in _split_loops(k, stay, seen, sketches)]
+    passes = [replace(_choose_views(tag_id, stay, seen), stay=stay) for tag_id, stay in stays]
     neighbors = {tag_id for _, stay in stays for tag_id in _list_central_tags(seen, stay)}
     for tag_id in sorted(neighbors - {tag_id for tag_id, _ in stays}):
         passes.append(PhonePass(tag_id, {}, ReasonCode.SEVERAL_TAGS))
     return passes
+
+
+def _split_loops(
+    tag_id: int, stay: range, seen: Sequence[PreviewResult], sketches: Floats
+) -> list[range]:
+    """Split a stay where the picture changes entirely, and the same directions are filmed again.
+
+    The tag may have been moved to another cluster there, or two recordings may have been joined.
+    """
+    bearings = {k: compute_bearing(tag) for k in stay if (tag := seen[k].find_tag(tag_id))}
+    for before, after in pairwise(bearings):
+        if min(after - stay.start, stay.stop - after) < MIN_LOOP_PREVIEWS:
+            continue
+        if np.corrcoef(sketches[before], sketches[after])[0, 1] > MAX_CUT_CORRELATION:
+            continue
+        earlier = np.array([each for k, each in bearings.items() if k < after])
+        later = np.array([each for k, each in bearings.items() if k >= after])
+        if np.median((later @ earlier.T).max(axis=1)) > math.cos(math.radians(MIN_SPREAD_DEG)):
+            rest = _split_loops(tag_id, range(after, stay.stop), seen, sketches)
+            return [range(stay.start, before + 1), *rest]
+    return [stay]
 
 
 def _drop_glimpses(times_s: Sequence[float], aimed: Sequence[int | None]) -> list[int | None]:

@@ -117,3 +117,16 @@ def test_attitudes_survive_a_twisting_card_a_flipped_pose_and_a_gap() -> None:
     tags[30:34] = [None] * 4
     errors_deg = np.degrees((estimate_attitudes(tags) * true.inv()).magnitude())
     assert errors_deg[3:-3].max() < 10 and np.median(errors_deg) < 3
+
+
+@pytest.mark.parametrize(
+    ("attitudes", "count"), [(Rotation.concatenate([circle()] * 2), 2), (circle(count=112), 1)]
+)
+def test_stay_is_split_at_a_cut_only_if_the_loop_begins_again(
+    attitudes: Rotation, count: int
+) -> None:
+    seen = [PreviewResult((tag,), CAMERA) for tag in film(attitudes) if tag]
+    times_s = [k / 8 for k in range(112)]
+    scenes = np.random.default_rng(0).normal(size=(2, 100))
+    assert len(find_passes(times_s, seen, scenes.repeat(56, axis=0))) == count
+    assert len(find_passes(times_s, seen, scenes[:1].repeat(112, axis=0))) == 1
