@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 PREVIEW_STEP = 2
 TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
+CRASHES = SubprocessExitedError, TimeoutError, MemoryError
 MAX_LAG_S, MAX_WAIT_S = 0.5, 0.5
 """Playback catches up on no more than this delay, and sits out no longer a gap in the video."""
 HELD_FRAME_S = 0.25
@@ -52,12 +53,6 @@ class Playback:
         return self.is_paused or time.monotonic() < self.held_until_s
 
 
-def read_video_info(path: Path, is_phone: bool = False) -> VideoInfo:
-    """Return a video's frame size, duration and date, or raise VideoError."""
-    with RecordedCamera(path, datetime.now().astimezone(), is_phone=is_phone) as camera:
-        return camera.info
-
-
 class RecordedCamera:
     """An open video. The thread that opens it must outlive it."""
 
@@ -71,14 +66,10 @@ class RecordedCamera:
         started_at: datetime,
         playback: Playback | None = None,
         simulated: bool = False,
-        keeps_thumbnails: bool = False,
-        is_phone: bool = False,
     ) -> None:
-        """Open a video whose first frame was taken at `started_at`.
+        """Open a side-by-side video whose first frame was taken at `started_at`.
 
         Without `playback`, previews come as fast as they are asked for, also after the end.
-        `keeps_thumbnails` is needed for `read_thumbnails`. A phone's frames hold one image, and
-        all others hold two side by side.
 
         Raises:
             VideoError: If the file cannot be read. Every other method raises it too if the decoder
@@ -96,7 +87,7 @@ class RecordedCamera:
         """The time on the monotonic clock at which the video would have begun."""
         self._process = FunctionProcess()
         try:
-            self.info = self._call(_open, path, keeps_thumbnails, is_phone)
+            self.info = self._call(_open, path)
         except BaseException:
             self.close()
             raise
@@ -143,12 +134,6 @@ class RecordedCamera:
             simulated=self._simulated,
         )
 
-    def read_thumbnails(self) -> list[bytes]:
-        """Play the video to its end, and return `compute_thumbnail` of each of its frames."""
-        while self.preview(0) is not None:
-            pass
-        return self._call(_get_thumbnails)
-
     def is_damaged(self) -> bool:
         """Return whether a part of what has been played could not be decoded."""
         return self._call(_is_damaged)
@@ -172,11 +157,16 @@ class RecordedCamera:
     def _call(self, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
         try:
             return self._process.call(function, *arguments, timeout_s=TIMEOUT_S)
-        except (SubprocessExitedError, TimeoutError, MemoryError) as error:
-            raise VideoError(
-                f"The decoder failed on {self._path.name}, {self.time_s:.0f} s into the video.",
-                "The file is probably damaged. Copy it again, or export it as MP4.",
-            ) from error
+        except CRASHES as error:
+            raise explain_crash(self._path, self.time_s) from error
+
+
+def explain_crash(path: Path, time_s: float) -> VideoError:
+    """Return the error for a decoder that has crashed or hung at some time of a video."""
+    return VideoError(
+        f"The decoder failed on {path.name}, {time_s:.0f} s into the video.",
+        "The file is probably damaged. Copy it again, or export it as MP4.",
+    )
 
 
 # The remaining code runs in the subprocess.
@@ -185,11 +175,11 @@ _readers: list[VideoReader] = []
 """The subprocess's one video."""
 
 
-def _open(path: Path, keeps_thumbnails: bool, is_phone: bool) -> VideoInfo:
+def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
     from fieldcam.io.video import VideoReader
 
-    _readers[:] = [VideoReader(path, keeps_thumbnails, is_phone)]
+    _readers[:] = [VideoReader(path)]
     return _readers[0].info
 
 
@@ -199,10 +189,6 @@ def _read_preview(step: int) -> tuple[float, ImageU8] | None:
 
 def _is_damaged() -> bool:
     return _readers[0].is_damaged
-
-
-def _get_thumbnails() -> list[bytes]:
-    return _readers[0].thumbnails
 
 
 def _read_photo() -> tuple[float, bytes] | None:

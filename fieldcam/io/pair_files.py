@@ -19,16 +19,13 @@ class PairFiles:
 
     left: ImageFile
     right: ImageFile
-    calibration: bytes | None
-    """None for a phone's frame, which is both `left` and `right`."""
+    calibration: bytes
     is_side_by_side: bool = False
     """Whether `left` and `right` are the same file, which holds both sides."""
 
     @property
     def pixel_format(self) -> PixelFormat:
         """The pixel format. A PGM counts as grayscale, since it records no Bayer pattern."""
-        if self.calibration is None:
-            return PixelFormat.RGB8_PHONE
         if self.is_side_by_side:
             return PixelFormat.RGB8_SIDE_BY_SIDE
         return PixelFormat.MONO8 if self.left.suffix == ".pgm" else PixelFormat.RGB8

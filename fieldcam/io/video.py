@@ -23,7 +23,7 @@ from fieldcam.errors import VideoError
 from fieldcam.io.images import encode_png, measure_sharpness
 from fieldcam.io.video_dates import find_recording_time
 from fieldcam.types import ImageU8
-from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo, compute_thumbnail
+from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo
 
 MAX_BURST_FRAMES = 4
 FFMPEG_OPTIONS = {
@@ -74,7 +74,6 @@ class VideoReader:
     def __init__(
         self,
         path: Path,
-        keeps_thumbnails: bool = False,
         is_phone: bool = False,
         sample_s: float = 0.0,
     ) -> None:
@@ -84,9 +83,6 @@ class VideoReader:
         """
         self._is_phone = is_phone
         self._sample_s = sample_s
-        self._keeps_thumbnails = keeps_thumbnails
-        self.thumbnails: list[bytes] = []
-        """If they are kept, those of all frames so far, even of the frames that were skipped."""
         self.is_damaged = False
         """Whether a part of the file so far could not be decoded."""
         self._reformatters: dict[object, VideoReformatter] = defaultdict(VideoReformatter)
@@ -193,8 +189,6 @@ class VideoReader:
             if pixels.time - origin_s < last_s - MAX_REORDERING_S:
                 origin_s = pixels.time - last_s - 1 / PREVIEWS_PER_S
             last_s = round(pixels.time - origin_s, 6)
-            if self._keeps_thumbnails:
-                self.thumbnails.append(compute_thumbnail(self._to_rgb(pixels)))
             yield _Frame(last_s, pixels)
 
     def _decode(self) -> Iterator[av.VideoFrame]:

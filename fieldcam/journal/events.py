@@ -35,7 +35,6 @@ from fieldcam.types import (
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.results import HARMLESS_FLAWS
 from fieldcam.types.serialization import check_arrays
-from fieldcam.types.videos import THUMBNAIL_BYTES
 from fieldcam.types.warps import PixelWarp
 
 YEARS = range(1900, 3000)
@@ -71,8 +70,6 @@ class VideoFrame(msgspec.Struct, frozen=True, omit_defaults=True):
 
     sha256: Annotated[str, Meta(pattern=r"^[0-9a-f]{64}\Z")]
     """The hash of the video's file, which identifies its import."""
-    thumbnail: Annotated[bytes, Meta(min_length=THUMBNAIL_BYTES, max_length=THUMBNAIL_BYTES)]
-    """As from `compute_thumbnail`. It identifies the frame in a converted copy of the video."""
     attitude_deg: tuple[_Angle, _Angle, _Angle] | None = None
     loop_frame: Count = 0
     """Both as in `PassFrame`, for a phone."""

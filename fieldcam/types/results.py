@@ -68,8 +68,9 @@ class ReasonCode(StrEnum):
     ZOOMED = "zoomed"
     STRETCHED = "stretched"
     BAD_FIT = "bad_fit"
+    TWO_LOOPS = "two_loops"
     UNSIZED = "unsized"
-    """This and the six previous codes are about a phone's whole pass."""
+    """This and the seven previous codes are about a phone's whole pass."""
 
 
 HARMLESS_FLAWS = frozenset(

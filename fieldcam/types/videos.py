@@ -1,20 +1,15 @@
-"""What is known about a recording before it is played, and how its frames are recognized."""
+"""What a video file says about itself, and what reading it has shown."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
-import numpy as np
-
-from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.images import ImageU8, SavedPass
-from fieldcam.types.results import ReasonCode
+from fieldcam.types.images import PixelFormat
+from fieldcam.types.results import ReasonCode, TagPose
 
 PREVIEWS_PER_S = 8
 """A video is cut into intervals at this rate, and only the first frame of each is looked at."""
 PHONE_NOTICE = "Sizes from a phone are experimental: nobody has compared them with calipers yet."
 TAG_SIZE_REASON = "It is a phone's only scale, and printers shrink pages by up to 6%."
-THUMBNAIL_ROWS, THUMBNAIL_COLUMNS = 24, 32
-THUMBNAIL_BYTES = THUMBNAIL_ROWS * THUMBNAIL_COLUMNS
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,27 +28,54 @@ class VideoInfo:
 
 
 @dataclass(frozen=True, slots=True)
-class ReadClip:
-    """What a phone's clip shows."""
+class Shot:
+    """One view that an import has chosen."""
 
-    passes: tuple[SavedPass, ...]
-    """Their times are from the start of the clip."""
-    flaws: tuple[tuple[int, ReasonCode], ...]
-    """Each tag that was aimed at without a pass, and why."""
-    seen: tuple[PreviewResult, ...]
-    is_damaged: bool
-    is_mirrored: bool
-    thumbnails: list[bytes]
+    left: str
+    right: str
+    """The names of its image files, which are their hashes. They are equal for a video's frame."""
+    pixel_format: PixelFormat
+    video: str | None = None
+    """The SHA-256 of its video."""
+    time_s: float = 0.0
+    """From the start of that video."""
+    attitude_deg: tuple[float, float, float] | None = None
+    loop_frame: int = 0
+    """Both as in `PassFrame`."""
 
 
-def compute_thumbnail(frame: ImageU8) -> bytes:
-    """Reduce the left half of an (H, 2 W, 3) RGB or BGR frame to its mean green in 24 x 32 cells.
+@dataclass(frozen=True, slots=True)
+class FoundPass:
+    """The views of one pass, before they are analyzed."""
 
-    Compression and scaling hardly change these means. They are stored, so this must never change.
-    """
-    green = frame[:, : frame.shape[1] // 2, 1]
-    tops = np.arange(THUMBNAIL_ROWS) * green.shape[0] // THUMBNAIL_ROWS
-    lefts = np.arange(THUMBNAIL_COLUMNS) * green.shape[1] // THUMBNAIL_COLUMNS
-    sums = np.add.reduceat(np.add.reduceat(green, lefts, axis=1, dtype=np.uint32), tops)
-    areas = np.outer(np.diff(tops, append=green.shape[0]), np.diff(lefts, append=green.shape[1]))
-    return np.asarray(sums // areas.clip(min=1), np.uint8).tobytes()
+    tag_id: int
+    shots: tuple[Shot, ...]
+    loop: str | None = None
+    """The name of the file that `SavedPass` describes."""
+    trail: tuple[tuple[float, ...], ...] = ()
+    """The time and the tag's four corners x, y in each of its previews in its first video."""
+
+    @property
+    def names(self) -> set[str]:
+        """The names of all its files."""
+        images = (name for shot in self.shots for name in (shot.left, shot.right))
+        return {*images, *filter(None, [self.loop])}
+
+
+@dataclass(slots=True)
+class VideoReading:
+    """What one video shows, whatever its name, its day and its block."""
+
+    passes: list[FoundPass] = field(default_factory=list)
+    """Those that begin in it."""
+    flaws: list[tuple[int, ReasonCode]] = field(default_factory=list)
+    """Each tag that a phone aimed at without a pass, and why."""
+    notes: list[str] = field(default_factory=list)
+    has_tag: bool = False
+    is_damaged: bool = False
+    end_s: float = 0.0
+
+
+def record_trail(time_s: float, tag: TagPose) -> tuple[float, ...]:
+    """Return one entry of `FoundPass.trail`."""
+    return round(time_s, 4), *(round(px, 2) for corner in tag.corners_px for px in corner)

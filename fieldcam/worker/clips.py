@@ -1,25 +1,37 @@
-"""Reading a phone's clip: its tags, its passes, and the images that each pass keeps.
+"""Reading videos for an import: a quick search for any tag, and the passes of a phone's clip.
 
-The clip is decoded only once, although its views are chosen only at the end. Each moment that might
+A clip is decoded only once, although its views are chosen only at the end. Each moment that might
 become part of a pass therefore waits in a temporary folder. This module loads the decoder and
 OpenCV, so it runs in a subprocess.
 """
 
+import math
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate, count
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import cv2
+import numpy as np
+
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.calibration.rectification import as_gray
+from fieldcam.errors import VideoError
 from fieldcam.io.loops import LoopEncoder
 from fieldcam.io.video import Burst, VideoReader
 from fieldcam.phone.passes import MAX_UNREAD_S, PhonePass, find_passes, guess_camera
 from fieldcam.store.folder import Objects
+from fieldcam.types import PixelFormat
 from fieldcam.types.aiming import PreviewResult
-from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.videos import ReadClip
+from fieldcam.types.videos import (
+    PREVIEWS_PER_S,
+    FoundPass,
+    Shot,
+    VideoInfo,
+    VideoReading,
+    record_trail,
+)
 from fieldcam.vision.previews import analyze_preview
 from fieldcam.vision.tags import detect_tags
 
@@ -27,7 +39,9 @@ PREVIEW_PX = 640
 """The approximate length of the longer side of the small frames."""
 MAX_LOOP_BYTES = 5 << 20
 """A loop of seven seconds takes about 2 MB. Of a much slower one, fewer frames are kept."""
-MIRROR_CHECK_EVERY = 8
+SAMPLE_S, MIN_SAMPLES = 2.0, 20
+"""A search for any tag looks at frames this far apart, or at this many of a short video."""
+SKETCH_PX = 32, 24
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,40 +55,79 @@ class _Waiting:
     frame_bytes: list[int]
 
 
-def read_clip(path: Path, objects: Objects, tag_size_mm: float) -> Iterator[float | ReadClip]:
-    """Yield the time of each moment of a clip, and then its passes, whose files are in `objects`.
+def read_info(path: Path, is_phone: bool) -> Iterator[VideoInfo]:
+    """Yield what a video says about itself, or raise VideoError."""
+    yield VideoReader(path, is_phone).info
+
+
+def sample_tags(path: Path, is_phone: bool) -> Iterator[tuple[bool, bool]]:
+    """Yield for a few frames of a video whether each shows a tag, and one in a mirror."""
+    info = VideoReader(path, is_phone).info
+    apart_s = min((info.duration_s or 0.0) / MIN_SAMPLES, SAMPLE_S) or 1 / PREVIEWS_PER_S
+    step = _choose_step(info) if is_phone else 2
+    # Frames are at most half as far apart, and so there is one in every stretch of that length.
+    for image in VideoReader(path, is_phone, apart_s / 2).iter_samples(step, apart_s / 2):
+        gray = as_gray(image)
+        is_upright = bool(detect_tags(gray))
+        yield is_upright, not is_upright and bool(detect_tags(gray[:, ::-1].copy()))
+
+
+def _choose_step(info: VideoInfo) -> int:
+    return max(round(max(info.frame_px) / PREVIEW_PX), 1)
+
+
+def read_clip(
+    path: Path, sha256: str, objects: Objects, tag_size_mm: float
+) -> Iterator[float | VideoReading]:
+    """Yield the time of each moment of a phone's clip, and then what it shows.
+
+    The files of its passes are saved in `objects`.
 
     Raises:
-        VideoError: If the clip cannot be read.
+        VideoError: If the clip cannot be read, or is a stereo camera's.
     """
-    reader = VideoReader(path, is_phone=True, keeps_thumbnails=True)
+    reader = VideoReader(path, is_phone=True)
     width, height = reader.info.frame_px
-    step = max(round(max(width, height) / PREVIEW_PX), 1)
+    step = _choose_step(reader.info)
     camera = guess_camera((width, height))
     encoder = LoopEncoder(round(width / step), round(height / step))
     times_s: list[float] = []
     seen: list[PreviewResult] = []
+    sketches = []
     waiting = {}
-    aimed_s = -float("inf")
-    has_tag = has_mirrored_tag = False
+    aimed_s = -math.inf
     with translate_disk_errors(objects.folder), TemporaryDirectory(dir=objects.folder) as folder:
         for index, burst in enumerate(reader.iter_bursts(step)):
             gray = as_gray(burst.small[0])
             times_s.append(burst.time_s)
             seen.append(analyze_preview(None, gray, step, camera, tag_size_mm))
-            has_tag |= bool(seen[-1].tags)
-            if not has_tag and index % MIRROR_CHECK_EVERY == 0:
-                has_mirrored_tag |= bool(detect_tags(gray[:, ::-1].copy()))
+            sketches.append(cv2.resize(gray, SKETCH_PX, interpolation=cv2.INTER_AREA).ravel())
             if seen[-1].aimed is not None:
                 aimed_s = burst.time_s
             if burst.time_s - aimed_s <= MAX_UNREAD_S:
                 waiting[index] = _set_aside(burst, encoder, Path(folder, str(index)))
             yield burst.time_s
-        found = find_passes(times_s, seen)
-        passes = tuple(_save_pass(each, waiting, objects) for each in found if not each.flaw)
-    flaws = tuple((each.tag_id, each.flaw) for each in found if each.flaw)
-    is_mirrored = has_mirrored_tag and not has_tag  # A tag also shows through its card.
-    yield ReadClip(passes, flaws, tuple(seen), reader.is_damaged, is_mirrored, reader.thumbnails)
+        _check_single(path, seen)
+        has_tag = any(each.tags for each in seen)
+        reading = VideoReading(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
+        for found in find_passes(times_s, seen, np.array(sketches, np.float64)):
+            if found.flaw is not None:
+                reading.flaws.append((found.tag_id, found.flaw))
+                continue
+            tags = {times_s[k]: seen[k].find_tag(found.tag_id) for k in found.stay}
+            trail = tuple(record_trail(time_s, tag) for time_s, tag in tags.items() if tag)
+            reading.passes.append(replace(_save_pass(found, waiting, sha256, objects), trail=trail))
+    yield reading
+
+
+def _check_single(path: Path, seen: Sequence[PreviewResult]) -> None:
+    """Raise VideoError if most of the previews with a tag show it twice."""
+    ids = [[tag.id for tag in each.tags] for each in seen if each.tags]
+    if 2 * sum(len(set(each)) < len(each) for each in ids) > len(ids):
+        raise VideoError(
+            f"{path.name} shows each tag twice, so it is a stereo camera's video.",
+            "Leave out --phone, and give its calibration with --calibration.",
+        )
 
 
 def _set_aside(burst: Burst, encoder: LoopEncoder, stem: Path) -> _Waiting:
@@ -85,7 +138,9 @@ def _set_aside(burst: Burst, encoder: LoopEncoder, stem: Path) -> _Waiting:
     return _Waiting(photo, burst.sharpest_s, burst.sharpest, stem, list(map(len, parts)))
 
 
-def _save_pass(found: PhonePass, waiting: dict[int, _Waiting], objects: Objects) -> SavedPass:
+def _save_pass(
+    found: PhonePass, waiting: dict[int, _Waiting], sha256: str, objects: Objects
+) -> FoundPass:
     """Save the views of a pass, and the loop from its first view to its last."""
     first = min(found.attitudes_deg)
     moments = [waiting[index] for index in range(first, max(found.attitudes_deg) + 1)]
@@ -97,13 +152,13 @@ def _save_pass(found: PhonePass, waiting: dict[int, _Waiting], objects: Objects)
         for each, length in zip(moments, kept, strict=True)
     )
     starts = list(accumulate(kept, initial=0))
-    frames = []
+    shots = []
     for index, attitude_deg in found.attitudes_deg.items():
         view = waiting[index]
-        image = objects.save(view.photo.read_bytes(), ".jpg")
-        loop_frame = starts[index - first] + view.sharpest
-        frames.append(PassFrame(image, view.photo_s, attitude_deg, loop_frame))
-    return SavedPass(found.tag_id, tuple(frames), objects.save(loop, ".h264"))
+        name = objects.save(view.photo.read_bytes(), ".jpg").name
+        shot = Shot(name, name, PixelFormat.RGB8_PHONE, sha256, view.photo_s, attitude_deg)
+        shots.append(replace(shot, loop_frame=starts[index - first] + view.sharpest))
+    return FoundPass(found.tag_id, tuple(shots), objects.save(loop, ".h264").name)
 
 
 def count_kept_frames(frame_bytes: Sequence[Sequence[int]], views: Sequence[int]) -> list[int]:

@@ -10,6 +10,7 @@ import av
 import cv2
 import numpy as np
 import pytest
+from av.stream import Disposition
 from support.phones import encode, flag_rotation
 
 from fieldcam.errors import VideoError
@@ -157,3 +158,38 @@ def test_apples_date_is_read_from_the_file(tmp_path: Path) -> None:
     clip = encode(tmp_path / "a.mov", [CHART], metadata=metadata, options=options)
     recorded_at = VideoReader(clip).info.recorded_at
     assert isinstance(recorded_at, datetime) and recorded_at.date() == date(2026, 5, 22)
+
+
+@pytest.mark.parametrize("key_every", [4, 1000])
+def test_samples_cover_the_whole_video_however_rare_its_key_frames(
+    tmp_path: Path, key_every: int
+) -> None:
+    with av.open(tmp_path / "a.mp4", "w") as container:
+        stream = container.add_stream("libx264", 8, {"g": str(key_every), "sc_threshold": "0"})
+        stream.width = stream.height = 64
+        for index in range(80):
+            frame = av.VideoFrame.from_ndarray(np.full((64, 64, 3), 3 * index, np.uint8))
+            frame.pts = index
+            container.mux(stream.encode(frame))
+        container.mux(stream.encode())
+    samples = VideoReader(tmp_path / "a.mp4", is_phone=True, sample_s=1).iter_samples(1, 1)
+    assert [each.mean() / 24 for each in samples] == pytest.approx(range(10), abs=0.2)
+
+
+def test_cover_picture_is_not_taken_for_the_video(tmp_path: Path) -> None:
+    path = tmp_path / "a.mp4"
+    with av.open(encode(tmp_path / "plain.mp4", [CHART] * 3)) as plain, av.open(path, "w") as out:
+        video = out.add_stream_from_template(plain.streams.video[0])
+        cover = out.add_stream("mjpeg")
+        cover.width = cover.height = 16
+        cover.pix_fmt = "yuvj420p"
+        cover.disposition = Disposition.attached_pic
+        out.mux(cover.encode(av.VideoFrame(16, 16, "yuvj420p")))
+        for packet in filter(lambda each: each.size, plain.demux()):
+            packet.stream = video
+            out.mux(packet)
+    # The metadata goes before the track, which makes the picture the first stream.
+    content = path.read_bytes()
+    track, metadata = (content.rindex(box) - 4 for box in (b"trak", b"udta"))
+    path.write_bytes(content[:track] + content[metadata:] + content[track:metadata])
+    assert_shows(path, CHART)

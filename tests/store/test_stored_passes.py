@@ -39,7 +39,7 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
 def add_pass(walk: StoredWalk, pass_id: int = 1) -> list[str]:
     """Store twelve accepted views without a result, and return their IDs."""
     keys = []
-    frame = events.VideoFrame("0" * 64, bytes(768), attitude_deg=(0, 0, 0))
+    frame = events.VideoFrame("0" * 64, attitude_deg=(0, 0, 0))
     exposure = Exposure(PixelFormat.RGB8_PHONE, START)
     for view in range(1, 13):
         image = save_file(walk.store.objects, bytes([pass_id, view]), ".jpg")
