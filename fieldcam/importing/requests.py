@@ -1,0 +1,238 @@
+"""What an import is asked to do, and what it answers. The screens load this at startup."""
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from datetime import date, datetime
+from enum import StrEnum
+from pathlib import Path
+
+from fieldcam._util.text import format_count
+from fieldcam.dataset.best_views import Comparison
+from fieldcam.tracking.tracks import View
+from fieldcam.types import Reason, SavedCapture, ScanState
+from fieldcam.types.scans import FruitletList
+
+
+class Outcome(StrEnum):
+    """What became of a pass. A file gets the first of these that any of its passes has."""
+
+    HELD = "held"
+    MEASURED = "measured"
+    KNOWN = "known"
+    UNUSABLE = "unusable"
+    SKIPPED = "skipped"
+
+    @property
+    def label(self) -> str:
+        """The outcome as it is shown."""
+        return {Outcome.HELD: "held back", Outcome.KNOWN: "already imported"}.get(self, self.value)
+
+
+class DoubtKind(StrEnum):
+    """Why a pass is held back."""
+
+    NO_DATE = "no_date"
+    """Its day is unknown, or cannot be one of the block's."""
+    ODD_DATE = "odd_date"
+    OFF_ROUTE = "off_route"
+    IMPORTED = "imported"
+    """Its file was imported before, in another way."""
+    WORSE = "worse"
+    """It would replace good views with none."""
+    COPY = "copy"
+    OTHER_DAY = "other_day"
+    OTHER_CLUSTER = "other_cluster"
+
+
+@dataclass(frozen=True, slots=True)
+class Decision:
+    """What the user has said about one pass."""
+
+    day: date | None = None
+    block: str | None = None
+    is_left_out: bool = False
+    overruled: frozenset[DoubtKind] = frozenset()
+    """The doubts despite which it is used, in place of any stored pass that contradicts it."""
+
+
+@dataclass(frozen=True, slots=True)
+class ImportRequest:
+    """One import."""
+
+    sources: tuple[Path, ...]
+    """Videos, folders of them or wildcards, or else one folder of pairs."""
+    data: Path
+    block: str | None
+    """None only measures. `data` may then be any folder, and keeps the views' images."""
+    is_phone: bool = False
+    calibration: Path | None = None
+    """That of a stereo video. The default is the data folder's."""
+    day: date | None = None
+    """The default is the day that each video states."""
+    tag_size_mm: float | None = None
+    """The default is the block's."""
+    is_size_confirmed: bool = False
+    """Whether the user has stood by that size, although it is far from the expected one."""
+    accepts_confirm: bool = False
+    """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
+    replaces: bool = False
+    """Whether to withdraw the earlier import of the same files."""
+    is_forced: bool = False
+    """Whether a probable mistake is only a warning."""
+    decisions: Mapping[str, Decision] = field(default_factory=dict)
+    """By `PassRow.key`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rival:
+    """The other pass that a doubt is about."""
+
+    name: str
+    key: str
+    """As in `PassRow`."""
+    strip: Comparison
+
+
+@dataclass(frozen=True, slots=True)
+class Doubt:
+    """Why a pass is held back, and what would settle it."""
+
+    kind: DoubtKind
+    text: str
+    """Any sentence in it that names an option is only for the command line."""
+    rivals: tuple[Rival, ...] = ()
+    can_overrule: bool = True
+
+    def has_same_cause(self, other: "Doubt") -> bool:
+        """Return whether one answer may fit both. Another cluster can look like another day."""
+        conflicts = {DoubtKind.OTHER_DAY, DoubtKind.OTHER_CLUSTER}
+        return self.kind is other.kind or conflicts >= {self.kind, other.kind}
+
+
+@dataclass(frozen=True, slots=True)
+class PassRow:
+    """One pass of an import. Its outcome may change until the import ends."""
+
+    key: str
+    """What identifies it in any import of the same file."""
+    name: str
+    """The name of its file."""
+    block: str
+    filmed_at: datetime
+    strip: Comparison
+    """Its tag, its day, its fruitlets and their pictures."""
+    outcome: Outcome
+    note: str = ""
+    doubt: Doubt | None = None
+
+
+def format_sizes(strip: Comparison) -> str:
+    """Return a pass's diameters in mm, with a question mark for a fruitlet that has none."""
+    rows = (each for each in strip.listed.fruitlets if each.refs)
+    return " ".join(f"{each.diameter_mm:.1f}" if each.diameter_mm else "?" for each in rows)
+
+
+@dataclass(frozen=True, slots=True)
+class Progress:
+    """The state of an import that is under way."""
+
+    done: float
+    """A fraction of the whole."""
+    rows: tuple[PassRow, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class FileReport:
+    """What became of one file."""
+
+    name: str
+    """Its path from the folder that holds all of the import's files."""
+    outcome: Outcome
+    notes: tuple[str, ...] = ()
+    """What is wrong with the file itself."""
+    cluster_notes: tuple[str, ...] = ()
+    """What is wrong with any of its clusters, each with the tag."""
+
+    @property
+    def reason(self) -> str:
+        """All of its notes as one text."""
+        return " ".join((*self.cluster_notes, *self.notes))
+
+
+@dataclass(frozen=True, slots=True)
+class ImportedScan:
+    """The state of a cluster's scan after an import."""
+
+    block: str
+    day: date
+    tag_id: int
+    listed: FruitletList
+    state: ScanState
+    views: int
+    """The number of its photos, including those of other imports and the rejected ones."""
+    left_out: Counter[str]
+    """How many of them do not count, by the reason."""
+    question: str
+    """The warning of a photo that awaits a decision, or "" if none does."""
+
+
+@dataclass(frozen=True, slots=True)
+class Retake:
+    """Why a cluster should be filmed again."""
+
+    day: date
+    tag_id: int
+    reason: Reason
+
+    @property
+    def label(self) -> str:
+        """A line such as `Tag 12, May 21: The card swung. Hold it still.`."""
+        return f"Tag {self.tag_id}, {self.day:%b} {self.day.day}: {self.reason.text}"
+
+
+@dataclass(frozen=True, slots=True)
+class Withdrawal:
+    """What was taken back from one visit."""
+
+    block: str
+    day: date
+    photos: int
+    corrections: int
+    """The operators' statements about those photos, which no longer count either."""
+
+
+@dataclass(slots=True)
+class ImportReport:
+    """What an import has done."""
+
+    files: list[FileReport] = field(default_factory=list)
+    rows: list[PassRow] = field(default_factory=list)
+    scans: list[ImportedScan] = field(default_factory=list)
+    retakes: list[Retake] = field(default_factory=list)
+    withdrawals: list[Withdrawal] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    views: dict[str, dict[View, SavedCapture]] = field(default_factory=dict)
+    """If nothing is stored, each pass's views with their files, by `PassRow.key`."""
+    added: int = 0
+    known: int = 0
+    """Both are numbers of views."""
+
+    @property
+    def held(self) -> list[PassRow]:
+        """The passes that were held back."""
+        return [each for each in self.rows if each.outcome is Outcome.HELD]
+
+    def format_files(self) -> list[str]:
+        """Return a line that counts the files by outcome, and one for each of their reasons."""
+        counts = Counter(each.outcome for each in self.files)
+        tally = ", ".join(f"{counts[each]} {each.label}" for each in Outcome if counts[each])
+        names: dict[tuple[Outcome, str], list[str]] = {}
+        for each in sorted(self.files, key=lambda each: list(Outcome).index(each.outcome)):
+            if each.reason:
+                names.setdefault((each.outcome, each.reason), []).append(each.name)
+        lines = [f"{format_count(len(self.files), 'file')}: {tally}."]
+        for (outcome, reason), (first, *others) in names.items():
+            more = f" and {len(others)} more" if others else ""
+            lines.append(f"  {first}{more}, {outcome.label}. {reason}")
+        return lines
