@@ -1,0 +1,295 @@
+"""The passes that an import compares: the new ones, which it analyzes, and the stored ones."""
+
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import date, datetime
+from functools import cached_property
+from pathlib import Path, PureWindowsPath
+
+from fieldcam.dataset.best_views import Comparison, show_views
+from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
+from fieldcam.importing.cache import Cache
+from fieldcam.importing.requests import Doubt
+from fieldcam.journal.season import Capture
+from fieldcam.session.results import MAX_ATTEMPTS, AnalysisService
+from fieldcam.store.captures import read_result_file
+from fieldcam.store.folder import RESULT_SUFFIX
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import StoreReader
+from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ScanInput, View
+from fieldcam.types import Expectation, Exposure, Presence, Reason, ReasonCode, SavedCapture, Status
+from fieldcam.types.images import PassFrame, SavedPass
+from fieldcam.types.passes import PassPart
+from fieldcam.types.scans import FruitletList
+from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.videos import FoundPass, Shot
+
+MOMENT = "#t="
+"""What separates a video's path from the time of a view, as in a URL."""
+STEREO_FAULTS = {ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
+MAX_STEREO_FAULTS = 3
+"""If the first views of a video all have one of those faults, the rest would too."""
+
+
+@dataclass(frozen=True, slots=True)
+class Origin:
+    """Where and when one view was taken."""
+
+    path: Path
+    """Its video, or its left image."""
+    taken_at: datetime
+    view: int | None = None
+    """Its number in the name of that image."""
+
+
+@dataclass(frozen=True, eq=False)
+class NewPass:
+    """A pass of the files that are being imported."""
+
+    found: FoundPass
+    origins: tuple[Origin, ...]
+    """One for each of its shots."""
+    name: str
+    block: str
+    day: date
+    calibration: str | None
+    """The name of that file, or None for a phone."""
+    tag_size_mm: float
+    cache: Cache
+    doubt: Doubt | None = None
+    """What is wrong with its date."""
+    results: tuple[str, ...] = ()
+    """Once it is analyzed, the name of each view's result file, or of a phone's one."""
+
+    @property
+    def key(self) -> str:
+        """As in `PassRow`."""
+        return self.found.shots[0].left
+
+    @property
+    def tag_id(self) -> int:
+        """The tag of its cluster."""
+        return self.found.tag_id
+
+    @property
+    def is_filmed(self) -> bool:
+        """Whether it is from a video, and not from a folder of pairs."""
+        return self.found.shots[0].video is not None
+
+    @cached_property
+    def files(self) -> tuple[SavedCapture, ...]:
+        """The files of each view, as the analysis takes them."""
+        locate = self.cache.locate
+        whole = None
+        if (loop := self.found.loop) is not None:
+            frames = (
+                PassFrame(locate(each.left), each.time_s, each.attitude_deg, each.loop_frame)
+                for each in self.found.shots
+                if each.attitude_deg is not None
+            )
+            whole = SavedPass(self.tag_id, tuple(frames), locate(loop))
+        return tuple(
+            SavedCapture(
+                f"{shot.left[:16]}{shot.right[:16]}",
+                locate(shot.left),
+                locate(shot.right),
+                Exposure(shot.pixel_format, origin.taken_at),
+                None if self.calibration is None else locate(self.calibration),
+                self.tag_size_mm,
+                phone_pass=whole,
+            )
+            for shot, origin in zip(self.found.shots, self.origins, strict=True)
+        )
+
+    def load_views(self) -> dict[View, SavedCapture]:
+        """Load its analyzed views. They are too large for all of an import's to stay in memory."""
+        results = [read_result_file(self.cache.locate(name)) for name in self.results]
+        views = {}
+        for index, saved in enumerate(self.files if results else ()):
+            if (whole := results[0].whole_pass) is None:
+                views[View(saved.key, results[index].decoded)] = saved
+            else:
+                views[View.from_part(saved.key, PassPart(whole, index))] = saved
+        return views
+
+    @cached_property
+    def strip(self) -> Comparison:
+        """Its fruitlets, as its own views list and show them."""
+        return _show_pass(self)
+
+
+@dataclass(frozen=True, eq=False)
+class StoredPass:
+    """A pass that counts, or else the single photos of one scan that have the same origin."""
+
+    season: StoredSeason
+    captures: tuple[Capture, ...]
+
+    @property
+    def block(self) -> str:
+        """The label of its block."""
+        return self.season.block.label
+
+    @property
+    def day(self) -> date:
+        """The day of its visit."""
+        return self.captures[0].day
+
+    @property
+    def tag_id(self) -> int:
+        """The tag of its cluster."""
+        return self.captures[0].tag_id or 0
+
+    @property
+    def key(self) -> str:
+        """As in `PassRow`."""
+        return self.captures[0].taken.left.name
+
+    @property
+    def is_imported(self) -> bool:
+        """Whether it can be withdrawn, unlike a pass of a live walk."""
+        return self.captures[0].taken.source is not None
+
+    @property
+    def name(self) -> str:
+        """The name of its first file, on whichever system that was imported."""
+        source = self.captures[0].taken.source
+        return (
+            "the walk's scan" if source is None else PureWindowsPath(split_source(source)[0]).name
+        )
+
+    def load_views(self) -> dict[View, SavedCapture]:
+        """Load its views that have a readable result and were not set aside."""
+        kept = self.season.get_scan(self.tag_id, self.day).views
+        views = {}
+        for each in self.captures:
+            with suppress(CorruptResultError):
+                if each in kept:
+                    views[self.season.load_view(each)] = self.season.locate_files(each)
+        return views
+
+    @cached_property
+    def strip(self) -> Comparison:
+        """Its fruitlets, as its own views list and show them."""
+        return _show_pass(self)
+
+
+Pass = NewPass | StoredPass
+
+
+def find_flaw(checked: Pass) -> Reason | None:
+    """Return why a pass gives no size, if its last view says so."""
+    if checked.strip.listed.count(Presence.SIZED):
+        return None
+    verdicts = [view.result.verdict for view in checked.load_views()]
+    return verdicts[-1].reasons[0] if verdicts and verdicts[-1].status is Status.RETAKE else None
+
+
+def _show_pass(shown: Pass) -> Comparison:
+    views = shown.load_views()
+    return show_views(shown.tag_id, shown.day, _list_alone(views, shown.day).conclude(), views)
+
+
+def _list_alone(views: Iterable[View], day: date) -> FruitletList:
+    return list_fruitlets(track_fruitlets([ScanInput(day, tuple(views))]), day)
+
+
+def split_source(source: str) -> tuple[str, float | None]:
+    """Return the path in `Captured.source`, and the time in it if it is a video."""
+    path, _, moment = source.rpartition(MOMENT)
+    with suppress(ValueError):
+        if path:
+            return path, float(moment)
+    return source, None
+
+
+def list_stored_passes(store: StoreReader) -> list[StoredPass]:
+    """Return the passes of all blocks."""
+    found = []
+    for season in store.iter_seasons():
+        passes: dict[Hashable, list[Capture]] = {}
+        for each in season.captures.values():
+            taken = each.taken
+            key = taken.source is None if taken.pass_id is None else each.pass_key
+            if each.tag_id is not None:
+                passes.setdefault((each.day, each.tag_id, key), []).append(each)
+        found += [StoredPass(season, tuple(each)) for each in passes.values()]
+    return found
+
+
+@dataclass(frozen=True, slots=True)
+class PassAnalyzer:
+    """An analyzer of new passes, which analyzes nothing twice."""
+
+    service: AnalysisService
+    models: dict[str, str]
+    """The hashes of the service's networks."""
+    wait: Callable[[Future[EncodedResult]], EncodedResult]
+
+    def analyze(self, new: NewPass) -> NewPass:
+        """Return a pass with its results, and without any view whose analysis keeps failing.
+
+        Raises:
+            AnalysisError: If that leaves no view, or the worker has stopped.
+            VideoError: If the halves of a video are not a stereo pair.
+        """
+        done = replace(new, found=replace(new.found, shots=()), origins=())
+        if new.found.loop is not None:  # A phone's pass is analyzed whole.
+            return replace(new, results=(self._analyze_view(new, 0, None),))
+        failure = None
+        for index, shot in enumerate(new.found.shots):
+            views = done.load_views()
+            _check_halves(new, list(views))
+            try:
+                name = self._analyze_view(new, index, _list_alone(views, new.day).cluster_mm)
+            except WorkerStoppedError:
+                raise
+            except AnalysisError as error:
+                failure = error
+                continue
+            found = replace(done.found, shots=(*done.found.shots, shot))
+            origins = *done.origins, new.origins[index]
+            done = replace(done, found=found, origins=origins, results=(*done.results, name))
+        if failure is not None and not done.results:
+            raise failure
+        return done
+
+    def _analyze_view(
+        self, new: NewPass, index: int, cluster_mm: tuple[float, float, float] | None
+    ) -> str:
+        """Return the name of a view's result. It is searched only where the cluster was found."""
+        shot = new.found.shots[index]
+        question = self.ask(new, shot)
+        name = (new.cache.recall(question) or b"").decode(errors="replace")
+        if name and new.cache.has(name):
+            return name
+        expected = Expectation(new.tag_id, cluster_mm=cluster_mm, is_followed=new.is_filmed)
+        for attempt in range(1, MAX_ATTEMPTS + 1):
+            try:
+                result = self.wait(self.service.submit(new.files[index], expected))
+                break
+            except AnalysisError as error:  # The machine may have been busy.
+                if attempt == MAX_ATTEMPTS or isinstance(error, WorkerStoppedError):
+                    raise
+        name = new.cache.save(result.content, RESULT_SUFFIX)
+        new.cache.remember(question, name.encode())
+        return name
+
+    def ask(self, new: NewPass, shot: Shot) -> object:
+        """Return all that a view's result depends on, under which it is cached."""
+        return shot.left, shot.right, new.tag_id, new.calibration, new.tag_size_mm, self.models
+
+
+def _check_halves(new: NewPass, views: Sequence[View]) -> None:
+    if len(views) != MAX_STEREO_FAULTS or not new.is_filmed:
+        return
+    faults = [[e for e in v.result.verdict.reasons if e.code in STEREO_FAULTS] for v in views]
+    if all(faults):
+        raise VideoError(
+            f"The halves of {new.name} are not a stereo pair. {faults[0][0].text}",
+            "Import the video as the stereo camera recorded it.",
+        )

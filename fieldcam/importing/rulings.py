@@ -1,0 +1,264 @@
+"""Whether each pass of an import goes in, is there already, or is held back for a person."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import date
+from functools import cache
+from operator import attrgetter
+
+from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.errors import InputError
+from fieldcam.importing.comparison import find_contradiction, is_copy
+from fieldcam.importing.passes import NewPass, Pass, StoredPass, split_source
+from fieldcam.importing.requests import Decision, Doubt, DoubtKind, ImportRequest, Outcome, Rival
+from fieldcam.journal.season import Capture
+from fieldcam.session.blocks import is_out_of_season
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.types import TAG_SIZE_MM, Calibration, Status
+
+SAME_MOMENT_S = 0.5
+"""Another version may have chosen other views of a pass, but none that is farther from these."""
+FORCE_HINT = "To insist, add --force."
+REPLACE_HINT = "To withdraw that import and make this one instead, add --replace."
+
+
+@dataclass(frozen=True, slots=True)
+class Ruling:
+    """What becomes of a pass."""
+
+    outcome: Outcome
+    note: str = ""
+    doubt: Doubt | None = None
+    original: Pass | None = None
+    """The pass that stands for it, if it is known."""
+    ousted: tuple[StoredPass, ...] = ()
+    """The stored passes that are withdrawn if it goes in."""
+    warnings: tuple[str, ...] = ()
+
+
+@dataclass(eq=False)
+class Judge:
+    """The rulings on the passes of one import, which may change with each further pass."""
+
+    request: ImportRequest
+    stored: Sequence[StoredPass]
+    seasons: dict[str, StoredSeason]
+    """By the label of their block."""
+    replaced: set[Capture]
+    """The captures of the same files, if their import is to be replaced."""
+    rulings: dict[NewPass, Ruling] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self._by_file = defaultdict[str, set[StoredPass]](set)
+        for stored in self.stored:
+            for taken in (each.taken for each in stored.captures):
+                self._by_file[taken.left.name].add(stored)
+                self._by_file[taken.frame.sha256 if taken.frame else ""].add(stored)
+        self._is_copy = cache(is_copy)
+        self._find_contradiction = cache(find_contradiction)
+
+    def find_own(self, new: NewPass) -> StoredPass | None:
+        """Return the stored captures that are this very pass, unless they are being replaced."""
+        shots = new.found.shots
+        images = {(each.left, each.right) for each in shots}
+        candidates = {each for shot in shots for each in self._by_file[shot.video or shot.left]}
+        for stored in sorted(candidates | self._by_file[new.key], key=attrgetter("key")):
+            own = []
+            for each in stored.captures:
+                taken = each.taken
+                _, time_s = split_source(taken.source or "")
+                times_s = [e.time_s for e in shots if taken.frame and e.video == taken.frame.sha256]
+                is_during = time_s is not None and bool(times_s) and _is_within(time_s, times_s)
+                is_same = is_during and taken.tag_expected == new.tag_id
+                if is_same or (taken.left.name, taken.right.name) in images:
+                    own.append(each)
+            if own and self.replaced.isdisjoint(own):
+                return StoredPass(stored.season, tuple(own))
+        return None
+
+    def needs_analysis(self, new: NewPass) -> bool:
+        """Return whether a pass is not stored yet, or is to take the place of its stored self."""
+        if (own := self.find_own(new)) is None:
+            return True
+        is_insisted = DoubtKind.IMPORTED in self._get_decision(new).overruled
+        return is_insisted and self._describe_difference(new, own) is not None
+
+    def add(self, new: NewPass) -> None:
+        """Rule on one more pass, and again on the others of its tag.
+
+        It must be analyzed if it `needs_analysis`. Of two copies, the earlier is the original.
+        """
+        self.rulings[new] = Ruling(Outcome.HELD)
+        passes = [each for each in self.rulings if each.tag_id == new.tag_id]
+        distinct: list[NewPass] = []
+        for each in passes:
+            self.rulings[each] = self._rule_alone(each, distinct)
+            if self.rulings[each].outcome is Outcome.MEASURED:
+                distinct.append(each)
+        # Only passes that would otherwise go in can contradict each other.
+        for each in distinct:
+            others: list[Pass] = [*self._list_stored(each), *distinct]
+            self.rulings[each] = self._weigh(
+                each, self.rulings[each], self._contradict(each, others)
+            )
+
+    def _rule_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Ruling:
+        ruling = Ruling(Outcome.MEASURED)
+        own = self.find_own(new)
+        if self._get_decision(new).is_left_out:
+            return Ruling(Outcome.SKIPPED, "You left it out.", original=own)
+        if own is not None:
+            if (difference := self._describe_difference(new, own)) is None:
+                return Ruling(Outcome.KNOWN, original=own)
+            text = f"It was already imported {difference}. {REPLACE_HINT}"
+            ruling = self._weigh(new, ruling, [(DoubtKind.IMPORTED, text, own)])
+            if ruling.outcome is Outcome.HELD:
+                return replace(ruling, original=own)
+
+        others: list[Pass] = [*self._list_stored(new), *earlier]
+        for other in others:
+            if ruling.ousted or not self._is_copy(new, other):
+                continue
+            if self.request.replaces and isinstance(other, StoredPass):
+                ruling = replace(ruling, ousted=(other,))
+            elif (other.block, other.day) == (new.block, new.day):
+                return Ruling(Outcome.KNOWN, f"It is a copy of {other.name}.", original=other)
+            else:
+                text = (
+                    f"It is a copy of {other.name}, which is part of {_format_place(other)}. A copy"
+                    " needs no import."
+                )
+                if isinstance(other, StoredPass):
+                    text += " To use it in place of that one, add --replace."
+                ruling = self._weigh(new, ruling, [(DoubtKind.COPY, text, other)])
+        return self._weigh(new, ruling, list(self._doubt_place(new)))
+
+    def _describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
+        """Return how a pass was imported before, or None if nothing now contradicts that."""
+        first = own.captures[0]
+        # Without a given day, one that was given or corrected earlier stands.
+        is_day_given = self.request.day or self._get_decision(new).day or not new.is_filmed
+        if own.block != new.block or (is_day_given and own.day != new.day):
+            return f"as {_format_place(own)}"
+        if first.taken.tag_expected != new.tag_id:
+            return f"as tag {first.taken.tag_expected}"
+        size_mm = own.season.get_tag_size_mm(first) or TAG_SIZE_MM
+        if self.request.tag_size_mm not in (None, size_mm):
+            return f"with a tag size of {size_mm:g} mm, which can be corrected in Setup"
+        stored = own.season.locate_files(first).calibration
+        given = new.files[0].calibration
+        if stored is None or given is None or stored.name == given.name:
+            return None
+        with suppress(InputError):  # It may be the same one in another format.
+            camera = load_camera(stored)
+            if isinstance(camera, Calibration) and camera == load_camera(given):
+                return None
+        return "with another calibration"
+
+    def _list_stored(self, new: NewPass) -> list[StoredPass]:
+        """Return the other passes of a tag in all blocks, without those that are being replaced."""
+        own = self.find_own(new)
+        gone = self.replaced.union(own.captures if own else ())
+        return [e for e in self.stored if e.tag_id == new.tag_id and gone.isdisjoint(e.captures)]
+
+    def _doubt_place(self, new: NewPass) -> Iterator["_Objection"]:
+        """Yield what speaks against a pass's day and block, or against replacing its import."""
+        if self.request.block is None:
+            return
+        if new.doubt is not None:
+            yield new.doubt.kind, new.doubt.text, None
+        if (season := self.seasons.get(new.block)) is not None:
+            days = self._list_kept_days(season)
+            if is_out_of_season(new.day, days):
+                text = (
+                    f"{new.day} is outside the season of block {new.block}, which was last walked"
+                    f" on {max(days)}. A block covers one season. Correct either date, or use"
+                    " another block."
+                )
+                yield DoubtKind.NO_DATE, text, None
+            if season.is_planned and new.is_filmed and new.tag_id not in season.route:
+                yield DoubtKind.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
+        results = (e.result for e in self.replaced if e.taken.tag_expected == new.tag_id)
+        if any(each and each.status is Status.ACCEPT for each in results):
+            verdicts = [view.result.verdict for view in new.load_views()]
+            if not any(each.status is Status.ACCEPT for each in verdicts):
+                reasons = (reason.text for each in verdicts for reason in each.reasons)
+                text = f"The earlier import has good views, and this one none. {next(reasons, '')}"
+                yield DoubtKind.WORSE, text, None
+
+    def _list_kept_days(self, season: StoredSeason) -> list[date]:
+        """Return the days of the visits that keep anything after this import's replacements."""
+        emptied = {each.day for each in (*self.replaced, *season.withdrawn.values())}
+        return [
+            day
+            for day, visit in season.visits.items()
+            if day not in emptied or visit.calipered or not self.replaced.issuperset(visit.captures)
+        ]
+
+    def _contradict(self, new: NewPass, others: Sequence[Pass]) -> list["_Objection"]:
+        found: list[_Objection] = []
+        for other in others:
+            is_same_scan = (other.block, other.day) == (new.block, new.day)
+            if other is new or not is_same_scan or other in self.rulings[new].ousted:
+                continue
+            if (contradiction := self._find_contradiction(*sorted((new, other), key=id))) is None:
+                continue
+            names = " and ".join(sorted((new.name, other.name)))
+            both = f"{names} both show tag {new.tag_id} on {new.day}"
+            if new.name == other.name:
+                both = f"{new.name} shows tag {new.tag_id} twice"
+            if contradiction.growth_mm is None:
+                text = (
+                    f"{both}, but they do not fit each other, as with two clusters or two visits."
+                    " Import each one's videos with its own --block or --date."
+                )
+                found.append((DoubtKind.OTHER_CLUSTER, text, other))
+            else:
+                text = (
+                    f"{both}, but the sizes differ by up to {contradiction.growth_mm:.1f} mm, as on"
+                    " two visits or in two blocks. Import each one's videos with its own --date or"
+                    " --block."
+                )
+                found.append((DoubtKind.OTHER_DAY, text, other))
+        return found
+
+    def _weigh(self, new: NewPass, ruling: Ruling, objections: Sequence["_Objection"]) -> Ruling:
+        """Return a ruling after some objections, of which the user may have overruled some."""
+        for kind, text, rival in objections:
+            if ruling.outcome is Outcome.HELD:
+                break
+            is_walked = isinstance(rival, StoredPass) and not rival.is_imported
+            can_overrule = kind is not DoubtKind.NO_DATE and not is_walked
+            can_force = kind not in (DoubtKind.NO_DATE, DoubtKind.IMPORTED)
+            if can_overrule and kind in self._get_decision(new).overruled:
+                if isinstance(rival, StoredPass):
+                    ruling = replace(ruling, ousted=(*ruling.ousted, rival))
+            elif can_force and self.request.is_forced:
+                ruling = replace(ruling, warnings=(*ruling.warnings, text))
+            else:
+                rivals = tuple(_show(e) for other, _, e in objections if e and other is kind)
+                if can_force and kind is not DoubtKind.COPY:
+                    text += f" {FORCE_HINT}"
+                ruling = Ruling(Outcome.HELD, text, Doubt(kind, text, rivals, can_overrule))
+        return ruling
+
+    def _get_decision(self, new: NewPass) -> Decision:
+        return self.request.decisions.get(new.key, Decision())
+
+
+_Objection = tuple[DoubtKind, str, Pass | None]
+"""A doubt, its text, and the other pass that it is about."""
+
+
+def _is_within(time_s: float, times_s: Sequence[float]) -> bool:
+    return min(times_s) - SAME_MOMENT_S <= time_s <= max(times_s) + SAME_MOMENT_S
+
+
+def _show(rival: Pass) -> Rival:
+    return Rival(rival.name, rival.key, rival.strip)
+
+
+def _format_place(placed: Pass) -> str:
+    return f"the visit of {placed.day} in block {placed.block}"
