@@ -18,6 +18,7 @@ from enum import StrEnum
 from html import escape
 from numbers import Integral, Real
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, Self, TypeVar
 
 import numpy as np
@@ -54,7 +55,7 @@ from fieldcam.vision.model_registry import Models, find_models, verify_model
 
 if TYPE_CHECKING:
     from fieldcam.dataset.forecast import Progress
-    from fieldcam.dataset.video_scans import VideoScan
+    from fieldcam.importing.scans import VideoScan
     from fieldcam.report.summary import ForecastSummary
     from fieldcam.spreadsheets.calipers import CaliperTable
     from fieldcam.store.store import StoreReader
@@ -421,12 +422,13 @@ class Scan:
     @property
     def problems(self) -> tuple[Reason, ...]:
         """Why a scan from `scan_video` should be filmed again, each with a `code` and a `text`."""
-        from fieldcam.dataset.phone_import import explain_scan
+        from fieldcam.importing.run import UNSIZED
 
         if self._filmed is None:
             return ()
-        reason = explain_scan(self._listed, self._filmed.flaw)
-        return () if reason is None else (reason,)
+        if self._filmed.flaw is not None and not self._listed.count(Presence.SIZED):
+            return (self._filmed.flaw,)
+        return (UNSIZED,) if self._listed.is_mostly_unsized else ()
 
     def to_dict(self) -> Record:
         """Return the cluster's entry in the document that `fieldcam scan --json` prints."""
@@ -482,6 +484,8 @@ class Scan:
         listed = self._listed
         sized = listed.count(Presence.SIZED)
         doubts = [each.text for each in self.problems]
+        if not doubts and listed.unsettled:
+            doubts.append("Not every fruitlet has a size.")
         if listed.ambiguity is not None:
             doubts.append("Check that this is the tag's cluster.")
         status = Status.CONFIRM if doubts else Status.ACCEPT
@@ -553,8 +557,8 @@ def scan_video(
     Warns:
         UserWarning: If the file is damaged, or a tag in a stereo video has no pass.
     """
-    from fieldcam.dataset.video_scans import scan_clusters
-    from fieldcam.dataset.videos import check_video
+    from fieldcam.importing.requests import ImportRequest
+    from fieldcam.importing.scans import scan_clusters
     from fieldcam.store.folder import find_data_path
 
     if phone not in (True, False) or phone == (calibration is not None):
@@ -570,13 +574,15 @@ def scan_video(
     camera = None if calibration is None else _check_path("calibration", calibration)
     size_mm = _check_positive("tag_size_mm", tag_size_mm)
     given = None if day is None else _check_day("day", day)
-    checked = check_video(
-        _check_path("video", video), camera, given, Path(), phone, undated=date.today()
-    )
+    if not (path := _check_path("video", video)).is_file():
+        raise InputError(f"{path} is not a file.", "Give the path of one video.")
     networks = find_models(find_data_path(None if data is None else _check_path("data", data)))
+    with TemporaryDirectory(prefix="fieldcam-") as folder:
+        request = ImportRequest((path,), Path(folder), None, phone, camera, given, size_mm)
+        found = scan_clusters(request, _load_pipeline(networks), warnings.warn)
     scans = []
-    for filmed in scan_clusters(checked, _load_pipeline(networks), size_mm, warnings.warn):
-        scan = Scan(camera, checked.day, earlier.get(filmed.tag_id), tag=filmed.tag_id)
+    for filmed in found:
+        scan = Scan(camera, filmed.day, earlier.get(filmed.tag_id), tag=filmed.tag_id)
         scan._take_video(filmed)  # noqa: SLF001 (both are this module's)
         scans.append(scan)
     return scans

@@ -66,10 +66,6 @@ class VideoError(InputError):
     """A video cannot be read, or cannot be used as the recording of a walk."""
 
 
-class ContradictionError(InputError):
-    """An import contradicts a stored one, its video's date or a finished scan."""
-
-
 class PairMismatchError(InputError):
     """The left and right images do not match each other or the calibration."""
 

@@ -21,6 +21,7 @@ from filelock import FileLock
 from hypothesis import HealthCheck, settings
 from support.cli import CAMERA_INFO, HEIGHT, WIDTH
 from support.factories.results import CAMERA
+from support.fake_clips import Phone
 from support.fake_pipeline import FakePipeline
 from support.genicam import OPEN_MAPS
 from support.phones import PhoneSeason
@@ -127,6 +128,13 @@ def phone_season(tmp_path_factory: pytest.TempPathFactory) -> PhoneSeason:
         if not season.data.exists():
             season.film_and_import()
     return season
+
+
+@pytest.fixture
+def phone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Phone:
+    """A folder for fake clips, which any import of this test can read and analyze."""
+    (made := Phone(tmp_path)).install(monkeypatch)
+    return made
 
 
 @pytest.fixture

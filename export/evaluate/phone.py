@@ -1,6 +1,7 @@
 """Import a phone's rendered clips as one block, and score its sizes, rates and crop load."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from export.data.render_phone import (
@@ -18,8 +19,8 @@ from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
-from fieldcam.dataset.phone_import import import_phone_videos
-from fieldcam.dataset.videos import check_phone_videos
+from fieldcam.importing.requests import ImportRequest
+from fieldcam.importing.run import run_import
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import ScanInput
@@ -99,10 +100,11 @@ def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = F
     folder = cache / str(seed)
     render_phone(folder, seed=seed, clusters=clusters)
     paths = [get_clip_path(folder, index, day) for day in DAYS for index in range(clusters)]
-    videos, _ = check_phone_videos(paths, None, folder)
-    outcome = import_phone_videos(folder / "data", BLOCK, videos, TAG_SIZE_MM, lambda done: None)
+    request = ImportRequest(tuple(paths), folder / "data", BLOCK, True, tag_size_mm=TAG_SIZE_MM)
+    # The simulator's days may be long past, which would otherwise hold them back.
+    report = run_import(replace(request, is_forced=True))
     with open_read_only(folder / "data") as store:
         season = store.choose_season(BLOCK)
     block = plan_phone_block(seed)
     passed = [load_cluster(season, block, index) for index in range(clusters)]
-    print(*format_report(passed), "", *(each.label for each in outcome.to_film_again), sep="\n")
+    print(*format_report(passed), "", *(each.label for each in report.retakes), sep="\n")

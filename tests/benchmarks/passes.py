@@ -21,14 +21,21 @@ from tempfile import TemporaryDirectory
 import cv2
 import numpy as np
 from support.gestures import LOOPS
-from support.recordings import choose_views, disturb, read_frames, shake, swap_tags, write_video
+from support.recordings import (
+    choose_views,
+    disturb,
+    read_frames,
+    read_video_info,
+    shake,
+    swap_tags,
+    write_video,
+)
 
 from export.data.record_walk import CACHE, FRAMES_PER_S, TIMES_S, VARIETY
 from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.passes import SimulatedPass, is_panning
 from fieldcam._util.atomic import write_durably
-from fieldcam.camera.recording import read_video_info
 from fieldcam.cli import main as run_fieldcam
 from fieldcam.demo.headless import identify_detections
 from fieldcam.demo.truth import load_truth

@@ -8,12 +8,13 @@ import numpy as np
 import pytest
 from support.cli import run
 from support.phones import BADLY_FILMED, Frames, list_true_sizes_mm, read_loop
-from support.recordings import read_frames, write_video
+from support.recordings import paint_tag, read_frames, write_video
 
 import fieldcam
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.types import ReasonCode
+from fieldcam.vision.tags import detect_tags
 
 pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
@@ -135,3 +136,18 @@ def test_tag_that_is_first_seen_from_behind_does_not_make_a_clip_mirrored(
     assert scan(tmp_path, [*[behind] * 10, *[loop[0]] * 8]).tag == 8
     with pytest.raises(VideoError, match="mirrored"):
         scan(tmp_path, [behind] * 10)
+
+
+def test_time_lapse_is_blamed_on_its_length(tmp_path: Path, loop: Frames) -> None:
+    with pytest.raises(VideoError, match="normal video mode"):
+        fieldcam.scan_video(write_video(tmp_path / "clip.avi", loop[::4], 30), phone=True)
+
+
+@SLOW
+def test_one_tag_on_two_clusters_gives_no_size(tmp_path: Path, loop: Frames) -> None:
+    moved = read_loop(cluster=1)
+    for frame in moved:
+        for tag in detect_tags(frame):
+            paint_tag(frame, tag.corners_px, 8)
+    found = scan(tmp_path, [*loop, *moved])
+    assert [each.code for each in found.problems] == [ReasonCode.TWO_LOOPS]

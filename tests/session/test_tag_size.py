@@ -10,12 +10,9 @@ import pytest
 from support.cli import Capture, run
 from support.factories.evidence import evidence, in_right, judged, make_tag
 from support.factories.results import CAMERA, make_analysis_result
-from support.recorded_pairs import Encoding, ImmediateAnalyzer
-from support.walks.stored import FIRST_DAY, StoredWalk, list_events, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.cli.common import resolve_tag_size
-from fieldcam.dataset.importer import ImportOptions, import_pairs
-from fieldcam.errors import ExitCode
 from fieldcam.journal.events import BlockCreated, SettingChanged
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import WalkConfig
@@ -107,39 +104,18 @@ def test_previews_use_tag_size_of_block(store: Store) -> None:
     assert setup.walk_key == before and walk.season.tag_size_mm == TAG_SIZE_MM
 
 
-def test_printing_tags_sets_size_of_block(tmp_path: Path, capsys: Capture) -> None:
-    data = tmp_path / "data"
-
-    def printed(name: str, *options: object) -> float:
-        out = tmp_path / f"{name}.pdf"
-        argv = ("--data", data, "tags-print", out, "--count", "2", "--block", "North", "--json")
-        code, output, _ = run(capsys, *argv, *options)
-        assert code == ExitCode.OK
-        size_mm: float = json.loads(output)["tag_size_mm"]
-        return size_mm
-
-    assert (printed("usual"), read_tag_size(data, "North")) == (TAG_SIZE_MM, None)
-    assert (printed("large", "--tag-size-mm", "30"), read_tag_size(data, "North")) == (30.0, 30.0)
-    assert printed("more") == 30.0, "the size that is set up"
-
-
-def test_import_sets_tag_size_once(store: Store) -> None:
-    analyst = Encoding(CaptureAnalyzer(cast(Pipeline, RecordingPipeline()), CAMERA, Settings()))
-    for _ in range(2):
-        assert (
-            list(
-                import_pairs(
-                    store,
-                    BlockCreated("North"),
-                    ImmediateAnalyzer(analyst),
-                    [],
-                    ImportOptions(tag_size_mm=30.0),
-                )
-            )
-            == []
-        )
-    assert len(list_events(store.choose_season("North"), SettingChanged)) == 1
-    assert read_tag_size(store.folder.path, "North") == 30.0
+@pytest.mark.parametrize(("size_mm", "is_warned"), [(20, True), (TAG_SIZE_MM, False)])
+def test_printing_tags_changes_no_size(
+    store: Store, tmp_path: Path, capsys: Capture, size_mm: float, is_warned: bool
+) -> None:
+    walk = StoredWalk(store)
+    walk.take(walk.visit(), 11)
+    store.append(SettingChanged(walk.block, Setting.TAG_SIZE_MM, 26.5))
+    argv = "tags-print", tmp_path / "tags.pdf", "--count", 2, "--block", "North", "--json"
+    sized = ("--tag-size-mm", size_mm) if is_warned else ()
+    _, out, err = run(capsys, "--data", store.folder.path, *argv, *sized)
+    assert (json.loads(out)["tag_size_mm"], "Warning" in err) == (size_mm, is_warned)
+    assert read_tag_size(store.folder.path, "North") == 26.5
 
 
 @pytest.mark.parametrize(
@@ -154,20 +130,12 @@ def test_size_command_uses_tag_size_of_block(
     assert resolve_tag_size(entered_mm, block, store.folder.path) == counts_mm
 
 
-def test_failed_printing_sets_no_size(tmp_path: Path, capsys: Capture) -> None:
-    data, out = tmp_path / "data", tmp_path / "tags.pdf"
-    argv = ("--data", data, "tags-print", out, "--block", "North", "--tag-size-mm", "900")
-    assert run(capsys, *argv)[0] == ExitCode.BAD_INPUT
-    with open_read_only(data) as found:
-        assert found.load_catalog().find_block("North") is None
-
-
 @pytest.mark.parametrize(("size_mm", "expected"), [("30", True), (str(TAG_SIZE_MM), False)])
 def test_printing_without_block_gives_hint(
     tmp_path: Path, capsys: Capture, size_mm: str, expected: bool
 ) -> None:
     _, _, err = run(capsys, "tags-print", tmp_path / "tags.pdf", "--tag-size-mm", size_mm)
-    assert ("--block NAME" in err) == expected
+    assert ("Setup" in err) == expected
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import io
 import json
 import os
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import redirect_stdout
+from contextlib import closing, redirect_stdout
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -14,11 +14,11 @@ import cv2
 import numpy as np
 
 from fieldcam.cli import main
-from fieldcam.dataset import view_choice
-from fieldcam.dataset.videos import check_video
 from fieldcam.demo.block import VISITS
-from fieldcam.store.folder import Objects
-from fieldcam.types import ImageU8, WalkRoute
+from fieldcam.importing.cache import open_cache
+from fieldcam.importing.reading import Decoder, Reader
+from fieldcam.types import TAG_SIZE_MM, ImageU8, WalkRoute
+from fieldcam.types.videos import VideoInfo, VideoReading
 from fieldcam.vision.tags import detect_tags, render_tag_cells
 
 FRAMES_PER_S, FRAMES_PER_PASS = 8, 76
@@ -72,13 +72,24 @@ def write_video(path: Path, frames: Iterable[ImageU8], frames_per_s: float = FRA
     return path
 
 
+def read_videos(calibration: Path, *parts: Path) -> list[VideoReading]:
+    """Return what an import would find in the parts of a stereo recording, on an open route."""
+    with TemporaryDirectory() as folder, open_cache(Path(folder), lambda: None) as cache:
+        reader = Reader(cache, False, calibration, TAG_SIZE_MM, WalkRoute(), lambda *_: None)
+        with closing(reader.decoder):
+            return reader.read([reader.decoder.open_video(each, False) for each in parts])
+
+
 def choose_views(video: Path, calibration: Path) -> list[tuple[int, float]]:
     """Return the tag and time of each view that an import would take, on an open route."""
-    checked = check_video(video, calibration, VISITS[0].day, video.parent)
-    with TemporaryDirectory() as scratch:
-        (played,) = view_choice.choose_views([checked], WalkRoute(()), Objects(Path(scratch)))
-    files = (each.file for each in played.views)
-    return [(e.tag_id, (e.local_time - checked.started_at).total_seconds()) for e in files]
+    (reading,) = read_videos(calibration, video)
+    return [(each.tag_id, shot.time_s) for each in reading.passes for shot in each.shots]
+
+
+def read_video_info(video: Path) -> VideoInfo:
+    """Return what a stereo video says about itself."""
+    with closing(Decoder()) as decoder:
+        return decoder.open_video(video, False).info
 
 
 def paint_tag(image: ImageU8, corners_px: object, tag_id: int | None, border: int = 0) -> None:

@@ -21,9 +21,7 @@ from support.factories.results import CAMERA
 from support.processes import LeakBaseline
 from support.recorded_pairs import write_pairs
 from support.supervisor import HASTY, LONG_S, PATIENT, TESTS, Watch, pair, scripted
-from support.walks.stored import small_store
 
-from fieldcam.dataset.importer import ImportOutcome, import_pairs
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -31,8 +29,8 @@ from fieldcam.errors import (
     ModelError,
     WorkerStoppedError,
 )
-from fieldcam.io.capture_folders import read_capture_folder
-from fieldcam.journal.events import BlockCreated
+from fieldcam.importing.requests import ImportRequest, Outcome
+from fieldcam.importing.run import run_import
 from fieldcam.types import Expectation, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus, WorkerConfig, WorkerLimits
@@ -299,15 +297,8 @@ def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
             return watched.submit(pair(tags[expectation.tag_id]), expectation)
 
     folder = write_pairs(tmp_path / "season", [f"2026-05-21/{tag}_1" for tag in tags])
-    captures = read_capture_folder(folder).captures
-    with small_store(tmp_path / "data") as store:
-        outcomes = [*import_pairs(store, BlockCreated("North"), Keyed(), captures)]
-    pairs = [each for each in outcomes if isinstance(each, ImportOutcome)]
-    assert [(each.file.tag_id, each.analysis_failed) for each in pairs] == [
-        (17, False),
-        (18, True),
-        (19, False),
-    ]
+    report = run_import(ImportRequest((folder,), tmp_path / "data", "North"), service=Keyed())
+    assert [each.outcome is Outcome.UNUSABLE for each in report.files] == [False, True, False]
 
 
 PARENT = """

@@ -2,6 +2,7 @@
 
 import os
 import random
+import shutil
 import signal
 import time
 from collections import Counter
@@ -27,13 +28,6 @@ from support.walks.stored import list_events, raw_pair, save, small_store
 
 from fieldcam.dataset.backlog import list_backlog
 from fieldcam.dataset.export import list_accepted_captures
-from fieldcam.dataset.importer import (
-    ImportedScan,
-    ImportOptions,
-    ImportOutcome,
-    StorageOutcome,
-    import_pairs,
-)
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -41,10 +35,11 @@ from fieldcam.errors import (
     StorageError,
     WorkerStoppedError,
 )
-from fieldcam.io.capture_folders import CaptureFolder, read_capture_folder
+from fieldcam.importing.requests import ImportReport, ImportRequest, Outcome
+from fieldcam.importing.run import run_import
+from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.io.images import read_image
 from fieldcam.journal.events import (
-    AnalysisFailure,
     Analyzed,
     BlockCreated,
     Decided,
@@ -77,25 +72,13 @@ THREE = ("2026-05-21/17_1", "2026-05-21/18_1", "2026-05-25/17_1")
 
 def run(
     store: Store, folder: Path, analyst: FakeAnalyst | Encoding, block: str = "North"
-) -> list[ImportOutcome]:
-    return import_found(store, read_capture_folder(folder), analyst, block)
+) -> ImportReport:
+    request = ImportRequest((folder,), store.folder.path, block)
+    return run_import(request, service=ImmediateAnalyzer(analyst))
 
 
-def import_found(
-    store: Store, found: CaptureFolder, analyst: FakeAnalyst | Encoding, block: str = "North"
-) -> list[ImportOutcome]:
-    reader, options = ImmediateAnalyzer(analyst), ImportOptions()
-    every = import_pairs(store, BlockCreated(block), reader, found.captures, options)
-    return [each for each in every if isinstance(each, ImportOutcome)]
-
-
-def get_statuses(outcomes: list[ImportOutcome]) -> set[Status]:
-    assert all(outcome.verdict for outcome in outcomes)
-    return {outcome.verdict.status for outcome in outcomes if outcome.verdict}
-
-
-def count_outcomes(outcomes: list[ImportOutcome]) -> Counter[str]:
-    return Counter(str(outcome.storage) for outcome in outcomes)
+def count_outcomes(report: ImportReport) -> Counter[str]:
+    return Counter(each.outcome.value for each in report.files)
 
 
 def entries(store: Store) -> int:
@@ -115,9 +98,8 @@ def store(tmp_path: Path) -> Store:
 @pytest.mark.workflow
 def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: Path) -> None:
     analyst = FakeAnalyst()
-    outcomes = run(store, folder, analyst)
-    assert count_outcomes(outcomes) == {"added": 3}
-    assert get_statuses(outcomes) == {Status.ACCEPT}
+    report = run(store, folder, analyst)
+    assert count_outcomes(report) == {"measured": 3}
     (season,) = store.iter_seasons()
     assert (season.block.name, season.route) == ("North", (17, 18))
     first, second = season.clusters[17].captures
@@ -130,25 +112,24 @@ def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: P
 
 def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) -> None:
     stems = [f"2026-05-{day}/17_{view}" for day in (21, 25) for view in (1, 2, 3)]
-    found, analyst = read_capture_folder(write_pairs(tmp_path / "scans", stems)), FakeAnalyst()
-    every = import_pairs(store, BlockCreated("North"), ImmediateAnalyzer(analyst), found.captures)
-    first, second = (each for each in every if isinstance(each, ImportedScan))
+    analyst = FakeAnalyst()
+    first, second = run(store, write_pairs(tmp_path / "scans", stems), analyst).scans
     for scan in (first, second):
-        assert scan.state.is_finished and scan.fruitlets.next_step is NextStep.DONE
-        assert [len(each.refs) for each in scan.fruitlets.fruitlets] == [3] * 3
-    assert [each.rate_mm_per_day for each in second.fruitlets.fruitlets] == [0.0] * 3
+        assert scan.state.is_finished and scan.listed.next_step is NextStep.DONE
+        assert [len(each.refs) for each in scan.listed.fruitlets] == [3] * 3
+    assert [each.rate_mm_per_day for each in second.listed.fruitlets] == [0.0] * 3
     assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, False] * 2
     assert count_events(store, Numbered) == 18
 
 
 def test_files_and_calibration_are_kept_byte_for_byte(store: Store, folder: Path) -> None:
     write_calibration(folder / "2026-05-25" / "calibration.yml", 61.0)
-    outcomes = run(store, folder, FakeAnalyst())
-    for saved, outcome in zip(captures(store), outcomes, strict=True):
+    run(store, folder, FakeAnalyst())
+    for saved, file in zip(captures(store), read_capture_folder(folder).captures, strict=True):
         assert saved.calibration is not None
-        assert saved.left.read_bytes() == outcome.file.left.read_bytes()
-        assert saved.right.read_bytes() == outcome.file.right.read_bytes()
-        assert saved.calibration.read_bytes() == cast(Path, outcome.file.calibration).read_bytes()
+        assert saved.left.read_bytes() == file.left.read_bytes()
+        assert saved.right.read_bytes() == file.right.read_bytes()
+        assert saved.calibration.read_bytes() == cast(Path, file.calibration).read_bytes()
     assert verify_folder(store.folder.path).is_ok
     assert run_startup_check(store) == []
 
@@ -160,28 +141,25 @@ def captures(store: Store) -> list[SavedCapture]:
 def test_a_second_run_adds_nothing(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
     before, analyst = entries(store), FakeAnalyst()
-    outcomes = run(store, folder, analyst)
-    assert count_outcomes(outcomes) == {"known": 3}
+    report = run(store, folder, analyst)
+    assert count_outcomes(report) == {"known": 3}
     assert (entries(store), analyst.asked) == (before, [])
 
 
-def test_unanalyzed_pair_is_analyzed_on_next_run(store: Store, folder: Path) -> None:
-    failing = FakeAnalyst(error=AnalysisError("The analysis crashed in the middle."))
-    outcomes = run(store, folder, failing)
-    assert count_outcomes(outcomes) == {"added": 3}
-    assert all("not analyzed" in outcome.problem for outcome in outcomes)
-    run(store, folder, failing)
+def test_pair_whose_analysis_fails_is_imported_on_next_run(store: Store, folder: Path) -> None:
     before = entries(store)
-    run(store, folder, failing)
-    assert entries(store) == before
-    assert get_statuses(run(store, folder, FakeAnalyst())) == {Status.ACCEPT}
+    failing = FakeAnalyst(error=AnalysisError("The analysis crashed in the middle."))
+    report = run(store, folder, failing)
+    assert count_outcomes(report) == {"unusable": 3} and entries(store) == before
+    assert all("crashed" in each.reason for each in report.files)
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"measured": 3}
     assert list_backlog(store) == []
 
 
 def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
     with pytest.raises(WorkerStoppedError):
         run(store, folder, FakeAnalyst(error=WorkerStoppedError("The analysis has stopped.")))
-    assert len(captures(store)) == 1
+    assert captures(store) == []
 
 
 def test_retake_verdict_is_stored_but_not_accepted(store: Store, folder: Path) -> None:
@@ -200,14 +178,16 @@ def test_imported_visit_is_closed_and_walked_one_resumes(store: Store, folder: P
     assert find_last_walk(store) == walked
 
 
-def test_same_images_under_another_name_are_skipped(store: Store, folder: Path) -> None:
+def test_same_images_in_another_block_are_held_back(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst())
-    outcomes = run(store, folder, FakeAnalyst(), "South")
-    assert count_outcomes(outcomes) == {"skipped": 3}
-    assert outcomes[0].problem == (
-        "17_1_left.png and 17_1_right.png are already stored as tag 17 on 2026-05-21 in"
-        " block North."
-    )
+    report = run(store, folder, FakeAnalyst(), "South")
+    assert count_outcomes(report) == {"held": 3} and "block North" in report.files[0].reason
+
+
+def test_same_images_under_two_names_are_stored_once(store: Store, folder: Path) -> None:
+    for side in ("left", "right"):
+        shutil.copy(folder / f"{THREE[0]}_{side}.png", folder / f"2026-05-25/19_1_{side}.png")
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"measured": 3, "unusable": 1}
 
 
 def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) -> None:
@@ -215,7 +195,7 @@ def test_authors_folder_layout_keeps_timestamps(store: Store, tmp_path: Path) ->
     for side, seed in (("LEFT", 1), ("RIGHT", 2)):
         write_image(tree / "17_2023-05-20-03-10-00" / "COLOR" / f"0_{side}.png", seed)
     write_calibration(tree / "2023_05_19.yml")
-    assert count_outcomes(run(store, tree, FakeAnalyst())) == {"added": 1}
+    assert count_outcomes(run(store, tree, FakeAnalyst())) == {"measured": 1}
     (found,) = store.choose_season("North").captures.values()
     assert found.taken.exposure.taken_at.isoformat().startswith("2023-05-20T03:10:00")
     assert found.day == date(2023, 5, 19)
@@ -242,27 +222,26 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
 def test_only_invalid_pairs_are_skipped(
     store: Store, folder: Path, spoil: Spoil, phrase: str
 ) -> None:
-    found = read_capture_folder(folder)
     spoil(folder / "2026-05-21")
-    bad, *good = import_found(store, found, FakeAnalyst())
-    assert bad.storage is StorageOutcome.SKIPPED and phrase in bad.problem
-    assert count_outcomes(good) == {"added": 2}
+    bad, *good = run(store, folder, FakeAnalyst()).files
+    assert bad.outcome is Outcome.UNUSABLE and phrase in bad.reason
+    assert [each.outcome for each in good] == [Outcome.MEASURED] * 2
     assert len(captures(store)) == 2
 
 
 def test_no_block_is_created_if_all_pairs_are_skipped(store: Store, folder: Path) -> None:
     (folder / "calibration.yml").write_text("nonsense")
-    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 3}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"unusable": 3}
     assert store.load_catalog().blocks == ()
     good = write_pairs(folder.parent / "good", THREE, ".jpg")
     run(store, good, FakeAnalyst())
-    assert count_outcomes(run(store, good, FakeAnalyst(), "South")) == {"skipped": 3}
+    assert count_outcomes(run(store, good, FakeAnalyst(), "South")) == {"held": 3}
     assert [block.name for block in store.load_catalog().blocks] == ["North"]
 
 
 def test_invalid_calibration_affects_only_its_day(store: Store, folder: Path) -> None:
     (folder / "2026-05-21" / "calibration.yml").write_text("nonsense")
-    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"skipped": 2, "added": 1}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"unusable": 2, "measured": 1}
 
 
 class RecordingPipeline:
@@ -285,10 +264,11 @@ def test_analysis_gets_stored_images_and_calibration(
     folder = write_pairs(tmp_path / "season", THREE[:1], suffix)
     pipeline = RecordingPipeline()
     analyst = CaptureAnalyzer(cast(Pipeline, pipeline), None, Settings())
-    (outcome,) = run(store, folder, Encoding(analyst))
+    run(store, folder, Encoding(analyst))
+    (file,) = read_capture_folder(folder).captures
     ((pair, calibration),) = pipeline.seen
-    np.testing.assert_array_equal(pair.left, read_image(outcome.file.left))
-    np.testing.assert_array_equal(pair.right, read_image(outcome.file.right))
+    np.testing.assert_array_equal(pair.left, read_image(file.left))
+    np.testing.assert_array_equal(pair.right, read_image(file.right))
     assert calibration.width_px == WIDTH
     assert calibration.baseline_mm == pytest.approx(60.0)
 
@@ -318,7 +298,7 @@ def test_orphaned_files_from_crash_are_imported(store: Store, tmp_path: Path) ->
     (file,) = read_capture_folder(folder).captures
     for path in (file.left, file.right):
         store.objects.save(path.read_bytes(), ".ppm")
-    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"added": 1}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"measured": 1}
     assert list_backlog(store) == []
     assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 1}
 
@@ -370,7 +350,7 @@ def test_two_runs_at_once_add_each_pair_once(tmp_path: Path) -> None:
 
 def test_simulated_folder_rejects_recorded_pairs(tmp_path: Path, folder: Path) -> None:
     with open_store(tmp_path / "demo", DataKind.SIMULATED) as demo:
-        with pytest.raises(StorageError, match="simulated captures only"):
+        with pytest.raises(StorageError, match="simulated captures"):
             run(demo, folder, FakeAnalyst())
         assert captures(demo) == [] and list(demo.objects.iter_paths()) == []
 
@@ -380,12 +360,7 @@ def test_good_original_repairs_corrupt_copy(store: Store, folder: Path) -> None:
     copy = captures(store)[0]
     whole = copy.left.read_bytes()
     copy.left.write_bytes(whole[:100] + bytes(len(whole) - 100))
-    outcomes = run(store, folder, FakeAnalyst())
-    assert [(each.storage, each.repaired) for each in outcomes] == [
-        (StorageOutcome.KNOWN, 1),
-        (StorageOutcome.KNOWN, 0),
-        (StorageOutcome.KNOWN, 0),
-    ]
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 3}
     assert copy.left.read_bytes() == whole
     assert verify_folder(store.folder.path).is_ok
 
@@ -405,17 +380,13 @@ class BusyAnalyst(FakeAnalyst):
 
 
 def test_timed_out_analysis_is_retried(store: Store, folder: Path) -> None:
-    outcomes = run(store, folder, BusyAnalyst(1))
-    assert [outcome.file.tag_id for outcome in outcomes] == [17, 18, 17]
-    assert get_statuses(outcomes) == {Status.ACCEPT}
-    assert count_events(store, AnalysisFailure) == 0
+    assert count_outcomes(run(store, folder, BusyAnalyst(1))) == {"measured": 3}
 
 
-def test_unanalyzed_pairs_are_reported(store: Store, folder: Path) -> None:
-    outcomes = run(store, folder, BusyAnalyst(100))
-    assert [outcome.analysis_failed for outcome in outcomes] == [True] * 3
-    assert count_events(store, AnalysisFailure) == 3
-    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"known": 3}
+def test_other_views_go_in_if_one_keeps_failing(store: Store, tmp_path: Path) -> None:
+    folder = write_pairs(tmp_path / "season", [f"2026-05-21/17_{view}" for view in (1, 2, 3)])
+    assert count_outcomes(run(store, folder, BusyAnalyst(2))) == {"unusable": 1, "measured": 2}
+    assert count_outcomes(run(store, folder, FakeAnalyst())) == {"measured": 1, "known": 2}
 
 
 def count_events(store: Store, kind: type[Event]) -> int:

@@ -2,6 +2,7 @@
 
 import csv
 import json
+from collections import Counter
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -13,11 +14,10 @@ from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
 from fieldcam.dataset.forecast import forecast_block
-from fieldcam.dataset.phone_import import NOT_FILMED
-from fieldcam.dataset.videos import find_phone_videos
 from fieldcam.demo.block import DAYS
-from fieldcam.errors import ExitCode, InputError
+from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
+from fieldcam.importing.run import NOT_FILMED
 from fieldcam.journal.events import BlockCreated, Calipered, SettingChanged
 from fieldcam.session.blocks import import_route
 from fieldcam.store.folder import NO_CAMERA_NAME
@@ -174,14 +174,25 @@ def test_tags_to_film_again_are_listed_and_a_bad_file_is_skipped(
     document = json.loads(out)
     again = [(each["tag"], each["code"]) for each in document["to_film_again"]]
     assert again == [(8, "too_little_movement"), (9, NOT_FILMED.code)]
-    assert code == ExitCode.BAD_INPUT and len(document["problems"]) == 2
+    assert code == ExitCode.BAD_INPUT
+    assert [each["outcome"] for each in document["files"]] == ["unusable"] * 3
 
 
-def test_folder_may_hold_a_folder_for_each_visit(tmp_path: Path) -> None:
-    clips = [tmp_path / name for name in ("a/9.mov", "a/10.MOV", "b/1.mp4")]
-    for each in (*clips, tmp_path / "a/notes.txt", tmp_path / "c/d/deep.mp4"):
-        each.parent.mkdir(parents=True, exist_ok=True)
-        each.touch()
-    assert find_phone_videos([tmp_path]) == clips
-    with pytest.raises(InputError):
-        find_phone_videos([tmp_path / "missing"])
+def test_cropped_and_trimmed_copy_becomes_no_visit(
+    phone_season: PhoneSeason, tmp_path: Path, capsys: Capture
+) -> None:
+    frames = (each[:, 40:1120] for each in read_loop()[3:40])
+    copy = encode(tmp_path / "VID_20260523_190000.mp4", frames)
+    data = phone_season.copy(tmp_path)
+    code, out, _ = run(
+        capsys, "import", copy, "--phone", "--block", BLOCK, "--json", "--data", data
+    )
+    (file,) = json.loads(out)["files"]
+    assert code == ExitCode.CHECK_FAILED and "copy of IMG_1.mp4" in file["reason"]
+
+
+def test_pass_takes_less_than_15_mb(phone_season: PhoneSeason) -> None:
+    files = list(phone_season.data.glob("objects/*/*"))
+    suffixes = Counter(each.suffix for each in files)
+    assert suffixes == {".jpg": 24, ".h264": 2, ".json": 2}
+    assert sum(each.stat().st_size for each in files) < 2 * 15e6

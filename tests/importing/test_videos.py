@@ -3,10 +3,8 @@
 import json
 import os
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing
+from collections.abc import Callable
 from datetime import UTC, date, datetime
-from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -21,34 +19,36 @@ from support.recordings import (
     crash,
     disturb,
     read_frames,
+    read_video_info,
+    read_videos,
     write_video,
 )
 
 from fieldcam.camera import recording
-from fieldcam.camera.recording import Playback, RecordedCamera, read_video_info
+from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.cli import main
-from fieldcam.dataset import view_choice
-from fieldcam.dataset.import_plans import ImportPlan
-from fieldcam.dataset.importer import ImportOptions, ImportOutcome, import_pairs
-from fieldcam.dataset.videos import check_video, list_problems, list_videos, stop_unless_stereo
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
+from fieldcam.importing import run
+from fieldcam.importing.files import Video, check_stereo_frames, find_files
+from fieldcam.importing.requests import DoubtKind, ImportReport, ImportRequest, Outcome
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.blocks import import_route
 from fieldcam.session.passes import ARC_VIEWS
-from fieldcam.store.folder import Objects
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,
+    Expectation,
     ImageU8,
     PlannedRoute,
     PlannedStop,
     Reason,
     ReasonCode,
+    SavedCapture,
     Status,
-    WalkRoute,
 )
 from fieldcam.types.scans import PASS_VIEWS
+from fieldcam.types.serialization import EncodedResult
 
 pytestmark = pytest.mark.integration
 DEMO, DAY, NOON = VISITS[0].video, date(2026, 5, 21), datetime(2026, 5, 21, 12, tzinfo=UTC)
@@ -68,16 +68,21 @@ def cut_short(path: Path, fraction: float) -> Path:
     return path
 
 
-def iter_outcomes(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> Iterator[ImportOutcome]:
-    checked = check_video(video, CALIBRATION, DAY, tmp_path)
-    with open_store(tmp_path / "data", DataKind.FIELD) as store:
-        analyzer, scratch = ImmediateAnalyzer(analyst), Objects(tmp_path / "scratch")
-        plan = ImportPlan(store, "North", ImportOptions(), analyzer, scratch)
-        plan.add_videos([checked])
-        results = import_pairs(store, BlockCreated("North"), analyzer, plan.pairs)
-        for each in stop_unless_stereo(results):
-            if isinstance(each, ImportOutcome):
-                yield each
+def import_with(tmp_path: Path, video: Path, analyst: FakeAnalyst) -> ImportReport:
+    request = ImportRequest((video,), tmp_path / "data", "North", calibration=CALIBRATION, day=DAY)
+    return run.run_import(request, service=ImmediateAnalyzer(analyst))
+
+
+class InterruptedAnalyst(FakeAnalyst):
+    """An analysis during whose third view the user presses Ctrl+C, once."""
+
+    is_interrupted = False
+
+    def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        if len(self.asked) == 2 and not self.is_interrupted:
+            self.is_interrupted = True
+            raise KeyboardInterrupt
+        return super().analyze(saved, expectation)
 
 
 def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
@@ -89,21 +94,22 @@ def test_truncated_video_is_imported_as_far_as_it_goes_and_only_once(
         documents.append(json.loads(capsys.readouterr().out))
     counts = [[each[key] for key in ("added", "known", "finished")] for each in documents]
     assert counts == [[PASS_VIEWS, 0, 1], [0, PASS_VIEWS, 1]]
-    assert "breaks off" in documents[0]["problems"][-1]["text"]
+    assert "breaks off" in documents[0]["files"][0]["reason"]
 
 
 def test_interrupted_import_continues(tmp_path: Path) -> None:
-    video, analyst = cut_short(tmp_path / "walk.mp4", FIRST_PASS), FakeAnalyst()
-    with closing(iter_outcomes(tmp_path, video, analyst)) as interrupted:  # type: ignore[type-var]
-        list(islice(interrupted, 2))
-    outcomes = list(iter_outcomes(tmp_path, video, analyst))
-    assert [each.storage for each in outcomes] == ["known"] * 2 + ["added"] * (PASS_VIEWS - 2)
+    video, analyst = cut_short(tmp_path / "walk.mp4", FIRST_PASS), InterruptedAnalyst()
+    with pytest.raises(KeyboardInterrupt):
+        import_with(tmp_path, video, analyst)
+    assert import_with(tmp_path, video, analyst).added == PASS_VIEWS
     assert len(analyst.asked) == PASS_VIEWS
     with open_store(tmp_path / "data") as store:
-        scan = store.choose_season("North").get_scan(8, DAY)
+        season = store.choose_season("North")
+    scan = season.get_scan(8, DAY)
     assert scan.list_pass(scan.captures[0]) == list(scan.captures)
     # The stored frame is the decoded one, pixel for pixel.
-    saved, taken_at = analyst.asked[0][0], outcomes[0].file.local_time
+    saved = season.locate_files(scan.captures[0])
+    taken_at = saved.exposure.taken_at
     (frame,) = read_frames(DEMO, round(8 * (taken_at - NOON).total_seconds()), 1)
     assert np.array_equal(np.asarray(cv2.imread(str(saved.left))), frame)
 
@@ -138,8 +144,8 @@ def test_tag_that_is_not_on_the_planned_route_is_reported(tmp_path: Path, capsys
 
 def test_import_stops_if_the_halves_are_no_stereo_pair(tmp_path: Path) -> None:
     analyst = FakeAnalyst(status=Status.RETAKE, flaw=Reason(ReasonCode.MISPAIRED, "They differ."))
-    with pytest.raises(VideoError, match="not a stereo pair"):
-        list(iter_outcomes(tmp_path, DEMO, analyst))
+    (file,) = import_with(tmp_path, cut_short(tmp_path / "walk.mp4", FIRST_PASS), analyst).files
+    assert file.outcome is Outcome.UNUSABLE and "not a stereo pair" in file.reason
     assert len(analyst.asked) < PASS_VIEWS
 
 
@@ -182,13 +188,12 @@ def test_date_comes_from_the_option_or_the_container_and_never_from_the_file(
     dated = cut_short(tmp_path / "dated.mp4", 0.05)
     undated = write_video(tmp_path / "undated.avi", read_frames(DEMO, 5, 1))
     os.utime(dated, (0, 1e9))
-    assert check_video(dated, CALIBRATION, None, tmp_path).started_at == NOON
-    for video in (dated, undated):
-        assert check_video(video, CALIBRATION, date(2026, 5, 30), tmp_path).day == date(2026, 5, 30)
-    with pytest.raises(VideoError, match="--date"):
-        check_video(undated, CALIBRATION, None, tmp_path)
-    with pytest.raises(VideoError, match="future"):
-        check_video(dated, CALIBRATION, date(2962, 5, 21), tmp_path)
+    with_date, without = (Video(each, read_video_info(each), "") for each in (dated, undated))
+    assert with_date.start_on(None) == NOON and with_date.doubt_date(None) is None
+    for video in (with_date, without):
+        assert video.start_on(date(2026, 5, 30)).date() == date(2026, 5, 30)
+    for doubt in (without.doubt_date(None), with_date.doubt_date(date(2962, 5, 21))):
+        assert doubt is not None and doubt.kind is DoubtKind.NO_DATE
 
 
 @pytest.mark.parametrize("matrix", [(0, 1, 0, -1, 0), (-1, 0, 0, 0, -1)], ids=["90", "180"])
@@ -290,24 +295,25 @@ def test_pass_continues_in_the_next_file(tmp_path: Path) -> None:
         write_video(tmp_path / "9.avi", frames[:24]),
         write_video(tmp_path / "10.avi", frames[24:]),
     ]
-    assert list_videos(tmp_path) == parts
-    videos = [check_video(each, CALIBRATION, DAY, tmp_path) for each in parts]
-    played = view_choice.choose_views(videos, WalkRoute(()), Objects(tmp_path / "scratch"))
-    assert sum(len(each.views) for each in played) == PASS_VIEWS and not list_problems(played)
+    assert find_files([tmp_path]) == parts
+    first, second = read_videos(CALIBRATION, *parts)
+    assert [len(each.shots) for each in first.passes] == [PASS_VIEWS]
+    assert not (second.passes or first.notes or second.notes)
 
 
 def test_recording_that_was_not_closed_gets_a_warning(tmp_path: Path, capsys: Capture) -> None:
     video = encode(tmp_path / "walk.mkv", read_frames(DEMO, 0, 11), options={"live": "1"})
     assert run_import(tmp_path, video, "--date", str(DAY), "--json") == ExitCode.OK
-    assert any("not closed" in e["text"] for e in json.loads(capsys.readouterr().out)["problems"])
+    assert "not closed" in json.loads(capsys.readouterr().out)["files"][0]["reason"]
 
 
 def test_picture_with_black_bars_names_the_canvas(tmp_path: Path) -> None:
     (frame,) = read_frames(DEMO, 5, 1)
     fitted = np.zeros((1080, 1920, 3), np.uint8)
     fitted[180:900] = cv2.resize(frame, (1920, 720))
+    video = write_video(tmp_path / "walk.avi", [fitted])
     with pytest.raises(VideoError, match=r"black bars.*2880 x 1080"):
-        check_video(write_video(tmp_path / "walk.avi", [fitted]), CALIBRATION, DAY, tmp_path)
+        check_stereo_frames(video, read_video_info(video), CALIBRATION)
 
 
 @pytest.mark.skipif(not hasattr(time, "tzset"), reason="The time zone cannot be changed.")
@@ -321,4 +327,4 @@ def test_local_time_that_claims_to_be_utc_is_not_taken_for_the_night_before(
         time.tzset()
         codes = run_import(tmp_path, video), run_import(tmp_path, video, "--date", str(DAY))
     time.tzset()
-    assert codes == (ExitCode.BAD_INPUT, ExitCode.OK) and "--date" in capsys.readouterr().err
+    assert codes == (ExitCode.CHECK_FAILED, ExitCode.OK) and "--date" in capsys.readouterr().err

@@ -1,0 +1,587 @@
+"""One import from its files to its report, for the app, the command line, the API and `scan`."""
+
+import os
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
+from contextlib import ExitStack, closing, suppress
+from dataclasses import dataclass, field, replace
+from datetime import date, timedelta
+from functools import cache as cache_results
+from itertools import groupby
+from pathlib import Path
+from threading import Event
+from typing import TypeVar
+
+from fieldcam._util.limits import CALIBRATION, read_untrusted
+from fieldcam._util.text import normalize_name
+from fieldcam.calibration.history import find_current_calibration
+from fieldcam.dataset.best_views import load_comparison
+from fieldcam.dataset.history import judge_clusters
+from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
+from fieldcam.growth.visits import MIN_DAYS
+from fieldcam.growth.warnings import check_dates
+from fieldcam.importing.cache import Cache, open_cache
+from fieldcam.importing.files import (
+    Video,
+    check_stereo_frames,
+    explain_non_video,
+    find_files,
+    name_files,
+)
+from fieldcam.importing.passes import NewPass, Origin, PassAnalyzer, find_flaw, list_stored_passes
+from fieldcam.importing.reading import Decoder, Reader
+from fieldcam.importing.requests import (
+    Decision,
+    FileReport,
+    ImportReport,
+    ImportRequest,
+    Outcome,
+    PassRow,
+    Progress,
+    Retake,
+    Withdrawal,
+)
+from fieldcam.importing.rulings import Judge
+from fieldcam.importing.storing import finish_scan, save_files, store_pass
+from fieldcam.importing.withdrawal import check_whole_passes, find_earlier, withdraw
+from fieldcam.io.capture_folders import (
+    CaptureFile,
+    CaptureFolder,
+    read_capture_folder,
+    recording_day,
+)
+from fieldcam.io.pair_files import read_pair_files
+from fieldcam.journal.entries import IMPORT_OPERATOR
+from fieldcam.journal.season import Capture
+from fieldcam.phone.passes import REMEDIES
+from fieldcam.report.growth_warnings import format_warning
+from fieldcam.session import walk
+from fieldcam.session.blocks import (
+    doubt_tag_size,
+    find_measured_tag_size_mm,
+    find_season,
+    get_visit_days,
+)
+from fieldcam.session.results import AnalysisService
+from fieldcam.store.folder import CALIBRATION_SUFFIX
+from fieldcam.store.store import Store
+from fieldcam.store.tables import open_with_tables
+from fieldcam.types import (
+    TAG_SIZE_MM,
+    DataKind,
+    Presence,
+    Reason,
+    ReasonCode,
+    ScanState,
+    Stop,
+    WalkRoute,
+)
+from fieldcam.types.state import WorkerConfig
+from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoReading
+from fieldcam.vision.model_registry import find_models
+
+_Result = TypeVar("_Result")
+POLL_S = 0.25
+NO_TAG = "No tag could be read in it."
+NOT_FILMED = Reason(
+    ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the picture."
+)
+UNSIZED = Reason(
+    ReasonCode.UNSIZED, "Most fruitlets have no size. Hold leaves aside and the card still."
+)
+
+
+def run_import(
+    request: ImportRequest,
+    notify: Callable[[Progress], None] = lambda progress: None,
+    service: AnalysisService | None = None,
+) -> ImportReport:
+    """Analyze all passes of some files, and store those that nothing speaks against.
+
+    Args:
+        request: The import.
+        notify: Is called several times a second. It may raise to stop the import, which goes on
+            from there when it is run again.
+        service: What analyzes the views. The default is a new worker process.
+
+    Raises:
+        InputError: If no file is a video that can be opened, or the tags' size is in question.
+        StorageError: If the data folder cannot be written.
+        WorkerStoppedError: If the analysis cannot go on.
+    """
+    files = _Files()
+    folder = _find_pair_folder(request)
+    videos = [] if folder else _open_videos(request, files)
+    with ExitStack() as stack:
+        store = None
+        if request.block is not None:
+            store = stack.enter_context(open_with_tables(request.data, DataKind.FIELD))
+            store.operator = IMPORT_OPERATOR
+        cache = stack.enter_context(open_cache(request.data, lambda: notify(Progress(0.0, ()))))
+        if service is None:
+            config = WorkerConfig(None, data=request.data)
+            service = stack.enter_context(walk.start_analysis(config, request.data))
+        run = _Run(request, store, cache, service, files, notify)
+        if folder is None:
+            run.measure_videos(videos)
+        else:
+            run.measure_folder(folder)
+        return run.finish()
+
+
+def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
+    """Take back the import of a request's files. If it names a block, they must be of that block.
+
+    Raises:
+        InputError: If none of them has an import that counts, or only a part of a pass would go.
+    """
+    folder = _find_pair_folder(request)
+    files: Sequence[Path | CaptureFile] = (
+        folder.captures
+        if folder
+        else [
+            each
+            for each in find_files(request.sources, request.data)
+            if explain_non_video(each, each in request.sources) is None
+        ]
+    )
+    with open_with_tables(request.data) as store:
+        store.operator = IMPORT_OPERATOR
+        stored = list_stored_passes(store)
+        captures = {each for own in find_earlier(store, stored, files).values() for each in own}
+        if not captures:
+            raise InputError(
+                "These files were not imported into this data folder, or are already withdrawn.",
+                "Nothing was changed. A copy cannot stand for its original.",
+            )
+        named = None if request.block is None else _get_label(store, request.block)
+        for each in stored:
+            if named not in (None, each.block) and not captures.isdisjoint(each.captures):
+                raise InputError(
+                    f"These files are part of block {each.block}. Nothing was changed.",
+                    "To withdraw them all the same, leave out --block.",
+                )
+        if not request.is_forced:
+            check_whole_passes(stored, captures)
+        return withdraw(store, captures)
+
+
+def _get_label(store: Store | None, name: str) -> str:
+    block = store and store.load_catalog().find_block(name)
+    return block.label if block else normalize_name(name)
+
+
+@dataclass(slots=True)
+class _Files:
+    """What is known about each file, apart from its passes."""
+
+    names: dict[Path, str] = field(default_factory=dict)
+    outcomes: dict[Path, Outcome] = field(default_factory=dict)
+    """The outcome of a file that has no pass."""
+    notes: dict[Path, list[str]] = field(default_factory=dict)
+    cluster_notes: dict[Path, list[str]] = field(default_factory=dict)
+
+    def note(self, path: Path, outcome: Outcome, *texts: str) -> None:
+        self.outcomes[path] = outcome
+        self.notes.setdefault(path, []).extend(texts)
+
+
+def _find_pair_folder(request: ImportRequest) -> CaptureFolder | None:
+    """Return the request's folder of stereo pairs, or None if it is for videos."""
+    for source in request.sources:
+        folder = None
+        with suppress(InputError):
+            if source.is_dir() and not request.is_phone:
+                folder = read_capture_folder(source)
+        if folder is None:
+            continue
+        if len(request.sources) > 1:
+            raise InputError(f"{source} is a folder of captures.", "Import it by itself.")
+        if request.calibration or request.day:
+            raise InputError(
+                "--calibration and --date are only for a video.",
+                "A folder of captures holds its own calibration and dates.",
+            )
+        return folder
+    return None
+
+
+def _open_videos(request: ImportRequest, files: _Files) -> list[Video]:
+    """Return the distinct videos in the order of their recording, and account for the rest."""
+    paths = find_files(request.sources, request.data)
+    files.names = name_files(paths)
+    videos: dict[str, Video] = {}
+    with closing(Decoder()) as decoder:
+        for path in paths:
+            if (other := explain_non_video(path, path in request.sources)) is not None:
+                files.note(path, *other)
+                continue
+            try:
+                video = decoder.open_video(path, request.is_phone)
+            except VideoError as error:
+                files.note(path, Outcome.UNUSABLE, str(error))
+                continue
+            if (first := videos.setdefault(video.sha256, video)) is not video:
+                files.note(
+                    path, Outcome.KNOWN, f"It is the same file as {files.names[first.path]}."
+                )
+    if not videos:
+        unusable = (each for each in paths if files.outcomes[each] is Outcome.UNUSABLE)
+        if (bad := next(unusable, None)) is not None:
+            text = files.notes[bad][0]
+            raise InputError(text if bad.name in text else f"{files.names[bad]}: {text}")
+        raise InputError(
+            f"{request.sources[0]} contains no captures and no videos.",
+            "Choose the folder that holds them.",
+        )
+    return sorted(videos.values(), key=lambda each: each.start_on(None))
+
+
+class _Run:
+    """An import under way."""
+
+    def __init__(
+        self,
+        request: ImportRequest,
+        store: Store | None,
+        cache: Cache,
+        service: AnalysisService,
+        files: _Files,
+        notify: Callable[[Progress], None],
+    ) -> None:
+        self._request = request
+        self._store = store
+        self._cache = cache
+        self._files = files
+        self._notify = notify
+        self._report = ImportReport()
+        self._block = _get_label(store, request.block or "")
+        self._season = find_season(store, self._block) if store else None
+        self._measured_mm = self._settle_tag_size()
+        self._tag_size_mm = self._measured_mm or (
+            self._season.tag_size_mm if self._season else TAG_SIZE_MM
+        )
+        self._analyzer = PassAnalyzer(service, find_models(request.data).hashes, self._wait)
+        stored = list_stored_passes(store) if store else []
+        seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
+        self._judge = Judge(request, stored, seasons, set())
+        self._earlier: dict[Path, list[Capture]] = {}
+        self._flaws: dict[tuple[date, int], Reason] = {}
+        self._flaw_of = cache_results(find_flaw)
+        self._read: dict[Video, float] = {}
+        self._done = 0.0
+        """Both are fractions of the whole: what is read of each video, and what is analyzed."""
+
+    def _settle_tag_size(self) -> float | None:
+        """Return the tags' measured size, or None if a stereo camera does without it."""
+        request = self._request
+        known_mm = find_measured_tag_size_mm(self._season)
+        if request.tag_size_mm is None and known_mm is None and request.is_phone:
+            raise InputError(
+                f"The tags of block {self._block} have not been measured. {TAG_SIZE_REASON}",
+                "Measure the side of a tag's black square with calipers, and add --tag-size-mm.",
+            )
+        if request.tag_size_mm is None or request.block is None:
+            return request.tag_size_mm or known_mm
+        question = doubt_tag_size(request.tag_size_mm, self._season)
+        if question and not (request.is_forced or request.is_size_confirmed):
+            raise InputError(question, "Measure only the black square. To insist, add --force.")
+        if known_mm not in (None, request.tag_size_mm) and not request.replaces:
+            self._report.warnings.append(
+                f"The earlier imports of block {self._block} keep their {known_mm:g} mm tags."
+                " If these are the same tags, correct it in Setup, or the growth rates will be off."
+            )
+        return request.tag_size_mm
+
+    def measure_videos(self, videos: Sequence[Video]) -> None:
+        """Analyze and rule on the passes of each recording, while the next one is read."""
+        request = self._request
+        calibration = None
+        if not request.is_phone:
+            calibration = request.calibration or find_current_calibration(request.data)
+            if calibration is None:
+                check_stereo_frames(videos[0].path, videos[0].info, None)
+        name = calibration and self._cache.save(
+            read_untrusted(calibration, CALIBRATION), CALIBRATION_SUFFIX
+        )
+        self._find_replaced([each.path for each in videos])
+        recordings: list[list[Video]] = []
+        for video in videos:
+            if recordings and not request.is_phone and video.continues(recordings[-1][-1]):
+                recordings[-1].append(video)
+            else:
+                recordings.append([video])
+
+        # A video that was not closed properly does not state its duration.
+        total_s = sum(each.info.duration_s or 1.0 for each in videos)
+        is_stopped = Event()
+
+        def note_frame(video: Video, time_s: float) -> None:
+            if is_stopped.is_set():
+                raise CancelledError
+            self._read[video] = min(time_s, video.info.duration_s or 1.0) / total_s
+
+        route = WalkRoute()
+        if self._season and self._season.is_planned and not request.is_phone:
+            route = WalkRoute(
+                tuple(Stop(k, None, ScanState.TODO) for k in self._season.route), True
+            )
+        reader = Reader(
+            self._cache, request.is_phone, calibration, self._tag_size_mm, route, note_frame
+        )
+        with closing(reader.decoder), ThreadPoolExecutor(1) as thread:
+            try:
+                for parts, future in [(e, thread.submit(reader.read, e)) for e in recordings]:
+                    share = sum(each.info.duration_s or 1.0 for each in parts) / total_s
+                    self._measure_recording(parts, future, name or None, share)
+            finally:
+                is_stopped.set()
+                thread.shutdown(cancel_futures=True)
+
+    def _measure_recording(
+        self,
+        parts: Sequence[Video],
+        future: Future[list[VideoReading]],
+        calibration: str | None,
+        share: float,
+    ) -> None:
+        done = self._done + share
+        try:
+            readings = self._wait(future)
+            passes = [found for each in readings for found in each.passes]
+            for video, reading in zip(parts, readings, strict=True):
+                is_blank = not (reading.has_tag or reading.notes)
+                outcome = Outcome.SKIPPED if is_blank else Outcome.UNUSABLE
+                self._files.note(video.path, outcome, *([NO_TAG] if is_blank else reading.notes))
+                for tag_id, code in reading.flaws:
+                    day = recording_day(video.start_on(self._request.day))
+                    self._flaws[day, tag_id] = Reason(code, REMEDIES[code])
+                    notes = self._files.cluster_notes.setdefault(video.path, [])
+                    notes.append(f"Tag {tag_id}: {REMEDIES[code]}")
+            for found in passes:
+                self._measure(self._place(found, parts, calibration))
+                self._done += share / len(passes)
+        except InputError as error:  # One bad video must not hold up the others.
+            for video in parts:
+                self._files.note(video.path, Outcome.UNUSABLE, str(error))
+        self._done = done
+
+    def _place(self, found: FoundPass, parts: Sequence[Video], calibration: str | None) -> NewPass:
+        """Return a video's pass with its day and its block."""
+        decision = self._request.decisions.get(found.shots[0].left, Decision())
+        videos = {each.sha256: each for each in parts}
+        first = videos[found.shots[0].video or ""]
+        given = decision.day or self._request.day
+        origins = []
+        for shot in found.shots:
+            video = videos[shot.video or ""]
+            taken_at = video.start_on(given) + timedelta(seconds=shot.time_s)
+            origins.append(Origin(video.path, taken_at))
+        return NewPass(
+            found,
+            tuple(origins),
+            self._files.names[first.path],
+            _get_label(self._store, decision.block) if decision.block else self._block,
+            recording_day(first.start_on(given)),
+            calibration,
+            self._tag_size_mm,
+            self._cache,
+            None if decision.day else first.doubt_date(given),
+        )
+
+    def measure_folder(self, folder: CaptureFolder) -> None:
+        """Analyze and rule on the pairs of each tag and day, as on one pass."""
+        paths = [each.left for each in folder.captures] + [each.path for each in folder.problems]
+        top = self._request.sources[0]
+        self._files.names = {each: each.relative_to(top).as_posix() for each in sorted(paths)}
+        for problem in folder.problems:
+            self._files.note(problem.path, Outcome.UNUSABLE, problem.text)
+        self._find_replaced(folder.captures)
+        seen: dict[Shot, Path] = {}
+        for _, files in groupby(folder.captures, lambda each: (each.day, each.tag_id)):
+            # The pairs that are stored already are a pass of their own, and so are the new ones.
+            groups: dict[object, list[NewPass]] = {}
+            for file in files:
+                self._done += 1 / len(folder.captures)
+                try:
+                    pair = self._read_pair(file, seen)
+                except InputError as error:
+                    text = str(error).replace(f"{file.left.parent}{os.sep}", "")
+                    self._files.note(file.left, Outcome.UNUSABLE, text)
+                    continue
+                own = self._judge.find_own(pair)
+                place = own and (own.block, own.day, own.tag_id)
+                groups.setdefault((place, pair.calibration), []).append(pair)
+            for pairs in groups.values():
+                found = FoundPass(pairs[0].tag_id, tuple(each.found.shots[0] for each in pairs))
+                origins = tuple(each.origins[0] for each in pairs)
+                self._measure(replace(pairs[0], found=found, origins=origins))
+
+    def _read_pair(self, file: CaptureFile, seen: dict[Shot, Path]) -> NewPass:
+        pair = read_pair_files(file)
+        left, right = (self._cache.save(e.content, e.suffix) for e in (pair.left, pair.right))
+        shot = Shot(left, right, pair.pixel_format)
+        if (first := seen.setdefault(shot, file.left)) != file.left:
+            raise InputError(f"It has the same images as {self._files.names[first]}.")
+        return NewPass(
+            FoundPass(file.tag_id, (shot,)),
+            (Origin(file.left, file.local_time, file.view),),
+            self._files.names[file.left],
+            self._block,
+            file.day,
+            self._cache.save(pair.calibration, CALIBRATION_SUFFIX),
+            self._tag_size_mm,
+            self._cache,
+        )
+
+    def _find_replaced(self, files: Sequence[Path | CaptureFile]) -> None:
+        if self._store is not None and self._request.replaces:
+            self._earlier = find_earlier(self._store, self._judge.stored, files)
+            self._judge.replaced.update(each for own in self._earlier.values() for each in own)
+            if not self._request.is_forced:
+                check_whole_passes(self._judge.stored, self._judge.replaced)
+
+    def _measure(self, new: NewPass) -> None:
+        """Analyze a pass unless it is stored, and rule on it."""
+        if self._store is not None:
+            self._store.space.check()
+        if self._judge.needs_analysis(new):
+            failure = "Its analysis failed."
+            try:
+                analyzed = self._analyzer.analyze(new)
+            except WorkerStoppedError:
+                raise
+            except AnalysisError as error:
+                failure = f"{error.message} Import it again when the computer is less busy."
+                analyzed = None
+            for each in set(new.origins).difference(analyzed.origins if analyzed else ()):
+                self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {failure}")
+            if analyzed is None:
+                return
+            new = analyzed
+        self._judge.add(new)
+        self._show_progress()
+
+    def _wait(self, future: Future[_Result]) -> _Result:
+        while not wait([future], POLL_S).done:
+            self._show_progress()
+        return future.result()
+
+    def _show_progress(self) -> None:
+        # The videos are read ahead, which takes less time than their analysis.
+        done = (max(sum(self._read.copy().values()), self._done) + 3 * self._done) / 4
+        self._notify(Progress(min(done, 1.0), tuple(map(self._describe, self._judge.rulings))))
+
+    def _describe(self, new: NewPass) -> PassRow:
+        ruling = self._judge.rulings[new]
+        shown = new if new.results else ruling.original or new
+        row = PassRow(
+            new.key,
+            new.name,
+            new.block,
+            new.origins[0].taken_at,
+            shown.strip,
+            ruling.outcome,
+            ruling.note,
+            ruling.doubt,
+        )
+        if ruling.outcome in (Outcome.MEASURED, Outcome.KNOWN) and (flaw := self._flaw_of(shown)):
+            self._flaws[shown.day, new.tag_id] = flaw
+            return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
+        return row
+
+    def finish(self) -> ImportReport:
+        """Store the passes that go in, and return the report."""
+        report = self._report
+        rows = {new: self._describe(new) for new in self._judge.rulings}
+        for new in rows:
+            report.warnings += self._judge.rulings[new].warnings
+        report.files = list(self._report_files(rows))
+        if self._store is None:
+            report.views = {new.key: new.load_views() for new in rows}
+            report.retakes = [Retake(*key, flaw) for key, flaw in sorted(self._flaws.items())]
+        else:
+            self._store_passes(self._store, rows)
+            report.retakes = list(self._list_retakes(self._store, list(rows.values())))
+            days = sorted(get_visit_days(self._store, self._block))
+            report.warnings += map(format_warning, check_dates(days, date.today()))
+        report.rows = list(rows.values())
+        return report
+
+    def _store_passes(self, store: Store, rows: dict[NewPass, PassRow]) -> None:
+        """Withdraw what is replaced, store each scan, and give its rows the scan's strip."""
+        report = self._report
+        rulings = self._judge.rulings
+        going_in = [new for new in rows if rulings[new].outcome is Outcome.MEASURED]
+        ousted = [e for new in going_in for stored in rulings[new].ousted for e in stored.captures]
+        paths = {origin.path for new in going_in for origin in new.origins}
+        ousted += [each for path in paths for each in self._earlier.get(path, ())]
+        report.withdrawals = withdraw(store, ousted)
+
+        def get_scan(new: NewPass) -> tuple[date, int, str]:
+            placed = rulings[new].original or new
+            return placed.day, placed.tag_id, placed.block
+
+        doubts = [each.doubt for each in rows.values() if each.doubt]
+        rivals = {each.key for doubt in doubts for each in doubt.rivals}
+        counted = [new for new in rows if rulings[new].outcome in (Outcome.MEASURED, Outcome.KNOWN)]
+        for (day, tag_id, block), group in groupby(sorted(counted, key=get_scan), get_scan):
+            passes = list(group)
+            for new in passes:
+                self._store_pass(store, new)
+            season = find_season(store, block)
+            if season is None or not season.get_scan(tag_id, day).captures:
+                continue  # It is only the copy of a pass that was held back.
+            scan = finish_scan(store, block, tag_id, day, self._request.accepts_confirm)
+            report.scans.append(scan)
+            strip = load_comparison(store.load_season(season.block.id), tag_id, day, scan.listed)
+            for new in passes:
+                rows[new] = replace(rows[new], strip=strip)
+                questions = [self._analyzer.ask(new, shot) for shot in new.found.shots]
+                if new.key not in rivals:  # Its pictures may still be asked for.
+                    self._cache.discard([*new.found.names, *new.results], questions)
+            self._notify(Progress(1.0, tuple(rows.values())))
+
+    def _store_pass(self, store: Store, new: NewPass) -> None:
+        if self._judge.rulings[new].outcome is Outcome.MEASURED:
+            store_pass(store, new, is_size_measured=self._measured_mm is not None)
+            self._report.added += len(new.origins)
+        else:
+            save_files(store, new, filter(store.objects.is_corrupt, new.found.names))
+            self._report.known += len(new.origins)
+
+    def _report_files(self, rows: dict[NewPass, PassRow]) -> Iterator[FileReport]:
+        passes: dict[Path, list[PassRow]] = {}
+        for new, row in rows.items():
+            for path in {each.path for each in new.origins}:
+                passes.setdefault(path, []).append(row)
+        for path, name in self._files.names.items():
+            own = passes.get(path, [])
+            outcomes = {each.outcome for each in own} or {self._files.outcomes[path]}
+            notes = list(dict.fromkeys(f"Tag {e.strip.tag_id}: {e.note}" for e in own if e.note))
+            notes += self._files.cluster_notes.get(path, ())
+            outcome = next(each for each in Outcome if each in outcomes)
+            of_file = dict.fromkeys(self._files.notes.get(path, ()))
+            yield FileReport(name, outcome, tuple(of_file), tuple(notes))
+
+    def _list_retakes(self, store: Store, rows: Sequence[PassRow]) -> Iterator[Retake]:
+        """Yield the clusters without a usable pass, or with sizes for under half of their fruit."""
+        season = find_season(store, self._block)
+        scans = {(e.day, e.tag_id): e for e in self._report.scans if e.block == self._block}
+        days = sorted({day for day, _ in (*scans, *self._flaws)})
+        held = {each.strip.tag_id for each in rows if each.outcome is Outcome.HELD}
+        for day in days:
+            is_adequate = judge_clusters(store.load_season(season.block.id), day) if season else {}
+            tags = {tag_id for on, tag_id in (*scans, *self._flaws) if on == day}
+            # The days of one visit are asked about together, under the last one.
+            is_last = not any(0 < (each - day).days < MIN_DAYS for each in days)
+            if season is not None and self._request.is_phone and is_last:
+                tags.update(k for k in season.route if not season.get_scan(k, day).state.is_settled)
+            for tag_id in sorted(tags - held):
+                scan = scans.get((day, tag_id))
+                is_undecided = scan is not None and scan.state is ScanState.OPEN
+                if not is_adequate.get(tag_id, is_undecided):
+                    is_empty = scan is None or not scan.listed.count(Presence.SIZED)
+                    otherwise = UNSIZED if tag_id in is_adequate or scan else NOT_FILMED
+                    flaw = self._flaws.get((day, tag_id)) if is_empty else None
+                    yield Retake(day, tag_id, flaw or otherwise)

@@ -1,0 +1,157 @@
+"""Writing the passes that go in to the journal, and finishing their scans."""
+
+from collections import Counter
+from collections.abc import Iterable
+from datetime import date, timedelta
+
+from fieldcam._util.text import escape_surrogates
+from fieldcam.errors import CorruptResultError
+from fieldcam.importing.passes import MOMENT, NewPass
+from fieldcam.importing.requests import ImportedScan
+from fieldcam.journal import events
+from fieldcam.journal.lists import build_scan_input
+from fieldcam.journal.season import Capture, Scan
+from fieldcam.session.actions.scans import locate_detection, record_finish
+from fieldcam.session.visit import OpenVisit
+from fieldcam.store.captures import read_result_file, save_file
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store
+from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.tracker import track_fruitlets
+from fieldcam.tracking.tracks import ScanInput
+from fieldcam.types import Status
+from fieldcam.types.scans import Ambiguity
+
+
+def save_files(store: Store, new: NewPass, names: Iterable[str]) -> dict[str, events.StoredFile]:
+    """Durably save some files of a pass, which also repairs corrupted copies of them."""
+    paths = map(new.cache.locate, names)
+    return {each.name: save_file(store.objects, each.read_bytes(), each.suffix) for each in paths}
+
+
+def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
+    """Store a pass with its results, whole or not at all. Its block and visit may be new."""
+    store.space.check()
+    files = save_files(store, new, {*new.found.names, *filter(None, [new.calibration])})
+    store.transact(_record_pass, store, new, files, is_size_measured)
+
+
+def _record_pass(
+    store: Store, new: NewPass, files: dict[str, events.StoredFile], is_size_measured: bool
+) -> None:
+    block = store.ensure_block(events.BlockCreated(new.block))
+    visit = store.ensure_visit(block, new.day)
+    earlier_views = len(store.load_season(block).get_scan(new.tag_id, new.day).captures)
+    # The logical time is different for each pass that this device stores.
+    pass_id = max(each.logical_time for each in store.journal.list_devices().values())
+    keys = []
+    for index, (shot, origin) in enumerate(zip(new.found.shots, new.origins, strict=True)):
+        source = escape_surrogates(str(origin.path.absolute()))
+        frame = None
+        if shot.video is not None:
+            source += f"{MOMENT}{shot.time_s:.2f}"
+            loop = files.get(new.found.loop or "")
+            frame = events.VideoFrame(shot.video, shot.attitude_deg, shot.loop_frame, loop)
+        taken = events.Captured(
+            visit,
+            files[shot.left],
+            files[shot.right],
+            new.files[index].exposure,
+            new.tag_id,
+            origin.view or earlier_views + index + 1,
+            calibration=files.get(new.calibration or ""),
+            source=source,
+            pass_id=None if frame is None else pass_id,
+            frame=frame,
+            is_followed=frame is not None,
+            tag_size_mm=new.tag_size_mm if is_size_measured else None,
+        )
+        keys.append(store.append(taken))
+    for key, name in zip(keys, new.results, strict=False):  # A phone's pass has only one.
+        result = read_result_file(new.cache.locate(name))
+        store.save_result(key, result, result.decoded.timing_ms.get("total", 0.0))
+
+
+def finish_scan(
+    store: Store, block: str, tag_id: int, day: date, accepts_confirm: bool
+) -> ImportedScan:
+    """Finish a scan, since no further view can come, unless a photo's warning needs a decision."""
+    key = store.ensure_block(events.BlockCreated(block))
+    visit = OpenVisit(store, store.ensure_visit(key, day))
+    if numbers := _inherit_numbers(visit.now.season, tag_id, day):
+        store.append(*numbers)
+    undecided = visit.now.season.get_scan(tag_id, day).undecided
+    statuses = [each.result.status for each in undecided if each.result]
+    if accepts_confirm or Status.CONFIRM not in statuses:
+        store.transact(record_finish, visit, tag_id, day)
+    season = visit.now.season
+    scan = season.get_scan(tag_id, day)
+    listed = season.load_list(tag_id, day)
+    left_out = Counter[str]()
+    texts: dict[object, str] = {}
+    for each in scan.captures:
+        if each.id not in listed.used:
+            text = _explain_left_out(season, each)
+            # The texts of one flaw differ in their figures, so the first stands for all.
+            cause = each.result.reasons if each.result and each.is_flawed else text
+            left_out[texts.setdefault(cause, text)] += 1
+    doubtful = (e.result for e in scan.undecided if e.result and e.result.status is Status.CONFIRM)
+    reasons = [reason for each in doubtful for reason in season.load_result(each).verdict.reasons]
+    question = reasons[0].text if reasons else ""
+    return ImportedScan(
+        block, day, tag_id, listed, scan.state, len(scan.captures), left_out, question
+    )
+
+
+def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[events.Numbered]:
+    """Return the events that give a new scan the numbers of a withdrawn one, if others need them.
+
+    Tracking links a scan to the other visits' photos by itself. A caliper sheet has no photo, so
+    only its numbers link it.
+    """
+    cluster = season.get_cluster(tag_id)
+    stated = (e for scan in cluster.scans.values() for e in scan.facts.all(events.FruitletEvent))
+    orphans = {each.number for each in stated} - {each.number for each in cluster.numbers}
+    numbered = [
+        each
+        for each in season.withdrawn.values()
+        if each.tag_id == tag_id and each.result is not None
+        if any(stored.number in orphans for stored in each.facts.all(events.Numbered))
+    ]
+    scan = season.get_scan(tag_id, day)
+    if not numbered or any(each.facts.last(events.Numbered) for each in scan.captures):
+        return []
+    # Those that were accepted together are the last scan that had the numbers.
+    earlier = [each for each in numbered if each.decision is numbered[-1].decision]
+    try:
+        views = {each.id: season.load_view(each) for each in (*earlier, *scan.views)}
+    except CorruptResultError:
+        return []
+    stored = [number for each in earlier for number in each.facts.all(events.Numbered)]
+    before = build_scan_input(Scan(tag_id, day, tuple(earlier)), views, stored)
+    # The new views are tracked as if they were those of the next day.
+    later = ScanInput(day + timedelta(days=1), tuple(views[each.id] for each in scan.views))
+    listed = list_fruitlets(track_fruitlets([before, later]), later.day)
+    if listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
+        return []
+    return [
+        events.Numbered(*locate_detection(season, ref), tag_id, each.number)
+        for each in listed.fruitlets
+        if each.before is not None and each.number in orphans
+        for ref in each.refs
+    ]
+
+
+def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
+    """Return why a capture is not one of the views that its fruitlet list is made from."""
+    if capture.result is None:
+        return "It is not analyzed. Run `fieldcam recover`."
+    try:
+        verdict = season.load_result(capture.result).verdict
+    except CorruptResultError as error:
+        return str(error)
+    if verdict.status is Status.RETAKE:
+        return " ".join(reason.text for reason in verdict.reasons)
+    if capture.decision is not None and capture.decision.is_by_person:
+        return "The operator set it aside."
+    return "It repeats another view, or does not show the same fruitlets."

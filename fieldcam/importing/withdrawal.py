@@ -1,0 +1,119 @@
+"""Finding the earlier import of some files, and taking it back.
+
+A video's import is found by the hash of its file, and a folder's by the hashes of its images.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
+from datetime import date
+from itertools import groupby
+from pathlib import Path, PureWindowsPath
+
+from fieldcam.errors import InputError
+from fieldcam.importing.files import hash_video
+from fieldcam.importing.passes import StoredPass, split_source
+from fieldcam.importing.requests import Withdrawal
+from fieldcam.io.capture_folders import CaptureFile
+from fieldcam.io.images_raw import read_image_file
+from fieldcam.journal import events
+from fieldcam.journal.entries import IMPORT_OPERATOR
+from fieldcam.journal.season import Capture
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store
+
+
+def find_earlier(
+    store: Store, passes: Iterable[StoredPass], files: Iterable[Path | CaptureFile]
+) -> dict[Path, list[Capture]]:
+    """Return the captures that count of each video, or of each pair by its left image."""
+    imported: dict[object, list[Capture]] = {}
+    for each in (capture for stored in passes if stored.is_imported for capture in stored.captures):
+        taken = each.taken
+        path, time_s = split_source(taken.source or "")
+        if taken.frame is not None:
+            imported.setdefault(taken.frame.sha256, []).append(each)
+        elif time_s is not None:  # Version 0.5.0 stored no hash of a video.
+            imported.setdefault(path, []).append(each)
+        else:
+            imported.setdefault((taken.left.name, taken.right.name), []).append(each)
+    found = {}
+    for file in files:
+        with suppress(InputError):  # An unreadable file was never imported.
+            if isinstance(file, Path):
+                found[file] = imported.get(hash_video(file), imported.get(str(file.absolute()), []))
+            else:
+                images = map(read_image_file, (file.left, file.right))
+                names = tuple(store.objects.compute_name(e.content, e.suffix) for e in images)
+                found[file.left] = imported.get(names, [])
+    return found
+
+
+def check_whole_passes(passes: Iterable[StoredPass], withdrawn: Collection[Capture]) -> None:
+    """Raise InputError if withdrawing some captures would leave a part of a pass behind."""
+    for stored in passes:
+        names = {
+            each in withdrawn: PureWindowsPath(split_source(each.taken.source or "")[0]).name
+            for each in stored.captures
+            if each.taken.pass_id is not None
+        }
+        if len(names) > 1:
+            raise InputError(
+                f"A pass of tag {stored.tag_id} spans {names[True]} and {names[False]}. Nothing was"
+                " changed.",
+                f"Name both videos, or add --force to keep the views of {names[False]}.",
+            )
+
+
+def withdraw(store: Store, captures: Iterable[Capture]) -> list[Withdrawal]:
+    """Take back captures, all or none, and return what each visit has lost. No file is deleted."""
+
+    def get_visit(each: Capture) -> tuple[str, date]:
+        return store.load_season(each.entry.block or "").block.id, each.day
+
+    by_visit = groupby(sorted(set(captures), key=get_visit), key=get_visit)
+    visits = [(*key, list(own)) for key, own in by_visit]
+    return store.transact(lambda: [_withdraw_from_visit(store, *visit) for visit in visits])
+
+
+def _withdraw_from_visit(
+    store: Store, block: str, day: date, captures: Sequence[Capture]
+) -> Withdrawal:
+    before = store.load_season(block)
+    ordered = sorted(captures, key=lambda each: each.entry.order)
+    store.append(*(events.Withdrawn(each.id) for each in ordered))
+    _undo_stranded_work(store, block, day, ordered)
+    after = store.load_season(block)
+    corrections = _count_corrections(before) - _count_corrections(after)
+    # Version 0.5.0 put an imported tag on the route with an entry of its own.
+    emptied = {each.tag_id for each in captures} - after.clusters.keys()
+    for entry in after.entries:
+        match entry.events:
+            case [events.TagAssigned(tag_id=tag_id)] if entry.operator == IMPORT_OPERATOR:
+                if tag_id in emptied:
+                    store.append(events.Undone(entry.id))
+    return Withdrawal(after.block.label, day, len(captures), corrections)
+
+
+def _undo_stranded_work(store: Store, block: str, day: date, withdrawn: Sequence[Capture]) -> None:
+    """Undo the sizes and answers of each scan that has lost all its views, except a whole sheet."""
+    season = store.load_season(block)
+    first_views = {each.tag_id: each for each in reversed(withdrawn)}
+    for tag_id, first in first_views.items():
+        if tag_id is None:
+            continue
+        scan = season.get_scan(tag_id, day)
+        if scan.kept or scan.is_calipered:
+            continue
+        # Statements that a later one has replaced would otherwise count again.
+        stated = (e for e in season.iter_corrections() if (e.tag_id, e.day) == (tag_id, day))
+        about_fruit = (
+            e.statement for e in stated if isinstance(e.statement.event, events.FruitletEvent)
+        )
+        for key in dict.fromkeys(e.entry.id for e in about_fruit if e.entry.knew(first.entry)):
+            store.append(events.Undone(key))
+
+
+def _count_corrections(season: StoredSeason) -> int:
+    statements = (each.statement for each in season.iter_corrections())
+    on_clusters = (e for e in statements if not isinstance(e.event, events.VisitRedated))
+    return len({each.entry.id for each in on_clusters if each.entry.is_by_person})
