@@ -15,6 +15,7 @@ from fieldcam.errors import OutputError
 PROGRESS_LINES = 10
 """The number of progress lines printed when stderr is not a terminal."""
 Item = TypeVar("Item")
+_open_bars: list[object] = []
 
 
 def is_terminal() -> bool:
@@ -68,7 +69,9 @@ def narrate(text: str) -> None:
     """Print a progress or status message to stderr."""
     # The terminal may have been closed.
     with suppress(OSError):
-        sys.stderr.write(f"{_sanitize_lines(text)}\n")
+        # A progress bar may be on this line. It is drawn again below.
+        clear = "\r\x1b[2K" if _open_bars else ""
+        sys.stderr.write(f"{clear}{_sanitize_lines(text)}\n")
         sys.stderr.flush()
 
 
@@ -124,18 +127,19 @@ def show_updates(steps: Iterable[tuple[int, int]], noun: str) -> int:
 
 
 @contextmanager
-def open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
+def open_progress(noun: str | None) -> Iterator[Callable[[int, int], None]]:
     """Open a progress display on stderr and yield its `update(done, total)` function.
 
     A terminal shows a bar, and any other stream gets a few lines of text. `noun` names one counted
-    item.
+    item. Without it, the display shows a percentage.
     """
     started_s = monotonic()
     printed = 0
 
     def describe(done: int, total: int) -> str:
         left = format_time_left((monotonic() - started_s) / done * (total - done)) if done else ""
-        return f"{done} of {format_count(total, noun)}{left}"
+        count = f"{done / total:.0%}" if noun is None else f"{done} of {format_count(total, noun)}"
+        return f"{count}{left}"
 
     def print_line(done: int, total: int) -> None:
         nonlocal printed
@@ -167,4 +171,8 @@ def open_progress(noun: str) -> Iterator[Callable[[int, int], None]]:
             progress.update(task, completed=done, total=total, description=text, visible=True)
             progress.refresh()
 
-        yield draw_bar
+        _open_bars.append(progress)
+        try:
+            yield draw_bar
+        finally:
+            _open_bars.pop()

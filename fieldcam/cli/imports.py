@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import os
-from collections import Counter
+import dataclasses
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import date
@@ -16,25 +15,33 @@ from cyclopts import Parameter
 from fieldcam._util.command_line import Json, Switch, create_group
 from fieldcam._util.text import format_count, parse_decimal
 from fieldcam.cli.common import load_verified_models
-from fieldcam.cli.console import ask, emit, emit_json, is_interactive, narrate, open_progress
+from fieldcam.cli.console import (
+    ask,
+    confirm,
+    emit,
+    emit_either,
+    is_interactive,
+    narrate,
+    open_progress,
+)
 from fieldcam.cli.options import DataFolder, Day, Name, TagSize
-from fieldcam.errors import InputError
-from fieldcam.types import Presence, ReasonCode, ScanState, Setting, Status
+from fieldcam.errors import CheckFailedError, InputError
+from fieldcam.types import Presence, ScanState, Setting
 from fieldcam.types.plausibility import SETTING_RANGES
 from fieldcam.types.scans import FIRST_VISIT_VIEWS, Ambiguity
 from fieldcam.types.videos import PHONE_NOTICE, TAG_SIZE_REASON
 
 if TYPE_CHECKING:
-    from fieldcam.dataset.import_plans import ImportPlan
-    from fieldcam.dataset.importer import ImportedScan, ImportOptions, ImportOutcome
-    from fieldcam.dataset.videos import Refusal, Video
-    from fieldcam.dataset.withdrawal import Withdrawal
-    from fieldcam.io.capture_folders import CaptureFolder, FolderProblem
+    from fieldcam.importing.requests import (
+        ImportedScan,
+        ImportReport,
+        ImportRequest,
+        Progress,
+        Retake,
+        Withdrawal,
+    )
 
-DECIDE_HINT = (
-    "Their scans do not count yet. Finish them on the app's Cluster screen (V), or run again with"
-    " --accept-confirm."
-)
+DECIDE_HINT = "Finish the scan on the app's Cluster screen (V), or add --accept-confirm."
 STATE_LABELS = {
     ScanState.WAITING: "not analyzed",
     ScanState.OPEN: "undecided",
@@ -70,10 +77,12 @@ def import_captures(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Store and analyze the videos of a walk, or a folder of captures.
+    """Analyze and store the videos of a walk, or a folder of captures.
+
+    A pass that is in doubt is held back, and the exit status is then 1. The others go in.
 
     Args:
-        source: A video, a folder of videos, or a folder of captures.
+        source: A video, a folder with videos at any depth, a wildcard, or a folder of captures.
         more: More videos or folders of videos.
         block: The block to import into: one variety in one orchard in one season. Only --withdraw
             needs none.
@@ -83,57 +92,60 @@ def import_captures(
         day: The day on which the videos were recorded (default: the date stored in each).
         replace: Withdraw the earlier import of these files, and import them as the options say now.
         withdraw: Only take back the earlier import of these files. Its photos stay on disk.
-        force: Go on although the import contradicts a video's own date or a finished scan, or a
-            video is a copy of an imported one.
+        force: Import a pass despite an odd date or tag size, or although it contradicts or copies
+            another.
         accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
     """
-    from fieldcam.dataset.importer import ImportOptions
-    from fieldcam.dataset.videos import (
-        check_phone_videos,
-        check_video,
-        find_phone_videos,
-        sort_videos,
-    )
-    from fieldcam.session.blocks import needs_tag_size
-    from fieldcam.store.folder import remember_camera, resolve_data_path
+    from fieldcam.importing.requests import ImportRequest
+    from fieldcam.importing.run import withdraw_import
+    from fieldcam.store.folder import resolve_data_path
 
     if replace and withdraw:
         raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
     if phone and calibration:
         raise InputError("--phone and --calibration exclude each other.", "A phone needs none.")
-    found = find_phone_videos([source, *more]) if phone else _find_sources([source, *more])
-    path = resolve_data_path(data)
+    request = ImportRequest(
+        (source, *more),
+        resolve_data_path(data),
+        block,
+        is_phone=phone,
+        calibration=calibration,
+        day=day,
+        tag_size_mm=tag_size_mm,
+        accepts_confirm=accept_confirm,
+        replaces=replace,
+        is_forced=force,
+    )
     if withdraw:
-        _withdraw(found, block, force, as_json, path)
-        return
-    if block is None:
+        withdrawals = withdraw_import(request)
+        lines = [*map(_format_withdrawal, withdrawals)]
+        lines.append("The photos stay on disk. To use them, import the files again.")
+        emit_either(as_json, {"withdrawn": list(map(_describe_withdrawal, withdrawals))}, lines)
+    elif block is None:
         raise InputError("The import needs a block.", "Name it, as in --block North.")
-    options = ImportOptions(accept_confirm, tag_size_mm, replace, force)
-    folder = source if source.is_dir() else source.parent
-    if isinstance(found, list) and phone:
-        videos, unusable = check_phone_videos(found, day, path)
-        for each in unusable:
-            narrate(f"Skipped a video. {each}")
-        if tag_size_mm is None and is_interactive() and needs_tag_size(path, block):
-            options = ImportOptions(accept_confirm, _ask_for_tag_size_mm(), replace, force)
-        _import(videos, folder, block, options, as_json, path, unusable)
-        remember_camera(path, has_camera=False)
-    elif isinstance(found, list):
-        videos = sort_videos(check_video(each, calibration, day, path) for each in found)
-        _import(videos, folder, block, options, as_json, path)
-    elif calibration or day:
-        raise InputError(
-            "--calibration and --date are only for a video.",
-            "A folder of captures holds its own calibration and dates.",
-        )
     else:
-        _import(found, source, block, options, as_json, path)
+        _import(_ask_for_tag_size(request, block) if is_interactive() else request, as_json)
 
 
-def _ask_for_tag_size_mm() -> float:
-    narrate(f"Measure the side of a tag's black square with calipers. {TAG_SIZE_REASON}")
+def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
+    """Return a request with the tags' size, if a phone needs it, and with any doubt answered."""
+    from fieldcam.session.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
+
+    season = load_block(request.data, block)
+    size_mm = request.tag_size_mm
+    if size_mm is None and request.is_phone and find_measured_tag_size_mm(season) is None:
+        narrate(f"Measure the side of a tag's black square with calipers. {TAG_SIZE_REASON}")
+        size_mm = _ask_for_length_mm()
+    while size_mm and not request.is_forced and (question := doubt_tag_size(size_mm, season)):
+        if confirm(question):
+            break
+        size_mm = _ask_for_length_mm()
+    return dataclasses.replace(request, tag_size_mm=size_mm, is_size_confirmed=True)
+
+
+def _ask_for_length_mm() -> float:
     plausible = SETTING_RANGES[Setting.TAG_SIZE_MM]
-    while answer := ask("Its length in mm:"):
+    while answer := ask("The side of the black square in mm:"):
         with suppress(InputError):
             if not (warning := plausible.format_warning(size_mm := parse_decimal(answer))):
                 return size_mm
@@ -141,311 +153,68 @@ def _ask_for_tag_size_mm() -> float:
     raise InputError("Nothing was imported.", "Measure a tag, and run this again.")
 
 
-def _find_sources(sources: Sequence[Path]) -> CaptureFolder | list[Path]:
-    """Return the one folder of captures, or else the videos among the files and in the folders."""
-    from fieldcam.dataset.videos import list_videos
-    from fieldcam.io.capture_folders import read_capture_folder
+def _import(request: ImportRequest, as_json: bool) -> None:
+    """Run an import, print its summary, and raise unless all that could go in did."""
+    from fieldcam.importing.requests import Outcome
+    from fieldcam.store.folder import remember_camera
 
-    videos = []
-    for source in sources:
-        if not source.exists():
-            raise InputError(
-                f"{source} does not exist.", "Specify a video or a folder of captures."
-            )
-        if not source.is_dir():
-            videos.append(source)
-            continue
-        try:
-            captures = read_capture_folder(source)
-        except InputError:
-            if not (own := list_videos(source)):
-                raise
-            videos += own
-            continue
-        if len(sources) > 1:
-            raise InputError(f"{source} is a folder of captures.", "Import it by itself.")
-        return captures
-    return videos
-
-
-def _withdraw(
-    found: CaptureFolder | list[Path], block: str | None, is_forced: bool, as_json: bool, data: Path
-) -> None:
-    """Take back the import of a folder of captures or of videos, and print what that removed."""
-    from fieldcam.dataset.withdrawal import find_folder_import, find_video_import, withdraw
-    from fieldcam.store.tables import open_with_tables
-
-    with open_with_tables(data) as store:
-        if isinstance(found, list):
-            captures = find_video_import(store, found, is_forced)
-        elif not (captures := find_folder_import(store, found.captures)):
-            raise InputError(
-                "These pairs were not imported into this data folder, or are already withdrawn.",
-                "Nothing was changed.",
-            )
-        for each in captures:
-            if block is not None and not each.is_in(block, each.capture.day):
-                raise InputError(
-                    f"These files are part of {each.place}, not of {block}. Nothing was changed.",
-                    "To withdraw them all the same, leave out --block.",
-                )
-        withdrawals = withdraw(store, captures)
-    if as_json:
-        emit_json({"withdrawn": list(map(_describe_withdrawal, withdrawals))})
-    else:
-        lines = map(_format_withdrawal, withdrawals)
-        emit("\n".join([*lines, "The photos stay on disk. To use them, import the files again."]))
-
-
-def _import(
-    found: CaptureFolder | list[Video],
-    folder: Path,
-    block: str,
-    options: ImportOptions,
-    as_json: bool,
-    data: Path,
-    unusable: Sequence[str] = (),
-) -> None:
-    """Plan an import, carry it out and print its summary, with paths relative to `folder`.
-
-    `unusable` says what is wrong with the videos that were left out.
-    """
-    from fieldcam.dataset.import_plans import ImportPlan, open_scratch
-    from fieldcam.dataset.phone_import import list_refusals
-    from fieldcam.dataset.withdrawal import withdraw
-    from fieldcam.io.capture_folders import FolderProblem
-    from fieldcam.session.walk import start_analysis
-    from fieldcam.store.tables import open_with_tables
-    from fieldcam.types import DataKind
-    from fieldcam.types.state import WorkerConfig
-
-    models = load_verified_models(data)
-    with (
-        open_with_tables(data, DataKind.FIELD) as store,
-        start_analysis(WorkerConfig(None, data=data), data) as analysis,
-        open_scratch(store) as scratch,
-    ):
-        plan = ImportPlan(store, block, options, analysis, scratch)
-        _fill_plan(plan, found)
-        withdrawals = withdraw(store, plan.replaced)
-        for each in withdrawals:
-            narrate(_format_withdrawal(each))
-        if options.replaces and not withdrawals:
-            narrate("There is no earlier import to replace.")
-        outcomes, scans = _split_results(_run_plan(plan, is_video=isinstance(found, list)))
-        is_phone = isinstance(found, list) and found[0].is_phone
-        refusals = list_refusals(plan, scans) if is_phone else []
-    plan.problems += [FolderProblem(folder, text) for text in unusable]
-    problems = _collect_problems(plan.problems, outcomes)
-    again = [] if is_phone else _list_unusable(scans, outcomes)
-    notice = f"{PHONE_NOTICE} {models.notice}" if is_phone else models.notice
-    questions = [] if options.accepts_confirm else _filter_by_verdict(Status.CONFIRM, outcomes)
-    counts = _count_outcomes(plan.problems, outcomes, scans)
+    notice = load_verified_models(request.data).notice
+    report = _run_with_progress(request)
+    if request.is_phone:
+        notice = f"{PHONE_NOTICE} {notice}"
+        remember_camera(request.data, has_camera=False)
+    for each in report.warnings:
+        narrate(f"Warning: {each}")
+    if request.replaces and not (report.withdrawals or report.held):
+        narrate("There was no earlier import to replace.")
     if as_json:
         narrate(notice)
-        listed = {
-            "clusters": list(map(_describe_scan, scans)),
-            "withdrawn": list(map(_describe_withdrawal, withdrawals)),
-            "to_confirm": _to_entries(questions),
-            "unsized": _to_entries(_list_unsized(scans)),
-            "to_retake": _to_entries(again),
-            "to_film_again": list(map(_describe_refusal, refusals)),
-            "problems": _to_entries(problems),
-        }
-        emit_json({"block": block, **counts, **listed})
-    else:
-        lines = [
-            *_format_counts(block, counts, "view" if is_phone else "pair"),
-            *_format_scans(scans),
-        ]
-        lines += _format_section("Need a decision", folder, questions)
-        if questions:
-            lines += ["", DECIDE_HINT]
-        lines += _format_section("Need a retake", folder, again)
-        lines += _format_section("Problems", folder, problems)
-        if refusals:
-            lines += ["", "Film again:", *(f"  {each.label}" for each in refusals)]
-        emit("\n".join([*lines, "", notice]))
-    if not outcomes and refusals:
-        raise InputError("No cluster could be measured.", "Film them again as the list says.")
-    if counts["skipped"] == counts["pairs"]:
-        raise InputError(f"None of the pairs in {folder} could be imported.")
-
-
-def _fill_plan(plan: ImportPlan, found: CaptureFolder | list[Video]) -> None:
-    """Plan an import, and warn about implausible dates and the contradictions that were forced."""
-    from fieldcam.growth.warnings import check_dates
-    from fieldcam.report.growth_warnings import format_warning
-    from fieldcam.session.blocks import get_visit_days
-
-    if isinstance(found, list):
-        total_s = int(sum(each.info.duration_s or 0 for each in found))
-        for day, group in groupby(found, key=lambda each: each.day):
-            first, *others = (each.path.name for each in group)
-            more = f" and {format_count(len(others), 'other video')}" if others else ""
-            narrate(f"Reading {first}{more} for the visit of {day}.")
-        with open_progress("second") as update:
-            # A video that was not closed properly does not state its duration.
-            plan.add_videos(found, lambda time_s: update(int(time_s), max(total_s, int(time_s), 1)))
-        days = {each.day for each in found}
-    else:
-        days = {each.day for each in found.captures}
-    if not plan.options.replaces:  # The visits that are replaced may be the implausible ones.
-        days |= get_visit_days(plan.store, plan.block)
-    for warning in check_dates(sorted(days), date.today()):
-        narrate(format_warning(warning))
-    if not isinstance(found, list):
-        plan.problems += found.problems
-        plan.add_folder(found.captures)
-    for contradiction in plan.warnings:
-        narrate(f"Warning: {contradiction}")
-
-
-def _run_plan(plan: ImportPlan, is_video: bool) -> list[ImportOutcome | ImportedScan]:
-    """Store and analyze a plan's pairs, with a progress bar."""
-    from fieldcam.dataset.importer import ImportOutcome, import_pairs
-    from fieldcam.dataset.videos import stop_unless_stereo
-    from fieldcam.journal.events import BlockCreated
-
-    steps = import_pairs(
-        plan.store, BlockCreated(plan.block), plan.analyzer, plan.pairs, plan.options
-    )
-    if is_video:
-        steps = stop_unless_stereo(steps)
-    results = []
-    done = 0
-    with open_progress("capture") as update:
-        for each in steps:
-            results.append(each)
-            done += isinstance(each, ImportOutcome)
-            update(done, len(plan.pairs))
-    return results
-
-
-def _split_results(
-    results: Sequence[ImportOutcome | ImportedScan],
-) -> tuple[list[ImportOutcome], list[ImportedScan]]:
-    """Return the outcomes of the pairs, and the last state of each scan."""
-    from fieldcam.dataset.importer import ImportedScan, ImportOutcome
-
-    scans = {(e.file.day, e.file.tag_id): e for e in results if isinstance(e, ImportedScan)}
-    return [each for each in results if isinstance(each, ImportOutcome)], list(scans.values())
-
-
-def _collect_problems(
-    found: Sequence[FolderProblem], outcomes: Sequence[ImportOutcome]
-) -> tuple[FolderProblem, ...]:
-    from fieldcam.io.capture_folders import FolderProblem
-
-    of_pairs = (FolderProblem(each.file.left, each.problem) for each in outcomes if each.problem)
-    misfiled = (
-        FolderProblem(each.file.left, f"{reason.text} The pair is not used.")
-        for each in outcomes
-        if each.verdict is not None
-        for reason in each.verdict.reasons
-        if reason.code is ReasonCode.WRONG_TAG
-    )
-    return tuple(sorted([*found, *of_pairs, *misfiled]))
-
-
-def _filter_by_verdict(status: Status, outcomes: Sequence[ImportOutcome]) -> list[FolderProblem]:
-    """Return the path and reasons of each imported pair whose verdict has this status."""
-    from fieldcam.io.capture_folders import FolderProblem
-
-    verdicts = ((each.file.left, each.verdict) for each in outcomes if each.verdict is not None)
-    return [
-        FolderProblem(path, " ".join(reason.text for reason in verdict.reasons))
-        for path, verdict in verdicts
-        if verdict.status is status
-    ]
-
-
-def _needs_retake(scan: ImportedScan) -> bool:
-    return not (scan.fruitlets.used or scan.state.is_finished)
-
-
-def _list_unusable(
-    scans: Sequence[ImportedScan], outcomes: Sequence[ImportOutcome]
-) -> list[FolderProblem]:
-    """Return the pairs of the scans that have no usable view, with the reasons if they are new."""
-    from fieldcam.io.capture_folders import FolderProblem
-
-    found = []
-    for last in (scan.file for scan in scans if _needs_retake(scan)):
-        own = [e for e in outcomes if (e.file.day, e.file.tag_id) == (last.day, last.tag_id)]
-        found += _filter_by_verdict(Status.RETAKE, own)
-        if not any(each.verdict or each.problem for each in own):
-            found.append(FolderProblem(last.left, f"Tag {last.tag_id} has no usable photo."))
-    return found
-
-
-def _list_unsized(scans: Sequence[ImportedScan]) -> list[FolderProblem]:
-    """Return the finished scans that left a fruitlet unsettled, with those fruitlets' numbers."""
-    from fieldcam.io.capture_folders import FolderProblem
-
-    return [
-        FolderProblem(
-            scan.file.left.parent,
-            f"Tag {scan.file.tag_id} has no size for fruitlet {', '.join(numbers)}.",
-        )
-        for scan in scans
-        if scan.state.is_finished
-        if (numbers := [str(each.number) for each in scan.fruitlets.unsettled])
-    ]
-
-
-def _to_entries(problems: Sequence[FolderProblem]) -> list[dict[str, str]]:
-    return [{"path": str(problem.path), "text": problem.text} for problem in problems]
-
-
-def _count_outcomes(
-    found: Sequence[FolderProblem], outcomes: Sequence[ImportOutcome], scans: Sequence[ImportedScan]
-) -> dict[str, int]:
-    """Count the imported pairs by storage outcome, and the scans by state."""
-    by_storage = Counter(str(each.storage) for each in outcomes)
-    return {
-        "pairs": len(outcomes),
-        **{key: by_storage[key] for key in ("added", "known", "skipped")},
-        "unpaired": sum(problem.unpaired for problem in found),
-        "analyzed": sum(each.verdict is not None for each in outcomes),
-        "scans": len(scans),
-        "finished": sum(scan.state.is_finished for scan in scans),
-        "retakes": sum(map(_needs_retake, scans)),
-        "unread": sum(each.analysis_failed for each in outcomes),
-        "repaired": sum(each.repaired for each in outcomes),
+    document = {
+        "block": request.block,
+        "files": [{"name": e.name, "outcome": e.outcome, "reason": e.reason} for e in report.files],
+        "added": report.added,
+        "known": report.known,
+        "finished": sum(each.state.is_finished for each in report.scans),
+        "clusters": list(map(_describe_scan, report.scans)),
+        "withdrawn": list(map(_describe_withdrawal, report.withdrawals)),
+        "to_film_again": list(map(_describe_retake, report.retakes)),
     }
+    lines = [*map(_format_withdrawal, report.withdrawals), *report.format_files()]
+    lines += _format_scans(report.scans)
+    if report.retakes:
+        lines += ["", "Film again:", *(f"  {each.label}" for each in report.retakes)]
+    emit_either(as_json, document, [*lines, "", notice])
+    if report.held:
+        passes = "1 pass was" if len(report.held) == 1 else f"{len(report.held)} passes were"
+        raise CheckFailedError(f"{passes} held back.", report.held[0].note)
+    if not report.scans:
+        first = min(report.files, key=lambda each: each.outcome is Outcome.SKIPPED)
+        raise InputError("No cluster could be measured.", f"{first.name}: {first.reason}")
 
 
-def _format_counts(block: str, counts: dict[str, int], noun: str) -> Iterator[str]:
-    """Yield summary lines with the numbers of pairs stored and analyzed, and of scans."""
-    yield (
-        f"Block {block}: {format_count(counts['pairs'], noun)}; {counts['added']}"
-        f" added, {counts['known']} already stored, {counts['skipped']} skipped."
-    )
-    yield (
-        f"Analyzed: {counts['analyzed']}. Scans: {counts['finished']} finished,"
-        f" {counts['scans'] - counts['finished'] - counts['retakes']} undecided,"
-        f" {counts['retakes']} without a usable photo."
-    )
-    if counts["unread"]:
-        yield (
-            "Stored but not analyzed after two attempts:"
-            f" {format_count(counts['unread'], noun)}. Import again when the"
-            " machine is less busy."
-        )
-    if counts["repaired"]:
-        images = format_count(counts["repaired"], "image")
-        yield f"Repaired {images} that had been corrupted in the data folder."
-    if counts["unpaired"]:
-        yield (
-            f"Skipped {format_count(counts['unpaired'], 'image')} without the other half of"
-            " the pair."
-        )
+def _run_with_progress(request: ImportRequest) -> ImportReport:
+    """Run an import, and print each pass when it is measured and whenever its outcome changes."""
+    from fieldcam.importing.requests import format_sizes
+    from fieldcam.importing.run import run_import
+
+    printed: dict[tuple[str, str], object] = {}
+    with open_progress(None) as update:
+
+        def show(progress: Progress) -> None:
+            for row in progress.rows:
+                if printed.get((row.name, row.key)) is not row.outcome:
+                    printed[row.name, row.key] = row.outcome
+                    sizes = format_sizes(row.strip) or "no sizes"
+                    place = f"Tag {row.strip.tag_id:<3}  {row.name}  {row.strip.day}"
+                    narrate(f"{place}  {sizes}  {row.outcome.label}")
+            update(round(100 * progress.done), 100)
+
+        return run_import(request, show)
 
 
 def _list_notes(scan: ImportedScan) -> list[str]:
     """Return why a scan lacks views, sizes or growth rates."""
-    listed = scan.fruitlets
+    listed = scan.listed
     if scan.state in (ScanState.SKIPPED, ScanState.BY_CALIPERS):
         return []
     notes = [
@@ -454,6 +223,8 @@ def _list_notes(scan: ImportedScan) -> list[str]:
     ]
     if not listed.used:
         return notes
+    if scan.question:
+        notes.append(f"{scan.question} {DECIDE_HINT}")
     if len(listed.used) < FIRST_VISIT_VIEWS:
         views = format_count(len(listed.used), "usable view")
         notes.append(f"With only {views}, hidden fruitlets may be missing.")
@@ -469,14 +240,15 @@ def _list_notes(scan: ImportedScan) -> list[str]:
 def _describe_scan(scan: ImportedScan) -> dict[str, object]:
     fruitlets = [
         {"number": each.number, "state": each.presence.value, "diameter_mm": each.diameter_mm}
-        for each in scan.fruitlets.fruitlets
+        for each in scan.listed.fruitlets
     ]
     return {
-        "date": scan.file.day.isoformat(),
-        "tag": scan.file.tag_id,
+        "block": scan.block,
+        "date": scan.day.isoformat(),
+        "tag": scan.tag_id,
         "state": scan.state.value,
         "views": scan.views,
-        "usable_views": len(scan.fruitlets.used),
+        "usable_views": len(scan.listed.used),
         "fruitlets": fruitlets,
         "notes": _list_notes(scan),
     }
@@ -484,10 +256,10 @@ def _describe_scan(scan: ImportedScan) -> dict[str, object]:
 
 def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
     """Yield a heading for each day, and each cluster's views, sizes and notes below it."""
-    for day, own in groupby(scans, key=lambda each: each.file.day):
+    for day, own in groupby(scans, key=lambda each: each.day):
         yield f"\nClusters on {day}:"
         for scan in own:
-            listed = scan.fruitlets
+            listed = scan.listed
             parts = [f"{len(listed.used)} of {format_count(scan.views, 'view')} usable"]
             if sizes := [
                 f"{each.diameter_mm:.2f}" for each in listed.fruitlets if each.diameter_mm
@@ -498,15 +270,15 @@ def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
                 parts.append("no sizes")
             if scan.state in STATE_LABELS:
                 parts.append(STATE_LABELS[scan.state])
-            yield f"  Tag {scan.file.tag_id}: {', '.join(parts)}"
+            yield f"  Tag {scan.tag_id}: {', '.join(parts)}"
             yield from (f"    {note}" for note in _list_notes(scan))
 
 
-def _describe_refusal(refusal: Refusal) -> dict[str, object]:
-    reason = refusal.reason
+def _describe_retake(retake: Retake) -> dict[str, object]:
+    reason = retake.reason
     return {
-        "date": refusal.day.isoformat(),
-        "tag": refusal.tag_id,
+        "date": retake.day.isoformat(),
+        "tag": retake.tag_id,
         "code": reason.code.value,
         "text": reason.text,
     }
@@ -526,20 +298,6 @@ def _format_withdrawal(withdrawal: Withdrawal) -> str:
     if withdrawal.corrections:
         lost += f" and {format_count(withdrawal.corrections, 'correction')} to them"
     return f"Withdrew {lost} from the visit of {withdrawal.day} in block {withdrawal.block}."
-
-
-def _format_section(heading: str, folder: Path, problems: Sequence[FolderProblem]) -> Iterator[str]:
-    """Yield a heading and one indented line per problem, or nothing if there are none."""
-    if problems:
-        yield f"\n{heading}:"
-        yield from (f"  {_format_problem(folder, problem)}" for problem in problems)
-
-
-def _format_problem(folder: Path, problem: FolderProblem) -> str:
-    path = problem.path
-    relative = path.relative_to(folder) if path.is_relative_to(folder) else path
-    text = problem.text.replace(f"{folder}{os.sep}", "") if folder.parts else problem.text
-    return text if str(relative) in text else f"{relative}: {text}"
 
 
 route_app = create_group("route", "Manage the order in which a block is walked.")

@@ -76,24 +76,13 @@ def test_json_has_counts_and_second_run_adds_nothing(
         "withdrawn": [],
         "to_film_again": [],
         "block": "North",
-        "pairs": 3,
+        "files": [{"name": f"{s}_left.png", "outcome": "measured", "reason": ""} for s in THREE],
         "added": 3,
         "known": 0,
-        "skipped": 0,
-        "unpaired": 0,
-        "analyzed": 3,
-        "scans": 3,
         "finished": 3,
-        "retakes": 0,
-        "to_confirm": [],
-        "unsized": [],
-        "to_retake": [],
-        "problems": [],
-        "unread": 0,
-        "repaired": 0,
     }
     again = document(capsys, folder)
-    assert (again["added"], again["known"], again["analyzed"]) == (0, 3, 0)
+    assert (again["added"], again["known"], len(analyst.asked)) == (0, 3, 3)
 
 
 def test_implausible_dates_give_warning(
@@ -101,7 +90,7 @@ def test_implausible_dates_give_warning(
 ) -> None:
     first = write_pairs(tmp_path / "first", ("2025-05-21/17_1",))
     days = ("2025-05-21/17_1", "2026-05-21/17_1", "2162-05-21/17_1")
-    later = write_pairs(tmp_path / "later", days)
+    later = write_pairs(tmp_path / "later", days, ".jpg")
     assert "Correct the date" not in run(capsys, first, "--block", "North")[2]
     _, _, err = run(capsys, later, "--block", "South")
     assert "in the future: 2162-05-21" in err
@@ -113,16 +102,16 @@ def test_qualified_name_refers_to_same_block(
 ) -> None:
     document(capsys, folder)
     _, out, _ = run(capsys, folder, "--block", "North, unknown variety")
-    assert "3 pairs; 0 added, 3 already stored, 0 skipped." in out
+    assert "3 files: 3 already imported." in out
 
 
-def test_import_into_last_years_block_is_rejected(
+def test_import_into_last_years_block_is_held_back(
     capsys: Capture, folder: Path, tmp_path: Path, analyst: FakeAnalyst
 ) -> None:
     document(capsys, folder)
-    later = write_pairs(tmp_path / "later", ("2027-05-21/17_1",))
+    later = write_pairs(tmp_path / "later", ("2027-05-21/17_1",), ".jpg")
     code, _, err = run(capsys, later, "--block", "North")
-    assert code == ExitCode.BAD_INPUT
+    assert code == ExitCode.CHECK_FAILED
     assert "last walked on 2026-05-25. A block covers one season." in err
 
 
@@ -132,37 +121,30 @@ def test_bad_pairs_are_listed_at_end(capsys: Capture, folder: Path, analyst: Fak
     (folder / "2026-05-25" / "9_0_left.png").write_bytes(b"x")
     code, out, err = run(capsys, folder, "--block", "North")
     assert code == ExitCode.OK
-    assert "Block North: 3 pairs; 2 added, 0 already stored, 1 skipped." in out
-    assert "Skipped 1 image without the other half of the pair." in out
-    listed = [line.strip() for line in out.partition("Problems:\n")[2].splitlines()][:3]
-    assert listed == [
-        "2026-05-21/17_1_left.png is empty.",
-        "2026-05-25/9_0_left.png: 9_0_left.png is not named <tag>_<n>_left or <tag>_<n>_right,"
-        " with n from 1.",
-        "2026-05-25/9_1_left.png: 9_1_left.png has no matching image from the other camera.",
+    assert out.splitlines()[:4] == [
+        "5 files: 2 measured, 3 unusable.",
+        "  2026-05-21/17_1_left.png, unusable. 17_1_left.png is empty.",
+        "  2026-05-25/9_0_left.png, unusable. 9_0_left.png is not named <tag>_<n>_left or"
+        " <tag>_<n>_right, with n from 1.",
+        "  2026-05-25/9_1_left.png, unusable. 9_1_left.png has no matching image from the other"
+        " camera.",
     ]
-    assert err.splitlines() == [f"{n} of 3 captures" for n in (1, 2, 3)]
-    again = document(capsys, folder)
-    assert (again["unpaired"], len(again["problems"])) == (1, 3)
+    assert "Tag 18   2026-05-21/18_1_left.png  2026-05-21  9.0 9.0 9.0  measured" in err
 
 
-def get_section_lines(output: str, heading: str) -> list[str]:
-    """Return the lines under a heading."""
-    return [
-        line.strip() for line in output.partition(f"{heading}:\n")[2].split("\n\n")[0].split("\n")
-    ]
+def list_reasons(capsys: Capture, folder: Path, code: ExitCode = ExitCode.OK) -> dict[str, str]:
+    """Import a folder, and return the reason of each file that has one."""
+    found, out, _ = run(capsys, folder, "--block", "North", "--json")
+    assert found == code
+    return {each["name"]: each["reason"] for each in json.loads(out)["files"] if each["reason"]}
 
 
 def test_every_pair_without_a_calibration_is_listed(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     (folder / "calibration.yml").rename(folder / "2026-05-25" / "calibration.yml")
-    code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "1 added, 0 already stored, 2 skipped." in out
-    assert get_section_lines(out, "Problems") == [
-        "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
-        "2026-05-21/18_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
-    ]
+    reason = "There is no calibration for 2026-05-21" + PUT_IT
+    assert list_reasons(capsys, folder) == {f"{stem}_left.png": reason for stem in THREE[:2]}
 
 
 def test_every_unusable_recording_is_listed(
@@ -172,16 +154,10 @@ def test_every_unusable_recording_is_listed(
         for seed, side in enumerate(("LEFT", "RIGHT")):
             write_image(folder / name / "COLOR" / f"{side}.png", seed)
     (folder / "calibration.yml").rename(folder / "2023_05_19.yml")
-    code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.BAD_INPUT and "6 skipped" in out
-    assert get_section_lines(out, "Problems")[:3] == [
-        "17_2023-05-20-22-10-00/COLOR/LEFT.png: There is no calibration for 2023-05-20" + PUT_IT,
-        "18_2023-05-20-22-10-00/COLOR/LEFT.png: There is no calibration for 2023-05-20" + PUT_IT,
-        "2026-05-21/17_1_left.png: There is no calibration for 2026-05-21" + PUT_IT,
-    ]
-    assert (
-        "Tag 9999 does not exist: the highest ID is 586." in get_section_lines(out, "Problems")[-1]
-    )
+    reasons = list_reasons(capsys, folder, ExitCode.BAD_INPUT)
+    assert len(reasons) == 6
+    assert "no calibration for 2023-05-20" in reasons["17_2023-05-20-22-10-00/COLOR/LEFT.png"]
+    assert "Tag 9999 does not exist" in reasons["9999_2023-05-19-22-10-00/COLOR/LEFT.png"]
 
 
 def test_confirm_verdict_is_not_accepted_automatically(
@@ -189,12 +165,11 @@ def test_confirm_verdict_is_not_accepted_automatically(
 ) -> None:
     analyst.status = Status.CONFIRM
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "0 finished, 3 undecided" in out
-    assert get_section_lines(out, "Need a decision") == [f"{s}_left.png: {WARNING}" for s in THREE]
+    assert code == ExitCode.OK and out.count("undecided") == out.count(WARNING) == 3
     assert "--accept-confirm" in out
     assert accepted(tmp_path) == 0
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm")
-    assert code == ExitCode.OK and "0 added, 3 already stored" in out
+    assert code == ExitCode.OK and "3 already imported" in out
     assert accepted(tmp_path) == 3
 
 
@@ -212,7 +187,7 @@ def test_confirm_verdict_is_accepted_on_request(
     analyst.status = status
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm", "--json")
     found = json.loads(out)
-    assert (code, found["finished"], found["to_confirm"]) == (ExitCode.OK, expected, [])
+    assert (code, found["finished"]) == (ExitCode.OK, expected)
     assert accepted(tmp_path) == expected
 
 
@@ -225,18 +200,14 @@ def test_captures_that_need_retake_are_listed(
     capsys: Capture, folder: Path, analyst: FakeAnalyst
 ) -> None:
     analyst.status = Status.RETAKE
-    code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and "0 finished, 0 undecided" in out
-    assert get_section_lines(out, "Need a retake") == [
-        f"{stem}_left.png: The image is blurred." for stem in THREE
-    ]
-    repeated = document(capsys, folder)
-    assert (repeated["retakes"], len(repeated["to_retake"])) == (3, 3)
+    for _ in range(2):
+        retakes = document(capsys, folder)["to_film_again"]
+        assert [each["code"] for each in retakes] == [ReasonCode.BLURRED] * 3
 
 
 def test_pair_of_another_tag_is_listed(capsys: Capture, folder: Path, analyst: FakeAnalyst) -> None:
     analyst.status, analyst.flaw = Status.RETAKE, Reason(ReasonCode.WRONG_TAG, "Found tag 9.")
-    assert len(document(capsys, folder)["problems"]) == 3
+    assert list_reasons(capsys, folder)[f"{THREE[0]}_left.png"] == "Tag 17: Found tag 9."
 
 
 def test_folder_with_only_invalid_pairs_is_an_input_error(
@@ -245,8 +216,8 @@ def test_folder_with_only_invalid_pairs_is_an_input_error(
     (folder / "calibration.yml").write_text("nonsense")
     code, out, err = run(capsys, folder, "--block", "North", "--json")
     assert code == ExitCode.BAD_INPUT
-    assert len(json.loads(out)["problems"]) == 3
-    assert err.splitlines()[-1].startswith("fieldcam: None of the pairs")
+    assert [each["outcome"] for each in json.loads(out)["files"]] == ["unusable"] * 3
+    assert err.splitlines()[-1].startswith("fieldcam: No cluster could be measured")
 
 
 def mark_as_simulated(folder: Path, data: Path) -> None:
@@ -291,7 +262,7 @@ def test_import_resumes_after_full_disk(
         code, out, err = run(capsys, folder, "--block", "North", "--json")
     assert (code, out) == (ExitCode.STORAGE, "")
     assert err.splitlines()[-1] == "fieldcam: Only 1 MB are free."
-    assert document(capsys, folder)["known"] == 1
+    assert document(capsys, folder)["added"] == len(analyst.asked) == 3
 
 
 @pytest.mark.parametrize(
@@ -327,7 +298,7 @@ def test_long_import_shows_remaining_time(seconds: float, expected: str) -> None
     assert format_time_left(seconds) == expected
 
 
-def test_ctrl_c_keeps_imported_pairs(
+def test_ctrl_c_stores_nothing(
     capsys: Capture, folder: Path, analyst: FakeAnalyst, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def stop(*_: object) -> NoReturn:
@@ -336,8 +307,7 @@ def test_ctrl_c_keeps_imported_pairs(
     with monkeypatch.context() as patch:
         patch.setattr(analyst, "analyze", stop)
         assert run(capsys, folder, "--block", "North")[0] == 130
-    found = document(capsys, folder)
-    assert (found["added"], found["known"], found["analyzed"]) == (2, 1, 3)
+    assert document(capsys, folder)["added"] == 3
 
 
 @pytest.mark.slow
@@ -360,7 +330,7 @@ def test_real_worker_analyzes_png(capsys: Capture, tmp_path: Path) -> None:
         capsys, day.parent, "--block", "North", "--data", data, "--json"
     )  # fmt: skip
     assert code == ExitCode.OK
-    assert json.loads(out)["analyzed"] == 1
+    assert json.loads(out)["added"] == 1
     with open_read_only(data) as store:
         (capture,) = store.choose_season(None).captures.values()
     assert capture.tag_id == self_test.TAG_ID
@@ -391,6 +361,6 @@ def test_arbitrary_file_names_are_imported_and_escaped(
     code = main([*map(str, argv), "import", str(named), "--block", "North"])
     out, err = capsys.readouterr()
     assert code == ExitCode.OK, err
-    assert "3 added" in out
+    assert "3 measured" in out
     assert "\x1b" not in out + err and "\x07" not in out + err
     (out + err).encode()

@@ -15,15 +15,16 @@ import pytest
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
 from support.recorded_pairs import FakeAnalyst, ImmediateAnalyzer, write_calibration, write_pairs
-from support.recordings import read_frames, write_video
+from support.recordings import read_frames, read_video_info, write_video
 from support.requests import apply, do, one_more
 from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
-from fieldcam.camera.recording import read_video_info
 from fieldcam.cli import main
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
+from fieldcam.importing.files import Video, hash_video
+from fieldcam.importing.reading import Decoder
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.fold import fold
@@ -72,17 +73,20 @@ class Command:
         document: dict[str, Any] = json.loads(out)
         return document
 
-    def refuse(self, *arguments: object) -> str:
-        """Run an import that must stop without a trace, and return its message."""
+    def refuse(self, *arguments: object, code: ExitCode = ExitCode.BAD_INPUT) -> str:
+        """Run an import that must store nothing, and return its message."""
         before = self.list_files()
-        assert (
-            main(["--data", str(self.data), "import", *map(str, arguments)]) == ExitCode.BAD_INPUT
-        )
+        assert main(["--data", str(self.data), "import", *map(str, arguments)]) == code
         assert self.list_files() == before
         return self.capsys.readouterr().err.splitlines()[-1]
 
+    def hold(self, *arguments: object) -> str:
+        """Run an import whose passes must all be held back, and return its message."""
+        return self.refuse(*arguments, code=ExitCode.CHECK_FAILED)
+
     def list_files(self) -> tuple[bytes, list[Path]]:
-        return (self.data / "journal.jsonl").read_bytes(), sorted(self.data.rglob("*.png"))
+        images = self.data.glob("objects/*/*.png")
+        return (self.data / "journal.jsonl").read_bytes(), sorted(images)
 
     def load(self, block: str = "North") -> StoredSeason:
         with open_read_only(self.data) as store:
@@ -134,7 +138,7 @@ def state_date(monkeypatch: pytest.MonkeyPatch, video: Path, day: date) -> None:
     """Make every video state a day, which an AVI file cannot."""
     noon = datetime(day.year, day.month, day.day, 12, tzinfo=UTC)
     info = replace(read_video_info(video), recorded_at=noon)
-    monkeypatch.setattr("fieldcam.dataset.videos.read_video_info", lambda *_: info)
+    monkeypatch.setattr(Decoder, "open_video", lambda *_: Video(video, info, hash_video(video)))
 
 
 def test_withdrawal_leaves_only_the_files_and_can_be_imported_again(
@@ -167,7 +171,7 @@ def test_folder_that_contradicts_its_import_must_replace_it(
             path.rename(path.with_name(path.name.replace("17", "18")))
     elif mistake == "calibration":
         write_calibration(folder / "calibration.yml", 63.0)
-    assert "--replace" in command.refuse(folder, "--block", block, "--force")
+    assert "--replace" in command.hold(folder, "--block", block, "--force")
     assert command.run(folder, "--block", block, "--replace")["added"] == 1
     day, tag = "2027-05-21" if mistake == "day" else str(FIRST), 18 if mistake == "tag" else 17
     assert command.query("SELECT block, date, tag FROM captures") == [(block, day, tag)]
@@ -179,7 +183,7 @@ def test_bad_replacement_keeps_the_earlier_import(
 ) -> None:
     command.run(days[0], "--block", "North")
     command.analyst.status = Status.RETAKE
-    assert "--force" in command.refuse(days[0], "--block", "North", "--replace")
+    assert "--force" in command.hold(days[0], "--block", "North", "--replace")
     (days[0] / "calibration.yml").write_text("nonsense")
     command.refuse(days[0], "--block", "North", "--replace")
     assert command.load().get_scan(17, FIRST).state.is_finished
@@ -280,7 +284,7 @@ def test_views_that_contradict_a_finished_scan_need_insisting(
     command.run(days[0], "--block", "North")
     (days[1] / str(SECOND)).rename(days[1] / str(FIRST))
     command.analyst.diameter_mm = 11.0
-    assert "--force" in command.refuse(days[1], "--block", "North")
+    assert "--force" in command.hold(days[1], "--block", "North")
     assert command.run(days[1], "--block", "North", "--force")["added"] == 1
 
 
@@ -307,8 +311,8 @@ def test_video_is_replaced_with_another_calibration_and_found_under_any_name(
     assert command.load().route == ()  # No usable view shows the tag.
     command.analyst.status = Status.ACCEPT
     renamed = shutil.copy(videos[0], tmp_path / "renamed.avi")
-    assert "another calibration" in command.refuse(renamed, *on(FIRST))
-    assert "block North" in command.refuse(renamed, *on(FIRST, "South", stale))
+    assert "another calibration" in command.hold(renamed, *on(FIRST))
+    assert "block North" in command.hold(renamed, *on(FIRST, "South", stale))
     assert command.run(renamed, *on(FIRST), "--replace")["finished"] == 1
     season = command.load()
     used = {season.locate_files(each).calibration for each in season.captures.values()}
@@ -331,21 +335,22 @@ def test_date_that_a_video_contradicts_or_an_unset_clock_gave_needs_insisting(
     command: Command, videos: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     state_date(monkeypatch, videos[0], date(2016, 3, 1))
-    assert "--date" in command.refuse(videos[0], *on(None))
+    assert "--date" in command.hold(videos[0], *on(None))
     state_date(monkeypatch, videos[0], date.today().replace(month=1, day=1))
-    assert "--date" in command.refuse(videos[0], *on(None))
+    assert "--date" in command.hold(videos[0], *on(None))
     state_date(monkeypatch, videos[0], FIRST + timedelta(days=1))
-    assert "--force" in command.refuse(videos[0], *on(FIRST))
+    assert "--force" in command.hold(videos[0], *on(FIRST))
     assert command.run(videos[0], *on(FIRST), "--force")["finished"] == 1
 
 
 def test_converted_and_trimmed_copy_adds_nothing(
-    command: Command, videos: tuple[Path, Path], tmp_path: Path
+    command: Command, videos: tuple[Path, Path], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.undo()  # A copy is recognized by where the analysis finds the tag.
     copy = write_video(tmp_path / "copy.avi", (each // 8 * 7 for each in read_frames(videos[0], 1)))
     together = command.run(videos[0], copy, *on(FIRST))
-    assert "copy of one.avi" in command.refuse(copy, "--withdraw")
-    assert "same frames as one.avi" in command.refuse(copy, *on(SECOND))
+    assert "not imported" in command.refuse(copy, "--withdraw")
+    assert "copy of one.avi" in command.hold(copy, *on(SECOND))
     assert command.run(copy, *on(FIRST))["added"] == 0
     assert command.run(videos[0], "--withdraw")["withdrawn"][0]["photos"] == together["added"]
 
@@ -376,7 +381,7 @@ def test_import_of_version_0_5_0_is_recognized_and_withdrawn(
         store.append(events.TagAssigned(block, 8))
         for each in command.load().captures.values():
             store.append(msgspec.structs.replace(each.taken, visit=visit, pass_id=None, frame=None))
-    assert "--replace" in old.refuse(videos[0], *on(SECOND))
+    assert "--replace" in old.hold(videos[0], *on(SECOND))
     assert "not imported" in old.refuse(videos[1], "--withdraw")
     old.run(videos[0], "--withdraw")
     assert (old.load().captures, old.load().visits, old.load().route) == ({}, {}, ())
@@ -406,8 +411,10 @@ def test_withdrawal_from_another_block_is_refused(
     assert command.run(days[0], "--withdraw", "--block", "North")["withdrawn"]
 
 
-def test_change_of_the_tag_size_is_announced(command: Command, days: tuple[Path, Path]) -> None:
+def test_another_tag_size_must_replace_the_import(
+    command: Command, days: tuple[Path, Path]
+) -> None:
     command.run(days[0], "--block", "North")
-    again = ["import", str(days[0]), "--block", "North", "--tag-size-mm", "30"]
-    assert main(["--data", str(command.data), *again]) == ExitCode.OK
-    assert "to 30 mm" in command.capsys.readouterr().err
+    assert "27.95 mm" in command.hold(days[0], "--block", "North", "--tag-size-mm", 30)
+    command.run(days[0], "--block", "North", "--tag-size-mm", 30, "--replace")
+    assert command.load().tag_size_mm == 30
