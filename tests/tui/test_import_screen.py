@@ -5,6 +5,7 @@ from datetime import date
 from pathlib import Path
 
 import pytest
+from support.fake_clips import FIRST, SECOND, Loop, Phone
 from support.growers import Grower, use
 from support.phones import BLOCK, PhoneSeason
 
@@ -12,6 +13,7 @@ from fieldcam.errors import InputError
 from fieldcam.journal.events import SettingChanged
 from fieldcam.store.store import open_store
 from fieldcam.tui.dialogs.phone import parse_videos
+from fieldcam.tui.screens.import_screen import drop_options
 from fieldcam.types import DataKind, Setting
 
 TODAY = date(2026, 5, 25)
@@ -55,8 +57,9 @@ def test_dropped_paths_may_be_quoted_or_on_lines_of_their_own(tmp_path: Path) ->
     clips = [tmp_path / "tag 8.mov", tmp_path / "tag 9.mp4"]
     for each in (*clips, tmp_path / "sizes.csv"):
         each.touch()
-    for text in (shlex.join(map(str, clips)), "\n".join(each.as_uri() for each in clips), tmp_path):
-        assert parse_videos(str(text)) == clips
+    for text in (shlex.join(map(str, clips)), "\n".join(each.as_uri() for each in clips)):
+        assert parse_videos(text) == clips
+    assert parse_videos(str(tmp_path)) == [tmp_path]
     with pytest.raises(InputError):
         parse_videos(str(tmp_path / "sizes.csv"))
 
@@ -81,3 +84,43 @@ def test_advice_of_a_past_season_opens_no_visit_and_follows_the_setup(
     use(data, date(2026, 12, 29), script, shows_photos=True)
     with open_store(data) as store:
         assert len(store.choose_season(BLOCK).visits) == 2
+
+
+@pytest.mark.integration
+def test_each_doubt_of_a_messy_folder_is_settled_in_the_app(phone: Phone) -> None:
+    async def script(grower: Grower) -> None:
+        await grower.press("WELCOME", "v")
+        await grower.fill_in("Which folder", str(phone.folder / "DCIM"))
+        await grower.fill_in("Black square", "North", "41.9", "")
+        await grower.press("really 41.9 mm", "n")
+        await grower.fill_in("Black square", "North", "27.95", "")
+        assert "--" not in await grower.see("7 HELD")
+        await grower.press("7 HELD", "down", "down", "b")
+        await grower.fill_in("Which block", "South")
+        await grower.press("later held ones", "down", "enter")
+        await grower.press("3 HELD", "d")
+        await grower.fill_in("which day", "2026-05-28")
+        await grower.press("1 HELD", "n")
+        await grower.see("28 sizes in 7 scans")
+
+    for number, tag_id in enumerate((8, 9)):
+        phone.film(f"{number}.mov", FIRST, Loop(tag_id))
+        phone.film(f"{number + 2}.mov", FIRST, Loop(tag_id, is_other_cluster=True, hand=2))
+    phone.film("4.mov", SECOND, Loop(growth_mm=4, hand=3))
+    phone.film("5.mov", SECOND, Loop(growth_mm=2, hand=1))
+    phone.film("6.mov", SECOND, Loop(9, growth_mm=2, hand=1))
+    phone.film("7.mov", date(2026, 5, 27), Loop(9, growth_mm=2, hand=1))
+    open_store(phone.data, DataKind.FIELD).close()
+    use(phone.data, date(2026, 5, 28), script)
+    assert set(phone.list_sizes("South")) == {(FIRST, 8), (FIRST, 9)}
+    sizes_mm = phone.list_sizes()
+    days = FIRST, SECOND, date(2026, 5, 28)
+    assert [round(min(sizes_mm[day, 8])) for day in days] == [7, 9, 11]
+    assert len(sizes_mm) == 5 and len(phone.analyzed) == 8
+
+
+def test_sentences_about_options_are_not_shown() -> None:
+    assert (
+        drop_options("It is 1.5 s long. Add --force.\nFilm again.")
+        == "It is 1.5 s long.\nFilm again."
+    )

@@ -3,18 +3,18 @@
 import shlex
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import date
 from functools import partial
 from pathlib import Path
 
 from textual.app import App
 
-from fieldcam.dataset.videos import VIDEO_SUFFIXES, find_phone_videos
 from fieldcam.errors import InputError
-from fieldcam.session.blocks import needs_tag_size
+from fieldcam.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
+from fieldcam.importing.requests import ImportRequest, Outcome
+from fieldcam.session.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
 from fieldcam.tui.dialogs import answers
-from fieldcam.tui.dialogs.basic import ChoiceDialog, Field, FormDialog
+from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.types import Setting
 from fieldcam.types.plausibility import SETTING_RANGES
@@ -24,20 +24,8 @@ DAY_LABEL = "Day (optional)"
 DAY_HINT = "Give the day only if the videos state none, or a wrong one."
 
 
-@dataclass(frozen=True, slots=True)
-class ImportRequest:
-    """The answers that an import needs."""
-
-    videos: tuple[Path, ...]
-    block: str
-    tag_size_mm: float | None
-    """None if the block has it already."""
-    day: date | None
-    """None to use the videos' own."""
-
-
 def parse_videos(text: str) -> list[Path]:
-    """Return the videos at one typed path or several dropped ones, or raise InputError."""
+    """Return one typed path or several dropped ones, or raise InputError if none has a video."""
     with suppress(InputError, OSError):
         return _find_videos([text])
     for parts in (text.splitlines(), _split_words(text, True), _split_words(text, False)):
@@ -57,15 +45,18 @@ def _split_words(text: str, is_posix: bool) -> list[str]:
 
 
 def _find_videos(texts: Sequence[str]) -> list[Path]:
-    found = find_phone_videos([answers.parse_path(each) for each in texts])
-    for each in found:
-        if each.suffix.lower() not in VIDEO_SUFFIXES:
-            raise InputError(f"{each.name} is not a video.")
-    return found
+    sources = [answers.parse_path(each) for each in texts]
+    others = {each: explain_non_video(each, is_named=False) for each in find_files(sources)}
+    if None in others.values():
+        return sources
+    advice = (
+        f"{path.name}: {e[1]}" for path, e in others.items() if e and e[0] is Outcome.UNUSABLE
+    )
+    raise InputError(next(advice, "There is no video there."))
 
 
 async def ask_for_videos(app: App[object]) -> list[Path] | None:
-    """Ask for a video, or for the folder that holds one visit's or several visits' videos."""
+    """Ask for a video, or for a folder with videos at any depth."""
     question = "Which folder has the phone's videos? You can also drop videos on this window."
     return await app.push_screen_wait(FolderDialog(question, parse_videos, sorted(VIDEO_SUFFIXES)))
 
@@ -80,31 +71,41 @@ async def ask_for_block(
         index = await app.push_screen_wait(ChoiceDialog(question, [*blocks, "A new block"]))
     if index is None:
         return None
-    block = blocks[index] if index < len(blocks) else None
+    block = blocks[index] if index < len(blocks) else ""
     parse_name = partial(answers.parse_name, what="The block")
 
-    def parse_day(text: str) -> date | None:
-        return answers.parse_day(text, today) if text.strip() else None
+    def make(name: str, size: str | None, day: str) -> ImportRequest:
+        return ImportRequest(
+            tuple(videos),
+            data,
+            parse_name(name),
+            is_phone=True,
+            day=answers.parse_day(day, today) if day.strip() else None,
+            tag_size_mm=None if size is None else _parse_size_mm(size),
+            is_size_confirmed=True,
+        )
 
-    if block is not None and not needs_tag_size(data, block):
-
-        def make_known(day: str) -> ImportRequest:
-            return ImportRequest(tuple(videos), block, None, parse_day(day))
-
-        return await app.push_screen_wait(FormDialog(DAY_HINT, [Field(DAY_LABEL)], make_known))
-
-    def make(name: str, size: str, day: str) -> ImportRequest:
-        return ImportRequest(tuple(videos), parse_name(name), _parse_size_mm(size), parse_day(day))
-
+    if block and find_measured_tag_size_mm(load_block(data, block)):
+        dialog = FormDialog(DAY_HINT, [Field(DAY_LABEL)], partial(make, block, None))
+        return await app.push_screen_wait(dialog)
     question = (
         f"Measure the side of a tag's black square with calipers. {TAG_SIZE_REASON} {DAY_HINT}"
     )
-    fields = [
-        Field("Block", block or "", parse_name),
-        Field("Black square, mm", check=_parse_size_mm),
-        Field(DAY_LABEL),
-    ]
-    return await app.push_screen_wait(FormDialog(question, fields, make))
+    day = ""
+    while True:
+        fields = [
+            Field("Block", block, parse_name),
+            Field("Black square, mm", check=_parse_size_mm),
+            Field(DAY_LABEL, day),
+        ]
+        request = await app.push_screen_wait(FormDialog(question, fields, make))
+        if request is None or request.block is None or request.tag_size_mm is None:
+            return request
+        doubt = doubt_tag_size(request.tag_size_mm, load_block(data, request.block))
+        if not doubt or await app.push_screen_wait(ConfirmDialog(doubt)):
+            return request
+        block = request.block
+        day = str(request.day or "")
 
 
 def _parse_size_mm(text: str) -> float:

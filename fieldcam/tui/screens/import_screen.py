@@ -1,34 +1,57 @@
-"""The Import screen, which measures a phone's videos and then lists the tags to film again."""
+"""The Import screen, which shows a phone's passes as they are measured, and settles the doubts."""
 
+import re
 import shutil
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from datetime import date
-from pathlib import Path
+from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import VerticalScroll
+from textual.containers import Container, Vertical, VerticalScroll
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
-from fieldcam.dataset.videos import check_phone_videos
+from fieldcam.dataset.best_views import Comparison
+from fieldcam.importing.requests import (
+    Decision,
+    ImportReport,
+    ImportRequest,
+    Outcome,
+    PassRow,
+    Progress,
+    format_sizes,
+)
+from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Tone
-from fieldcam.tui.dialogs.phone import ImportRequest
+from fieldcam.tui.dialogs import answers
+from fieldcam.tui.dialogs.basic import ChoiceDialog, Field, FormDialog
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.start_options import Chosen, Task
 from fieldcam.tui.text.walk import Band
-from fieldcam.tui.widgets.basic import BandPanel, PlainText, titled
+from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, set_titles, titled
+from fieldcam.tui.widgets.pictures import Picture, create_picture
+from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
 
-if TYPE_CHECKING:
-    from fieldcam.dataset.phone_import import PhoneImport
-
+HEADINGS = "tag", "<file", "<day", "<outcome", "<sizes, mm"
+MAX_NAME = 20
+COLORS = {
+    Outcome.HELD: "$warning bold",
+    Outcome.MEASURED: "$success",
+    Outcome.KNOWN: "$secondary",
+    Outcome.UNUSABLE: "$error",
+    Outcome.SKIPPED: "$secondary",
+}
 CHECK_HINT = "On the route, V shows what was measured in a cluster."
 WAITING = "Esc stops the import. Choosing the same videos again continues it."
+SETTLING = frozenset({"use", "leave_out", "redate", "move"})
 
 
 class _StoppedError(Exception):
@@ -36,102 +59,269 @@ class _StoppedError(Exception):
 
 
 class ImportScreen(FullScreen):
-    """The progress of one import, and then its outcome."""
+    """One import's passes, with the pictures of the selected one, above its outcome."""
 
     TITLE = "Import"
     about = "This screen measures a phone's videos. The files are not changed."
+    DATA_ACTIONS = frozenset({"use", "leave_out"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back to the start"),
+        Binding("up", "select(-1)", "Up", show=False, priority=True, tooltip="The pass above"),
+        Binding("down", "select(1)", "Down", show=False, priority=True, tooltip="The pass below"),
+        Binding("y", "use", "Use", tooltip="Use this pass, and not the other"),
+        Binding("n", "leave_out", "Leave out", tooltip="Leave this pass out"),
+        Binding("d", "redate", "Day", tooltip="Give this pass another day"),
+        Binding("b", "move", "Block", tooltip="Give this pass another block"),
         Binding("o", "leave(False)", "Route", tooltip="Check the clusters"),
         Binding("g", "leave(True)", "Advice", tooltip="See the advice"),
     ]
 
-    def __init__(self, data: Path, request: ImportRequest, today: date) -> None:
+    def __init__(self, request: ImportRequest, today: date) -> None:
         super().__init__()
-        self._data = data
         self._request = request
         self._today = today
-        self._last_day: date | None = None
+        self._rows: Sequence[PassRow] = ()
+        self._selected: int | None = None
+        """None follows the newest row."""
+        self._report: ImportReport | None = None
+        """None while an import runs."""
+        self._summary = WAITING
+        self._measured: set[tuple[str, str]] = set()
+        """The passes that earlier runs on this screen have stored, by file and key."""
 
     def body(self) -> ComposeResult:
-        """Yield the band and the report."""
+        """Yield the band, the table, the pictures and the report."""
         yield BandPanel()
-        with titled(VerticalScroll(id="report"), "Clusters"):
+        with Container(id="findings"):
+            yield titled(Table("passes"), "Clusters")
+            with Vertical(id="strips"):
+                for name in ("own", "rival"):
+                    with titled(Container(id=f"{name}-panel"), ""):
+                        yield create_picture(self.appearance, name)
+        with titled(VerticalScroll(id="report"), "Notes"):
             yield PlainText(WAITING, id="lines")
 
     def on_mount(self) -> None:
         """Start the import."""
-        self.show_bar(self._request.block, self._today, False, shutil.disk_usage(self._data).free)
-        self._show_band(Band(Tone.BUSY, "● WORKING", "Opening the videos."))
-        self._import()
+        free_bytes = shutil.disk_usage(self._request.data).free
+        self.show_bar(self._request.block or "", self._today, False, free_bytes)
+        self._start()
+
+    def _start(self) -> None:
+        self._report = None
+        self._summary = WAITING
+        self._show(Band(Tone.BUSY, "● WORKING", "Opening the videos."), self._rows)
+        self._import(self._request)
 
     @work(thread=True, exit_on_error=False)
-    def _import(self) -> None:
-        from fieldcam.dataset.phone_import import import_phone_videos  # It loads SciPy.
+    def _import(self, request: ImportRequest) -> None:
+        from fieldcam.importing.run import run_import  # It loads SciPy.
 
-        request = self._request
         worker = get_current_worker()
         started_s = monotonic()
 
-        def report(done: float) -> None:
+        def notify(progress: Progress) -> None:
             if worker.is_cancelled:
                 raise _StoppedError
-            left = (
-                format_time_left((monotonic() - started_s) * (1 - done) / done)
-                if done > 0.05
-                else ""
-            )
-            videos = format_count(len(request.videos), "video")
-            self.call_later(
-                self._show_band, Band(Tone.BUSY, f"● {done:.0%}", f"Measuring {videos}{left}.")
-            )
+            done = progress.done
+            left_s = (monotonic() - started_s) * (1 - done) / done if done > 0.1 else 0
+            band = Band(Tone.BUSY, f"● {done:.0%}", f"Measuring{format_time_left(left_s)}.")
+            self.call_later(self._show, band, progress.rows)
 
         try:
-            videos, unusable = check_phone_videos(request.videos, request.day, self._data)
-            outcome = import_phone_videos(
-                self._data, request.block, videos, request.tag_size_mm, report
-            )
+            report = run_import(request, notify)
         except _StoppedError:
             return
         except Exception as error:  # A bad file must not end the app.
             self.call_later(self._show_failure, str(as_fieldcam_error(error)))
         else:
-            self.call_later(self._show_outcome, outcome, unusable)
-
-    def _show_band(self, band: Band) -> None:
-        self.query_one(BandPanel).show(band)
+            self.call_later(self._show_report, report)
 
     def _show_failure(self, text: str) -> None:
-        self._show_band(Band(Tone.BAD, "✗ FAILED", "The videos could not be imported."))
-        self.query_one("#lines", PlainText).update(text)
+        self._summary = text
+        self._show(Band(Tone.BAD, "✗ FAILED", "The videos could not be imported."), self._rows)
 
-    def _show_outcome(self, outcome: "PhoneImport", unusable: list[str]) -> None:
-        sizes = [each.fruitlets.count(Presence.SIZED) for each in outcome.scans]
-        measured = (
-            f"{format_count(sum(sizes), 'size')} in {format_count(sum(map(bool, sizes)), 'scan')}."
-        )
-        self._last_day = max((each.file.day for each in outcome.scans), default=None)
-        if self._last_day is not None:
-            measured += " O opens the route, and G the advice."
-        lines = []
-        if outcome.to_film_again:
-            self._show_band(Band(Tone.ASK, f"? {len(outcome.to_film_again)} AGAIN", measured))
-            lines += ["Film again:", *(f"  {each.label}" for each in outcome.to_film_again), ""]
-        else:
-            self._show_band(Band(Tone.GOOD, "✓ DONE", measured))
-            lines += ["No cluster needs to be filmed again.", ""]
-        if problems := [*unusable, *outcome.problems]:
-            lines += ["Problems:", *(f"  {each}" for each in problems), ""]
-        self.query_one("#lines", PlainText).update("\n".join([*lines, CHECK_HINT, PHONE_NOTICE]))
+    def _show_report(self, report: ImportReport) -> None:
+        self._report = report
+        self._measured |= {(e.name, e.key) for e in report.rows if e.outcome is Outcome.MEASURED}
+        # To the user, the runs on this screen are one import.
+        new = {name for name, _ in self._measured}
+        for index, each in enumerate(report.files):
+            if each.outcome is Outcome.KNOWN and each.name in new:
+                report.files[index] = replace(each, outcome=Outcome.MEASURED)
+        lines = [f"Film again: {each.label}" for each in report.retakes]
+        if report.scans and not (lines or report.held):
+            lines.append("No cluster needs to be filmed again.")
+        for scan in report.scans:
+            if scan.listed.ambiguity is not None:
+                place = f"Tag {scan.tag_id}, {format_day(scan.day)}"
+                lines.append(f"{place}: Is this the right cluster? Check it on the route.")
+        lines += report.warnings
+        self._summary = "\n".join([*lines, *report.format_files(), CHECK_HINT, PHONE_NOTICE])
+        self._selected = report.rows.index(report.held[0]) if report.held else None
+        self._show(_build_band(report), report.rows)
+
+    def _show(self, band: Band, rows: Sequence[PassRow]) -> None:
+        self.query_one(BandPanel).show(band)
+        self._rows = rows
+        self.query_one(Table).fill(HEADINGS, map(self._format_row, rows))
+        self._show_selected()
+
+    def _format_row(self, row: PassRow) -> list[Cell]:
+        outcome = row.outcome
+        if outcome is Outcome.KNOWN and (row.name, row.key) in self._measured:
+            outcome = Outcome.MEASURED
+        label = outcome.label if row.block == self._request.block else f"in {row.block}"
+        if outcome is Outcome.HELD:
+            label = outcome.label
+        name = row.name if len(row.name) <= MAX_NAME else f"…{row.name[1 - MAX_NAME :]}"
+        cells: list[Cell] = [str(row.strip.tag_id), name, format_day(row.strip.day)]
+        return [*cells, (label, COLORS[outcome]), format_sizes(row.strip)]
+
+    @property
+    def _index(self) -> int:
+        last = len(self._rows) - 1
+        return last if self._selected is None else min(self._selected, last)
+
+    @property
+    def _row(self) -> PassRow | None:
+        return self._rows[self._index] if self._rows else None
+
+    def _show_selected(self) -> None:
+        row = self._row
+        rival = row.doubt.rivals[0] if row and row.doubt and row.doubt.rivals else None
+        self.query_one(Table).select(None if row is None else self._index)
+        self._draw("own", row.name if row else "", row.strip if row else None)
+        self._draw("rival", rival.name if rival else "", rival.strip if rival else None)
+        self.set_class(self.query_one("#own", Picture).can_show_strip, "-strip")
+        self.set_class(rival is not None, "-rival")
+        text = self._summary
+        if rival is not None:
+            text = f"Sizes in {rival.name}: {format_sizes(rival.strip) or 'none'}\n{text}"
+        if row is not None and row.note:
+            text = f"{row.note}\n{text}"
+        self.query_one("#lines", PlainText).update(drop_options(text))
         self.refresh_bindings()
 
+    def _draw(self, name: str, title: str, strip: Comparison | None) -> None:
+        sketch = StripSketch(strip) if strip and strip.pairs else None
+        self.query_one(f"#{name}", Picture).draw(sketch, "No fruitlets to show.")
+        set_titles(self.query_one(f"#{name}-panel"), title, sketch.title if sketch else "")
+
+    def action_select(self, step: int) -> None:
+        """Select the pass above or below."""
+        self._selected = max(min(self._index + step, len(self._rows) - 1), 0)
+        self._show_selected()
+
+    def on_table_clicked(self, event: Table.Clicked) -> None:
+        """Select the pass that was clicked."""
+        self.action_select(event.row - self._index)
+
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Offer the route and the advice only once there is something to see."""
-        is_ready = action != "leave" or self._last_day is not None
+        """Offer what fits the selected pass, and the route and the advice once there are any."""
+        doubt = self._row.doubt if self._row and self._report else None
+        if action in SETTLING and (doubt is None or (action == "use" and not doubt.can_overrule)):
+            return False
+        is_ready = action != "leave" or self._find_last_day() is not None
         return is_ready and super().check_action(action, parameters)
+
+    def action_use(self) -> None:
+        """Use the selected pass despite its doubt, and leave out those that it contradicts."""
+        if (row := self._row) is None or (doubt := row.doubt) is None:
+            return
+        for rival in doubt.rivals:
+            if rival.key != row.key:
+                self._decide(rival.key, partial(replace, is_left_out=True))
+        self._decide(row.key, lambda each: replace(each, overruled=each.overruled | {doubt.kind}))
+        self._start()
+
+    @work(exclusive=True, group="settle")
+    async def action_leave_out(self) -> None:
+        """Leave the selected pass out."""
+        await self._settle(partial(replace, is_left_out=True))
+
+    @work(exclusive=True, group="settle")
+    async def action_redate(self) -> None:
+        """Ask for the day of the selected pass."""
+        parse = partial(answers.parse_day, today=self._today)
+        dialog = FormDialog("On which day was it filmed?", [Field("Day")], parse)
+        if (day := await self.app.push_screen_wait(dialog)) is not None:
+            await self._settle(partial(replace, day=day))
+
+    @work(exclusive=True, group="settle")
+    async def action_move(self) -> None:
+        """Ask for the block of the selected pass, which may be a new one."""
+        parse = partial(answers.parse_name, what="The block")
+        dialog = FormDialog("Which block is it of? It may be a new one.", [Field("Block")], parse)
+        if (block := await self.app.push_screen_wait(dialog)) is not None:
+            await self._settle(partial(replace, block=block))
+
+    async def _settle(self, change: Callable[[Decision], Decision]) -> None:
+        """Apply an answer to the selected pass and, if wanted, to those filmed before or after."""
+        if (row := self._row) is None or row.doubt is None or self._report is None:
+            return
+        scopes = _list_scopes(row, self._report.held)
+        chosen: int | None = 0
+        if len(scopes) > 1:
+            question = "Which passes does that apply to?"
+            chosen = await self.app.push_screen_wait(ChoiceDialog(question, list(scopes)))
+        if chosen is not None:
+            for each in list(scopes.values())[chosen]:
+                self._decide(each.key, change)
+            self._start()
+
+    def _decide(self, key: str, change: Callable[[Decision], Decision]) -> None:
+        decisions = self._request.decisions
+        decision = change(decisions.get(key, Decision()))
+        self._request = replace(self._request, decisions={**decisions, key: decision})
+
+    def _find_last_day(self) -> date | None:
+        scans = self._report.scans if self._report else ()
+        return max((each.day for each in scans if each.block == self._request.block), default=None)
 
     def action_leave(self, wants_advice: bool) -> None:
         """Leave for the Growth screen or the Route screen of the last imported visit."""
-        if self._last_day is not None:
+        if (day := self._find_last_day()) is not None:
             task = Task.ADVICE if wants_advice else Task.CHECK
-            self.post_message(Chosen(task, self._request.block, self._last_day))
+            self.post_message(Chosen(task, self._request.block, day))
+
+
+def _list_scopes(row: PassRow, held: Sequence[PassRow]) -> dict[str, list[PassRow]]:
+    """Return the passes that one answer may be for, such as a second block, by their label."""
+    alike = []
+    rivals = {}
+    for each in held:
+        if each.doubt and row.doubt and each.doubt.has_same_cause(row.doubt):
+            rivals[each.key] = {rival.key for rival in each.doubt.rivals} - {each.key}
+            if each.strip.day == row.strip.day:
+                alike.append(each)
+    at = alike.index(row)
+    scopes = {"Only this one": [row]}
+    for word, passes in (("earlier", alike[: at + 1]), ("later", alike[at:])):
+        # Two passes that contradict each other cannot both move, or they still would.
+        keys = {each.key for each in passes}
+        if len(passes) > 1 and all(keys.isdisjoint(rivals[key]) for key in keys):
+            scopes[f"This and the {word} held ones of its day ({len(passes)})"] = passes
+    return scopes
+
+
+def _build_band(report: ImportReport) -> Band:
+    if report.held:
+        sentence = "Use each (Y), leave it out (N), or change its day (D) or block (B)."
+        return Band(Tone.ASK, f"? {len(report.held)} HELD", sentence)
+    if not (report.scans or report.retakes):
+        return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")
+    sizes = [each.listed.count(Presence.SIZED) for each in report.scans]
+    scans = format_count(sum(map(bool, sizes)), "scan")
+    sentence = f"{format_count(sum(sizes), 'size')} in {scans}."
+    if report.scans:
+        sentence += " O opens the route, and G the advice."
+    if report.retakes:
+        return Band(Tone.ASK, f"? {len(report.retakes)} AGAIN", sentence)
+    return Band(Tone.GOOD, "✓ DONE", sentence)
+
+
+def drop_options(text: str) -> str:
+    """Return a message without its sentences that name an option of the command line."""
+    lines = (re.split(r"(?<=[.?]) (?=[A-Z])", line) for line in text.split("\n"))
+    return "\n".join(" ".join(each for each in line if " --" not in each) for line in lines)

@@ -153,7 +153,7 @@ class StartScreen(FullScreen):
             return
         names = [each.name for each in self._blocks]
         if request := await phone.ask_for_block(app, videos, self._data, names, today):
-            await app.push_screen_wait(ImportScreen(self._data, request, today))
+            await app.push_screen_wait(ImportScreen(request, today))
             self._reload()
 
     def action_new_block(self) -> None:
