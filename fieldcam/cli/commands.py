@@ -16,7 +16,7 @@ COMMANDS = {
         "scan": ("scan:scan", "Measure each tagged cluster in a video, and store nothing."),
         "import": (
             "imports:import_captures",
-            "Store and analyze the videos of a walk, or a folder of captures.",
+            "Analyze and store the videos of a walk, or a folder of captures.",
         ),
         "demo": ("demo:play_demo", "Play a recorded walk of two visits."),
         "sync": ("sync:sync", "Push captures to a remote, or pull from one."),

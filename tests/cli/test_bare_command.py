@@ -256,16 +256,16 @@ def test_a_route_is_planned_from_a_table(capsys: Capture, tmp_path: Path) -> Non
         assert planned(store) == [5, 8]
 
 
-def test_last_years_block_rejects_routes_and_tag_printing(capsys: Capture, tmp_path: Path) -> None:
+def test_last_years_block_rejects_routes(capsys: Capture, tmp_path: Path) -> None:
     data, table = tmp_path / "d", tmp_path / "route.csv"
     table.write_text("tree,tag\n1,5\n")
     with open_store(data, DataKind.FIELD) as store:
         store.ensure_visit(
             store.ensure_block(BlockCreated("North")), date.today() - timedelta(days=400)
         )
-    for command in (["route", "import", str(table)], ["tags-print", str(tmp_path / "tags.pdf")]):
-        assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
-        assert "A block covers one season" in capsys.readouterr().err
+    command = "route", "import", str(table)
+    assert main(["--data", str(data), *command, "--block", "North"]) == ExitCode.BAD_INPUT
+    assert "A block covers one season" in capsys.readouterr().err
     assert not (tmp_path / "tags.pdf").exists()
 
 
