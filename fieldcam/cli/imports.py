@@ -118,7 +118,7 @@ def import_captures(
     )
     if withdraw:
         withdrawals = withdraw_import(request)
-        lines = [*map(_format_withdrawal, withdrawals)]
+        lines = [each.label for each in withdrawals]
         lines.append("The photos stay on disk. To use them, import the files again.")
         emit_either(as_json, {"withdrawn": list(map(_describe_withdrawal, withdrawals))}, lines)
     elif block is None:
@@ -179,7 +179,7 @@ def _import(request: ImportRequest, as_json: bool) -> None:
         "withdrawn": list(map(_describe_withdrawal, report.withdrawals)),
         "to_film_again": list(map(_describe_retake, report.retakes)),
     }
-    lines = [*map(_format_withdrawal, report.withdrawals), *report.format_files()]
+    lines = [*(each.label for each in report.withdrawals), *report.format_files()]
     lines += _format_scans(report.scans)
     if report.retakes:
         lines += ["", "Film again:", *(f"  {each.label}" for each in report.retakes)]
@@ -291,13 +291,6 @@ def _describe_withdrawal(withdrawal: Withdrawal) -> dict[str, object]:
         "photos": withdrawal.photos,
         "corrections": withdrawal.corrections,
     }
-
-
-def _format_withdrawal(withdrawal: Withdrawal) -> str:
-    lost = format_count(withdrawal.photos, "photo")
-    if withdrawal.corrections:
-        lost += f" and {format_count(withdrawal.corrections, 'correction')} to them"
-    return f"Withdrew {lost} from the visit of {withdrawal.day} in block {withdrawal.block}."
 
 
 route_app = create_group("route", "Manage the order in which a block is walked.")

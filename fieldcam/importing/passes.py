@@ -68,7 +68,7 @@ class NewPass:
     @property
     def key(self) -> str:
         """As in `PassRow`."""
-        return self.found.shots[0].left
+        return self.found.key
 
     @property
     def tag_id(self) -> int:
@@ -108,13 +108,10 @@ class NewPass:
     def load_views(self) -> dict[View, SavedCapture]:
         """Load its analyzed views. They are too large for all of an import's to stay in memory."""
         results = [read_result_file(self.cache.locate(name)) for name in self.results]
-        views = {}
-        for index, saved in enumerate(self.files if results else ()):
-            if (whole := results[0].whole_pass) is None:
-                views[View(saved.key, results[index].decoded)] = saved
-            else:
-                views[View.from_part(saved.key, PassPart(whole, index))] = saved
-        return views
+        if not results or results[0].whole_pass is None:
+            return {View(k.key, e.decoded): k for k, e in zip(self.files, results, strict=False)}
+        whole = results[0].whole_pass.correct_tag_size(self.tag_size_mm)
+        return {View.from_part(e.key, PassPart(whole, k)): e for k, e in enumerate(self.files)}
 
     @cached_property
     def strip(self) -> Comparison:
@@ -147,7 +144,8 @@ class StoredPass:
     @property
     def key(self) -> str:
         """As in `PassRow`."""
-        return self.captures[0].taken.left.name
+        taken = self.captures[0].taken
+        return f"{taken.frame.sha256 if taken.frame else None} {taken.left.name}"
 
     @property
     def is_imported(self) -> bool:
@@ -281,7 +279,8 @@ class PassAnalyzer:
 
     def ask(self, new: NewPass, shot: Shot) -> object:
         """Return all that a view's result depends on, under which it is cached."""
-        return shot.left, shot.right, new.tag_id, new.calibration, new.tag_size_mm, self.models
+        camera = new.calibration and (new.calibration, new.tag_size_mm)  # A phone's is rescaled.
+        return shot.left, shot.right, new.tag_id, camera, self.models
 
 
 def _check_halves(new: NewPass, views: Sequence[View]) -> None:

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import date, datetime
+from datetime import date
 from enum import StrEnum
 from pathlib import Path
 
@@ -81,7 +81,7 @@ class ImportRequest:
     is_forced: bool = False
     """Whether a probable mistake is only a warning."""
     decisions: Mapping[str, Decision] = field(default_factory=dict)
-    """By `PassRow.key`."""
+    """By `PassRow.key`. Later imports into the same block remember them."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,11 +115,10 @@ class PassRow:
     """One pass of an import. Its outcome may change until the import ends."""
 
     key: str
-    """What identifies it in any import of the same file."""
+    """As in `FoundPass`."""
     name: str
     """The name of its file."""
     block: str
-    filmed_at: datetime
     strip: Comparison
     """Its tag, its day, its fruitlets and their pictures."""
     outcome: Outcome
@@ -200,6 +199,14 @@ class Withdrawal:
     photos: int
     corrections: int
     """The operators' statements about those photos, which no longer count either."""
+
+    @property
+    def label(self) -> str:
+        """A sentence that says what was taken back."""
+        lost = format_count(self.photos, "view")
+        if self.corrections:
+            lost += f" and {format_count(self.corrections, 'correction')} to them"
+        return f"Withdrew {lost} from the visit of {self.day} in block {self.block}."
 
 
 @dataclass(slots=True)

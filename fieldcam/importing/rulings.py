@@ -1,7 +1,7 @@
 """Whether each pass of an import goes in, is there already, or is held back for a person."""
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -48,6 +48,8 @@ class Judge:
     """By the label of their block."""
     replaced: set[Capture]
     """The captures of the same files, if their import is to be replaced."""
+    decide: Callable[[str], Decision]
+    """Returns what the user has said about the pass with a key."""
     rulings: dict[NewPass, Ruling] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -64,7 +66,7 @@ class Judge:
         shots = new.found.shots
         images = {(each.left, each.right) for each in shots}
         candidates = {each for shot in shots for each in self._by_file[shot.video or shot.left]}
-        for stored in sorted(candidates | self._by_file[new.key], key=attrgetter("key")):
+        for stored in sorted(candidates | self._by_file[shots[0].left], key=attrgetter("key")):
             own = []
             for each in stored.captures:
                 taken = each.taken
@@ -72,7 +74,8 @@ class Judge:
                 times_s = [e.time_s for e in shots if taken.frame and e.video == taken.frame.sha256]
                 is_during = time_s is not None and bool(times_s) and _is_within(time_s, times_s)
                 is_same = is_during and taken.tag_expected == new.tag_id
-                if is_same or (taken.left.name, taken.right.name) in images:
+                # The same images in another video are a copy, which may have another date.
+                if is_same or (not taken.frame and (taken.left.name, taken.right.name) in images):
                     own.append(each)
             if own and self.replaced.isdisjoint(own):
                 return StoredPass(stored.season, tuple(own))
@@ -82,7 +85,7 @@ class Judge:
         """Return whether a pass is not stored yet, or is to take the place of its stored self."""
         if (own := self.find_own(new)) is None:
             return True
-        is_insisted = DoubtKind.IMPORTED in self._get_decision(new).overruled
+        is_insisted = DoubtKind.IMPORTED in self.decide(new.key).overruled
         return is_insisted and self._describe_difference(new, own) is not None
 
     def add(self, new: NewPass) -> None:
@@ -92,11 +95,12 @@ class Judge:
         """
         self.rulings[new] = Ruling(Outcome.HELD)
         passes = [each for each in self.rulings if each.tag_id == new.tag_id]
-        distinct: list[NewPass] = []
+        originals: list[NewPass] = []
         for each in passes:
-            self.rulings[each] = self._rule_alone(each, distinct)
-            if self.rulings[each].outcome is Outcome.MEASURED:
-                distinct.append(each)
+            ruling = self.rulings[each] = self._rule_alone(each, originals)
+            if ruling.outcome in (Outcome.MEASURED, Outcome.HELD) and ruling.original is None:
+                originals.append(each)
+        distinct = [each for each in originals if self.rulings[each].outcome is Outcome.MEASURED]
         # Only passes that would otherwise go in can contradict each other.
         for each in distinct:
             others: list[Pass] = [*self._list_stored(each), *distinct]
@@ -107,8 +111,8 @@ class Judge:
     def _rule_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Ruling:
         ruling = Ruling(Outcome.MEASURED)
         own = self.find_own(new)
-        if self._get_decision(new).is_left_out:
-            return Ruling(Outcome.SKIPPED, "You left it out.", original=own)
+        if self.decide(new.key).is_left_out:
+            return Ruling(Outcome.SKIPPED, f"You left it out. {FORCE_HINT}", original=own)
         if own is not None:
             if (difference := self._describe_difference(new, own)) is None:
                 return Ruling(Outcome.KNOWN, original=own)
@@ -127,25 +131,27 @@ class Judge:
                 return Ruling(Outcome.KNOWN, f"It is a copy of {other.name}.", original=other)
             else:
                 text = (
-                    f"It is a copy of {other.name}, which is part of {_format_place(other)}. A copy"
+                    f"It is a copy of {other.name}, which is for {_format_place(other)}. A copy"
                     " needs no import."
                 )
                 if isinstance(other, StoredPass):
                     text += " To use it in place of that one, add --replace."
                 ruling = self._weigh(new, ruling, [(DoubtKind.COPY, text, other)])
+                if ruling.outcome is Outcome.HELD:
+                    return replace(ruling, original=other)
         return self._weigh(new, ruling, list(self._doubt_place(new)))
 
     def _describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
         """Return how a pass was imported before, or None if nothing now contradicts that."""
         first = own.captures[0]
         # Without a given day, one that was given or corrected earlier stands.
-        is_day_given = self.request.day or self._get_decision(new).day or not new.is_filmed
+        is_day_given = self.request.day or self.decide(new.key).day or not new.is_filmed
         if own.block != new.block or (is_day_given and own.day != new.day):
             return f"as {_format_place(own)}"
         if first.taken.tag_expected != new.tag_id:
             return f"as tag {first.taken.tag_expected}"
         size_mm = own.season.get_tag_size_mm(first) or TAG_SIZE_MM
-        if self.request.tag_size_mm not in (None, size_mm):
+        if self.request.tag_size_mm and new.tag_size_mm != size_mm:
             return f"with a tag size of {size_mm:g} mm, which can be corrected in Setup"
         stored = own.season.locate_files(first).calibration
         given = new.files[0].calibration
@@ -232,7 +238,7 @@ class Judge:
             is_walked = isinstance(rival, StoredPass) and not rival.is_imported
             can_overrule = kind is not DoubtKind.NO_DATE and not is_walked
             can_force = kind not in (DoubtKind.NO_DATE, DoubtKind.IMPORTED)
-            if can_overrule and kind in self._get_decision(new).overruled:
+            if can_overrule and kind in self.decide(new.key).overruled:
                 if isinstance(rival, StoredPass):
                     ruling = replace(ruling, ousted=(*ruling.ousted, rival))
             elif can_force and self.request.is_forced:
@@ -243,9 +249,6 @@ class Judge:
                     text += f" {FORCE_HINT}"
                 ruling = Ruling(Outcome.HELD, text, Doubt(kind, text, rivals, can_overrule))
         return ruling
-
-    def _get_decision(self, new: NewPass) -> Decision:
-        return self.request.decisions.get(new.key, Decision())
 
 
 _Objection = tuple[DoubtKind, str, Pass | None]

@@ -12,6 +12,8 @@ from pathlib import Path
 from threading import Event
 from typing import TypeVar
 
+import msgspec
+
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
 from fieldcam.calibration.history import find_current_calibration
@@ -52,7 +54,7 @@ from fieldcam.io.capture_folders import (
 )
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, Season
 from fieldcam.phone.passes import REMEDIES
 from fieldcam.report.growth_warnings import format_warning
 from fieldcam.session import walk
@@ -60,7 +62,6 @@ from fieldcam.session.blocks import (
     doubt_tag_size,
     find_measured_tag_size_mm,
     find_season,
-    get_visit_days,
 )
 from fieldcam.session.results import AnalysisService
 from fieldcam.store.folder import CALIBRATION_SUFFIX
@@ -166,6 +167,20 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
         return withdraw(store, captures)
 
 
+def _check_block(season: Season | None) -> Iterator[str]:
+    """Yield what is odd about a block's dates and tag sizes, after an import."""
+    if season is None:
+        return
+    yield from map(format_warning, check_dates(sorted(season.visits), date.today()))
+    by_phone = (each for each in season.captures.values() if each.taken.is_phone)
+    sizes_mm = sorted({season.get_tag_size_mm(each) or TAG_SIZE_MM for each in by_phone})
+    if len(sizes_mm) > 1:
+        yield (
+            f"The imports of this block have tag sizes from {sizes_mm[0]:g} to {sizes_mm[-1]:g} mm."
+            " If the tags are the same, enter their size in Setup, or the growth rates will be off."
+        )
+
+
 def _get_label(store: Store | None, name: str) -> str:
     block = store and store.load_catalog().find_block(name)
     return block.label if block else normalize_name(name)
@@ -264,13 +279,22 @@ class _Run:
         self._analyzer = PassAnalyzer(service, find_models(request.data).hashes, self._wait)
         stored = list_stored_passes(store) if store else []
         seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
-        self._judge = Judge(request, stored, seasons, set())
+        self._judge = Judge(request, stored, seasons, set(), self._get_decision)
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
         self._flaw_of = cache_results(find_flaw)
         self._read: dict[Video, float] = {}
         self._done = 0.0
         """Both are fractions of the whole: what is read of each video, and what is analyzed."""
+
+    def _get_decision(self, key: str) -> Decision:
+        """Return what the user has said about a pass, in this import or in an earlier one."""
+        request = self._request
+        if key in request.decisions or request.is_forced or request.replaces:
+            return request.decisions.get(key, Decision())
+        with suppress(msgspec.DecodeError):
+            return msgspec.json.decode(self._cache.recall((self._block, key)) or b"", type=Decision)
+        return Decision()
 
     def _settle_tag_size(self) -> float | None:
         """Return the tags' measured size, or None if a stereo camera does without it."""
@@ -286,11 +310,6 @@ class _Run:
         question = doubt_tag_size(request.tag_size_mm, self._season)
         if question and not (request.is_forced or request.is_size_confirmed):
             raise InputError(question, "Measure only the black square. To insist, add --force.")
-        if known_mm not in (None, request.tag_size_mm) and not request.replaces:
-            self._report.warnings.append(
-                f"The earlier imports of block {self._block} keep their {known_mm:g} mm tags."
-                " If these are the same tags, correct it in Setup, or the growth rates will be off."
-            )
         return request.tag_size_mm
 
     def measure_videos(self, videos: Sequence[Video]) -> None:
@@ -368,7 +387,7 @@ class _Run:
 
     def _place(self, found: FoundPass, parts: Sequence[Video], calibration: str | None) -> NewPass:
         """Return a video's pass with its day and its block."""
-        decision = self._request.decisions.get(found.shots[0].left, Decision())
+        decision = self._get_decision(found.key)
         videos = {each.sha256: each for each in parts}
         first = videos[found.shots[0].video or ""]
         given = decision.day or self._request.day
@@ -377,14 +396,17 @@ class _Run:
             video = videos[shot.video or ""]
             taken_at = video.start_on(given) + timedelta(seconds=shot.time_s)
             origins.append(Origin(video.path, taken_at))
+        block = _get_label(self._store, decision.block) if decision.block else self._block
+        # Another block's tags may be from another printer.
+        elsewhere = None if block == self._block else self._judge.seasons.get(block)
         return NewPass(
             found,
             tuple(origins),
             self._files.names[first.path],
-            _get_label(self._store, decision.block) if decision.block else self._block,
+            block,
             recording_day(first.start_on(given)),
             calibration,
-            self._tag_size_mm,
+            find_measured_tag_size_mm(elsewhere) or self._tag_size_mm,
             self._cache,
             None if decision.day else first.doubt_date(given),
         )
@@ -479,7 +501,6 @@ class _Run:
             new.key,
             new.name,
             new.block,
-            new.origins[0].taken_at,
             shown.strip,
             ruling.outcome,
             ruling.note,
@@ -503,8 +524,12 @@ class _Run:
         else:
             self._store_passes(self._store, rows)
             report.retakes = list(self._list_retakes(self._store, list(rows.values())))
-            days = sorted(get_visit_days(self._store, self._block))
-            report.warnings += map(format_warning, check_dates(days, date.today()))
+            report.warnings += _check_block(find_season(self._store, self._block))
+            for key, each in self._request.decisions.items():
+                # An overruled doubt has had its effect, and must not oust a later pass.
+                lasting = msgspec.json.encode(replace(each, overruled=frozenset(), day=None))
+                self._cache.remember((self._block, key), lasting)
+        report.warnings = list(dict.fromkeys(report.warnings))
         report.rows = list(rows.values())
         return report
 
@@ -514,8 +539,11 @@ class _Run:
         rulings = self._judge.rulings
         going_in = [new for new in rows if rulings[new].outcome is Outcome.MEASURED]
         ousted = [e for new in going_in for stored in rulings[new].ousted for e in stored.captures]
-        paths = {origin.path for new in going_in for origin in new.origins}
-        ousted += [each for path in paths for each in self._earlier.get(path, ())]
+        # A pass whose replacement is held back stays as it is.
+        held = {(e.path, new.tag_id) for new in rows if rulings[new].doubt for e in new.origins}
+        for path in {origin.path for new in going_in for origin in new.origins}:
+            earlier = self._earlier.get(path, ())
+            ousted += [each for each in earlier if (path, each.taken.tag_expected) not in held]
         report.withdrawals = withdraw(store, ousted)
 
         def get_scan(new: NewPass) -> tuple[date, int, str]:

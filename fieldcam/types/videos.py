@@ -56,6 +56,11 @@ class FoundPass:
     """The time and the tag's four corners x, y in each of its previews in its first video."""
 
     @property
+    def key(self) -> str:
+        """What identifies it in any import of the same file."""
+        return f"{self.shots[0].video} {self.shots[0].left}"
+
+    @property
     def names(self) -> set[str]:
         """The names of all its files."""
         images = (name for shot in self.shots for name in (shot.left, shot.right))

@@ -220,3 +220,49 @@ def test_order_and_splitting_of_imports_change_no_size(phone: Phone, tmp_path: P
         for clip in order:
             apart.run(clip)
         assert apart.list_sizes() == together
+
+
+def test_copy_with_the_same_frames_can_replace_its_misdated_original(phone: Phone) -> None:
+    phone.film("early.mov", FIRST - timedelta(days=4), Loop(frames="same"))
+    phone.film("real.mov", FIRST, Loop(frames="same"))
+    phone.run()
+    (held,) = phone.run().held
+    assert held.doubt is not None
+    decisions = {
+        held.key: Decision(overruled=frozenset([DoubtKind.COPY])),
+        held.doubt.rivals[0].key: Decision(is_left_out=True),
+    }
+    phone.run(decisions=decisions)
+    assert list(phone.list_sizes()) == [(FIRST, 8)]
+    assert list_outcomes(phone.run()) == {"early.mov": "skipped", "real.mov": "known"}
+
+
+def test_copy_of_a_pass_that_is_held_for_its_date_is_held_too(phone: Phone) -> None:
+    phone.film("1.mov", date(2016, 3, 1), Loop())
+    phone.film("2.mov", FIRST, Loop())
+    assert list_doubts(phone.run()) == [DoubtKind.ODD_DATE, DoubtKind.COPY]
+
+
+def test_stored_pass_moves_to_another_block_with_its_tag_size_and_stays(phone: Phone) -> None:
+    phone.run(phone.film("south/1.mov", FIRST, Loop()), block="South", tag_size_mm=26.6)
+    clip = phone.film("2.mov", SECOND, Loop(hand=1))
+    (row,) = phone.run(clip).rows
+    moving = Decision(block="South", overruled=frozenset([DoubtKind.IMPORTED]))
+    phone.run(clip, decisions={row.key: moving})
+    south = phone.list_sizes("South")
+    assert south[SECOND, 8] == pytest.approx(south[FIRST, 8], abs=0.06) and not phone.list_sizes()
+    assert list_outcomes(phone.run(clip)) == {"2.mov": "known"}
+
+
+def test_replacement_that_is_held_back_withdraws_nothing(phone: Phone) -> None:
+    phone.run(phone.film("south.mov", FIRST, ELSEWHERE), block="South")
+    phone.run(clip := phone.film("1.mov", FIRST, Loop(), Loop(9)))
+    assert len(phone.run(clip, block="South", replaces=True).held) == 1
+    assert list(phone.list_sizes()) == [(FIRST, 8)] and (FIRST, 9) in phone.list_sizes("South")
+
+
+def test_replacing_one_visit_with_another_tag_size_gets_a_warning(phone: Phone) -> None:
+    clips = phone.film("1.mov", FIRST, Loop()), phone.film("2.mov", SECOND, GROWN)
+    assert not phone.run().warnings
+    assert phone.run(clips[1], replaces=True, tag_size_mm=27).warnings
+    assert not phone.run(replaces=True, tag_size_mm=27).warnings

@@ -48,6 +48,8 @@ class Loop(msgspec.Struct, frozen=True):
     hand: int = 0
     unsized: int = 0
     """The number of its four fruitlets that get no size."""
+    frames: str = ""
+    """If it is not empty, the loops that share it have the very same images."""
 
 
 class _Clip(msgspec.Struct):
@@ -74,7 +76,7 @@ def _save_pass(clip: _Clip, index: int, sha256: str, objects: Objects) -> FoundP
     trail = []
     for number, view in enumerate(_analyze(loop).views):
         jpeg = io.BytesIO()
-        comment = f"{sha256} {index} {number}"
+        comment = f"{loop.frames or sha256} {index} {number}"
         Image.new("RGB", (32, 18), "green").save(jpeg, "JPEG", comment=comment)
         name = objects.save(jpeg.getvalue(), ".jpg").name
         time_s = 20.0 * index + number
