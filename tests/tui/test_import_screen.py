@@ -100,8 +100,11 @@ def test_each_doubt_of_a_messy_folder_is_settled_in_the_app(phone: Phone) -> Non
         await grower.press("later held ones", "down", "enter")
         await grower.press("3 HELD", "d")
         await grower.fill_in("which day", "2026-05-28")
+        await grower.press("1 HELD", "y")
+        await grower.press("is withdrawn", "n")
         await grower.press("1 HELD", "n")
-        await grower.see("28 sizes in 7 scans")
+        await grower.press("28 sizes in 7 scans", "y")  # That takes the answer back.
+        await grower.see("1 HELD")
 
     for number, tag_id in enumerate((8, 9)):
         phone.film(f"{number}.mov", FIRST, Loop(tag_id))
@@ -124,3 +127,4 @@ def test_sentences_about_options_are_not_shown() -> None:
         drop_options("It is 1.5 s long. Add --force.\nFilm again.")
         == "It is 1.5 s long.\nFilm again."
     )
+    assert drop_options("no --date.mp4 is undated. Add --date.") == "no --date.mp4 is undated."

@@ -20,6 +20,7 @@ from fieldcam._util.text import format_count, format_time_left
 from fieldcam.dataset.best_views import Comparison
 from fieldcam.importing.requests import (
     Decision,
+    DoubtKind,
     ImportReport,
     ImportRequest,
     Outcome,
@@ -30,7 +31,7 @@ from fieldcam.importing.requests import (
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
-from fieldcam.tui.dialogs.basic import ChoiceDialog, Field, FormDialog
+from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.start_options import Chosen, Task
 from fieldcam.tui.text.walk import Band
@@ -52,6 +53,9 @@ COLORS = {
 CHECK_HINT = "On the route, V shows what was measured in a cluster."
 WAITING = "Esc stops the import. Choosing the same videos again continues it."
 SETTLING = frozenset({"use", "leave_out", "redate", "move"})
+MOVING = frozenset({DoubtKind.IMPORTED})
+"""A pass that is given another day or block leaves the one that it is stored in."""
+OPTION = re.compile(r" --[a-z-]+([ ,]|\.?$)")
 
 
 class _StoppedError(Exception):
@@ -68,6 +72,8 @@ class ImportScreen(FullScreen):
         Binding("escape", "dismiss", "Back", tooltip="Back to the start"),
         Binding("up", "select(-1)", "Up", show=False, priority=True, tooltip="The pass above"),
         Binding("down", "select(1)", "Down", show=False, priority=True, tooltip="The pass below"),
+        Binding("pagedown", "read(1)", "More", show=False, priority=True, tooltip="More notes"),
+        Binding("pageup", "read(-1)", "Less", show=False, priority=True, tooltip="Earlier notes"),
         Binding("y", "use", "Use", tooltip="Use this pass, and not the other"),
         Binding("n", "leave_out", "Leave out", tooltip="Leave this pass out"),
         Binding("d", "redate", "Day", tooltip="Give this pass another day"),
@@ -98,7 +104,7 @@ class ImportScreen(FullScreen):
                 for name in ("own", "rival"):
                     with titled(Container(id=f"{name}-panel"), ""):
                         yield create_picture(self.appearance, name)
-        with titled(VerticalScroll(id="report"), "Notes"):
+        with titled(VerticalScroll(id="report"), "Notes (PgDn for more)"):
             yield PlainText(WAITING, id="lines")
 
     def on_mount(self) -> None:
@@ -149,6 +155,8 @@ class ImportScreen(FullScreen):
         for index, each in enumerate(report.files):
             if each.outcome is Outcome.KNOWN and each.name in new:
                 report.files[index] = replace(each, outcome=Outcome.MEASURED)
+            elif each.outcome is Outcome.HELD:  # Its rows give the reasons.
+                report.files[index] = replace(each, cluster_notes=())
         lines = [f"Film again: {each.label}" for each in report.retakes]
         if report.scans and not (lines or report.held):
             lines.append("No cluster needs to be filmed again.")
@@ -156,10 +164,11 @@ class ImportScreen(FullScreen):
             if scan.listed.ambiguity is not None:
                 place = f"Tag {scan.tag_id}, {format_day(scan.day)}"
                 lines.append(f"{place}: Is this the right cluster? Check it on the route.")
-        lines += report.warnings
+        lines += [*report.warnings, *(each.label for each in report.withdrawals)]
         self._summary = "\n".join([*lines, *report.format_files(), CHECK_HINT, PHONE_NOTICE])
         self._selected = report.rows.index(report.held[0]) if report.held else None
         self._show(_build_band(report), report.rows)
+        self.query_one(VerticalScroll).scroll_home(animate=False)
 
     def _show(self, band: Band, rows: Sequence[PassRow]) -> None:
         self.query_one(BandPanel).show(band)
@@ -175,7 +184,10 @@ class ImportScreen(FullScreen):
         if outcome is Outcome.HELD:
             label = outcome.label
         name = row.name if len(row.name) <= MAX_NAME else f"…{row.name[1 - MAX_NAME :]}"
-        cells: list[Cell] = [str(row.strip.tag_id), name, format_day(row.strip.day)]
+        day = (
+            "?" if row.doubt and row.doubt.kind is DoubtKind.NO_DATE else format_day(row.strip.day)
+        )
+        cells: list[Cell] = [str(row.strip.tag_id), name, day]
         return [*cells, (label, COLORS[outcome]), format_sizes(row.strip)]
 
     @property
@@ -212,6 +224,12 @@ class ImportScreen(FullScreen):
         """Select the pass above or below."""
         self._selected = max(min(self._index + step, len(self._rows) - 1), 0)
         self._show_selected()
+        self.query_one(VerticalScroll).scroll_home(animate=False)
+
+    def action_read(self, pages: int) -> None:
+        """Scroll the notes."""
+        notes = self.query_one(VerticalScroll)
+        notes.scroll_relative(y=pages * (notes.size.height - 1), animate=False)
 
     def on_table_clicked(self, event: Table.Clicked) -> None:
         """Select the pass that was clicked."""
@@ -219,20 +237,38 @@ class ImportScreen(FullScreen):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Offer what fits the selected pass, and the route and the advice once there are any."""
-        doubt = self._row.doubt if self._row and self._report else None
-        if action in SETTLING and (doubt is None or (action == "use" and not doubt.can_overrule)):
+        if action in SETTLING and not self._can_settle(action):
             return False
         is_ready = action != "leave" or self._find_last_day() is not None
         return is_ready and super().check_action(action, parameters)
 
-    def action_use(self) -> None:
-        """Use the selected pass despite its doubt, and leave out those that it contradicts."""
-        if (row := self._row) is None or (doubt := row.doubt) is None:
+    def _can_settle(self, action: str) -> bool:
+        if (row := self._row) is None or self._report is None:
+            return False
+        if action == "use":
+            return row.doubt.can_overrule if row.doubt else row.outcome is Outcome.SKIPPED
+        return action != "leave_out" or row.doubt is not None
+
+    @work(exclusive=True, group="settle")
+    async def action_use(self) -> None:
+        """Use the selected pass despite its doubt, in place of those that it contradicts."""
+        if (row := self._row) is None:
             return
-        for rival in doubt.rivals:
-            if rival.key != row.key:
-                self._decide(rival.key, partial(replace, is_left_out=True))
-        self._decide(row.key, lambda each: replace(each, overruled=each.overruled | {doubt.kind}))
+        rivals = row.doubt.rivals if row.doubt else ()
+        if rivals:
+            names = " and ".join(each.name for each in rivals)
+            question = (
+                f"Use this pass of {format_day(row.strip.day)} in place of that of {names}? If that"
+                " is imported, it is withdrawn with your corrections to it."
+            )
+            if not await self.app.push_screen_wait(ConfirmDialog(question)):
+                return
+        for rival in rivals:
+            self._decide(rival.key, partial(replace, is_left_out=True))
+        kinds = {row.doubt.kind} if row.doubt else set()
+        self._decide(
+            row.key, lambda e: replace(e, is_left_out=False, overruled=e.overruled | kinds)
+        )
         self._start()
 
     @work(exclusive=True, group="settle")
@@ -246,7 +282,7 @@ class ImportScreen(FullScreen):
         parse = partial(answers.parse_day, today=self._today)
         dialog = FormDialog("On which day was it filmed?", [Field("Day")], parse)
         if (day := await self.app.push_screen_wait(dialog)) is not None:
-            await self._settle(partial(replace, day=day))
+            await self._settle(partial(replace, day=day, is_left_out=False, overruled=MOVING))
 
     @work(exclusive=True, group="settle")
     async def action_move(self) -> None:
@@ -254,13 +290,13 @@ class ImportScreen(FullScreen):
         parse = partial(answers.parse_name, what="The block")
         dialog = FormDialog("Which block is it of? It may be a new one.", [Field("Block")], parse)
         if (block := await self.app.push_screen_wait(dialog)) is not None:
-            await self._settle(partial(replace, block=block))
+            await self._settle(partial(replace, block=block, is_left_out=False, overruled=MOVING))
 
     async def _settle(self, change: Callable[[Decision], Decision]) -> None:
         """Apply an answer to the selected pass and, if wanted, to those filmed before or after."""
-        if (row := self._row) is None or row.doubt is None or self._report is None:
+        if (row := self._row) is None or self._report is None:
             return
-        scopes = _list_scopes(row, self._report.held)
+        scopes = _list_scopes(row, self._report.held) if row.doubt else {"": [row]}
         chosen: int | None = 0
         if len(scopes) > 1:
             question = "Which passes does that apply to?"
@@ -307,7 +343,7 @@ def _list_scopes(row: PassRow, held: Sequence[PassRow]) -> dict[str, list[PassRo
 
 def _build_band(report: ImportReport) -> Band:
     if report.held:
-        sentence = "Use each (Y), leave it out (N), or change its day (D) or block (B)."
+        sentence = "Select each, read why it is held back, and answer with a key below."
         return Band(Tone.ASK, f"? {len(report.held)} HELD", sentence)
     if not (report.scans or report.retakes):
         return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")
@@ -324,4 +360,4 @@ def _build_band(report: ImportReport) -> Band:
 def drop_options(text: str) -> str:
     """Return a message without its sentences that name an option of the command line."""
     lines = (re.split(r"(?<=[.?]) (?=[A-Z])", line) for line in text.split("\n"))
-    return "\n".join(" ".join(each for each in line if " --" not in each) for line in lines)
+    return "\n".join(" ".join(each for each in line if not OPTION.search(each)) for line in lines)
