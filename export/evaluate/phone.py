@@ -93,7 +93,7 @@ def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = F
     `data` in the seed's cache.
 
     Args:
-        seed: The seed of the block. The mode was tuned on 671.
+        seed: The seed of the block. The mode was tuned on 731.
         clusters: The number of clusters, of which half are in wind.
         cache: The folder for the clips and the data folder.
     """
