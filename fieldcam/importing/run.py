@@ -137,15 +137,12 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
         InputError: If none of them has an import that counts, or only a part of a pass would go.
     """
     folder = _find_pair_folder(request)
-    files: Sequence[Path | CaptureFile] = (
-        folder.captures
-        if folder
-        else [
-            each
-            for each in find_files(request.sources, request.data)
-            if explain_non_video(each, each in request.sources) is None
-        ]
-    )
+    files: Sequence[Path | CaptureFile]
+    if folder:
+        files = folder.captures
+    else:
+        paths = find_files(request.sources, request.data)
+        files = [each for each in paths if explain_non_video(each, each in request.sources) is None]
     with open_with_tables(request.data) as store:
         store.operator = IMPORT_OPERATOR
         stored = list_stored_passes(store)
@@ -496,20 +493,26 @@ class _Run:
 
     def _describe(self, new: NewPass) -> PassRow:
         ruling = self._judge.rulings[new]
-        shown = new if new.results else ruling.original or new
         row = PassRow(
             new.key,
             new.name,
             new.block,
-            shown.strip,
+            self._get_analyzed(new).strip,
             ruling.outcome,
             ruling.note,
             ruling.doubt,
         )
-        if ruling.outcome in (Outcome.MEASURED, Outcome.KNOWN) and (flaw := self._flaw_of(shown)):
-            self._flaws[shown.day, new.tag_id] = flaw
+        if flaw := self._find_flaw(new):
             return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
         return row
+
+    def _get_analyzed(self, new: NewPass) -> NewPass:
+        return new if new.results else self._judge.rulings[new].original or new
+
+    def _find_flaw(self, new: NewPass) -> Reason | None:
+        if self._judge.rulings[new].outcome in (Outcome.MEASURED, Outcome.KNOWN):
+            return self._flaw_of(self._get_analyzed(new))
+        return None
 
     def finish(self) -> ImportReport:
         """Store the passes that go in, and return the report."""
@@ -517,6 +520,8 @@ class _Run:
         rows = {new: self._describe(new) for new in self._judge.rulings}
         for new in rows:
             report.warnings += self._judge.rulings[new].warnings
+            if flaw := self._find_flaw(new):
+                self._flaws[self._get_analyzed(new).day, new.tag_id] = flaw
         report.files = list(self._report_files(rows))
         if self._store is None:
             report.views = {new.key: new.load_views() for new in rows}
