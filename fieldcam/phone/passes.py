@@ -12,7 +12,6 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import pairwise
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -127,16 +126,17 @@ def _split_loops(
     The tag may have been moved to another cluster there, or two recordings may have been joined.
     """
     bearings = {k: compute_bearing(tag) for k in stay if (tag := seen[k].find_tag(tag_id))}
-    for before, after in pairwise(bearings):
-        if min(after - stay.start, stay.stop - after) < MIN_LOOP_PREVIEWS:
-            continue
-        if np.corrcoef(sketches[before], sketches[after])[0, 1] > MAX_CUT_CORRELATION:
-            continue
-        earlier = np.array([each for k, each in bearings.items() if k < after])
-        later = np.array([each for k, each in bearings.items() if k >= after])
-        if np.median((later @ earlier.T).max(axis=1)) > math.cos(math.radians(MIN_SPREAD_DEG)):
-            rest = _split_loops(tag_id, range(after, stay.stop), seen, sketches)
-            return [range(stay.start, before + 1), *rest]
+    starts = stay[MIN_LOOP_PREVIEWS : len(stay) - MIN_LOOP_PREVIEWS + 1]
+    correlations = {k: np.corrcoef(sketches[k - 1], sketches[k])[0, 1] for k in starts}
+    cuts = [k for k in starts if correlations[k] <= MAX_CUT_CORRELATION]
+    # A fast move within a loop also changes the picture, but less than a cut does.
+    for cut in sorted(cuts, key=correlations.__getitem__):
+        earlier = {k: each for k, each in bearings.items() if k < cut}
+        later = {k: each for k, each in bearings.items() if k >= cut}
+        cosines = np.array(list(later.values())) @ np.array(list(earlier.values())).T
+        if np.median(cosines.max(axis=1)) > math.cos(math.radians(MIN_SPREAD_DEG)):
+            parts = range(stay.start, max(earlier) + 1), range(min(later), stay.stop)
+            return [each for part in parts for each in _split_loops(tag_id, part, seen, sketches)]
     return [stay]
 
 

@@ -130,3 +130,15 @@ def test_stay_is_split_at_a_cut_only_if_the_loop_begins_again(
     scenes = np.random.default_rng(0).normal(size=(2, 100))
     assert len(find_passes(times_s, seen, scenes.repeat(56, axis=0))) == count
     assert len(find_passes(times_s, seen, scenes[:1].repeat(112, axis=0))) == 1
+
+
+def test_two_loops_of_one_tag_part_at_the_cut_and_not_where_the_tag_was_hidden() -> None:
+    tags = [*film(circle()), *film(circle())]
+    tags[34:44] = [None] * 10
+    steps = np.random.default_rng(0).normal(size=(len(tags), 500))
+    sketches = steps.copy()
+    for k in (*range(1, 56), *range(57, len(tags))):
+        sketches[k] = 0.9 * sketches[k - 1] + 0.44 * steps[k]
+    seen = [PreviewResult(() if tag is None else (tag,), CAMERA) for tag in tags]
+    found = find_passes([k / 8 for k in range(len(tags))], seen, sketches)
+    assert [each.stay for each in found] == [range(56), range(56, 112)]
