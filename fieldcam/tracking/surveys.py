@@ -178,13 +178,9 @@ class Survey:
         _, members = self._weighed
         return members
 
-    def complete(self, core: Collection[Spot], log_odds: float = 0.0) -> list[Spot]:
-        """Return the spots of the likeliest cluster, given that the `core` spots belong to it.
-
-        `log_odds` is extra evidence that each of the other spots belongs to it too. 0 is no
-        evidence, and a negative value makes the cluster less likely to gain spots.
-        """
-        _, members = self._weigh(core, log_odds)
+    def complete(self, core: Collection[Spot]) -> list[Spot]:
+        """Return the spots of the likeliest cluster, given that the `core` spots belong to it."""
+        _, members = self._weigh(core)
         return members
 
     @cached_property
@@ -223,12 +219,10 @@ class Survey:
         core = [spot for spot in self.spots if target_refs.intersection(spot.refs)]
         return self._weigh(core)
 
-    def _weigh(
-        self, core: Collection[Spot], log_odds: float = 0.0
-    ) -> tuple[dict[Spot, float], list[Spot]]:
+    def _weigh(self, core: Collection[Spot]) -> tuple[dict[Spot, float], list[Spot]]:
         """Return each spot's probability of being the cluster's, and the spots that are members.
 
-        The `core` spots are known to be members, and `log_odds` applies to each of the others.
+        The `core` spots are known to be members.
         """
         spots = self.spots
         if not spots:
@@ -238,7 +232,7 @@ class Survey:
             centers_mm=np.array([spot.center_mm for spot in spots]),
             diameter_mm=median(spot.diameter_mm for spot in spots),
             cues=self._collect_cues(),
-            log_odds=np.where(is_core, MANUAL_LOG_ODDS, log_odds),
+            log_odds=np.where(is_core, MANUAL_LOG_ODDS, 0.0),
             stray_log_odds=self._stray_log_odds,
         )
         probabilities = dict(zip(spots, found.probabilities.tolist(), strict=True))

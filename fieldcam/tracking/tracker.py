@@ -54,8 +54,6 @@ MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
 UNCERTAIN_FALL = 0.5
 """The highest probability of a fall while the cluster may have been matched wrongly."""
-OVERLOOKED_LOG_ODDS = -0.17
-"""The evidence, per view of the last visit, against a new fruitlet that all of them overlooked."""
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 SAME_SIZE_FRACTION = 0.2
@@ -362,16 +360,14 @@ class _Tracker:
         located = [track for track in self.tracks if track.where]
         matched: list[Spot] = []
         fits = True
-        overlooked_log_odds = 0.0
         if located and self.placed:
             last_day, last_survey = self.placed
             matched, fits = self._match_tracks(located, day, last_day, last_survey)
-            overlooked_log_odds = OVERLOOKED_LOG_ODDS * len(last_survey.poses)
         # Spots that are matched or numbered are known members, and show which others belong.
         core = [*matched, *self.numbers]
         cluster = survey.chosen
         if core and not survey.is_corrected:
-            cluster = survey.complete(core, overlooked_log_odds)
+            cluster = survey.complete(core)
         new = sorted(
             (spot for spot in cluster if spot not in matched), key=self._get_numbering_order
         )
