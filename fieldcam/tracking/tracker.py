@@ -371,7 +371,7 @@ class _Tracker:
         new = sorted(
             (spot for spot in cluster if spot not in matched), key=self._get_numbering_order
         )
-        if new or not fits:
+        if not fits:
             self._limit_falls(located, day)
         # A survey that may be of another cluster adds only numbered or hand-outlined fruit.
         placeable = [spot for spot in new if fits or spot in self.numbers or spot.is_manual]
@@ -611,8 +611,7 @@ class _Tracker:
     def _limit_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
         """Cap the fall probability of the `tracks` that went missing on `day`.
 
-        This is for a survey that has a new fruitlet, or that does not fit the earlier visits. The
-        new fruitlet may be a missing one, or the whole cluster may have been matched wrongly.
+        This is for a survey that does not fit the earlier visits, and may be of another cluster.
         """
         for track in tracks:
             today = track.visits[day]
