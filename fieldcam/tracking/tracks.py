@@ -37,11 +37,6 @@ VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
 AGREEING_SD = 2.5
 """Two sizes agree if they differ by at most this many standard deviations."""
-SMALLER_VOTE = 0.4
-"""The support that a size gets from a smaller one, against 1 from one that agrees with it.
-
-Nearly all gross errors are outlines of only the visible part of a fruitlet.
-"""
 AGREEMENT, DISAGREEMENT = 0.015, 0.055
 """If most sizes are within the first fraction of the median, one beyond the second is dropped.
 
@@ -114,11 +109,8 @@ def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
     # Entry (i, j) is by how many standard deviations size i exceeds size j.
     excess_sd = np.subtract.outer(sizes_mm, sizes_mm) / np.hypot.outer(sds_mm, sds_mm)
     agrees = np.abs(excess_sd) <= AGREEING_SD
-    is_larger = excess_sd > AGREEING_SD
-    # A smaller size partly supports a larger one, because occlusion makes a fruitlet look smaller.
-    support = agrees.sum(axis=1) + SMALLER_VOTE * is_larger.sum(axis=1)
-    # A tie goes to the larger size, and then to the more precise one.
-    best = np.lexsort((-sds_mm, sizes_mm, support))[-1]
+    # A tie goes to the larger size, because occlusion makes a fruitlet look smaller.
+    best = np.lexsort((-sds_mm, sizes_mm, agrees.sum(axis=1)))[-1]
     return np.asarray(agrees[best])
 
 
