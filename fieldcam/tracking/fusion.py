@@ -114,9 +114,7 @@ def list_distinct(views: Sequence[View]) -> list[View]:
 def fuse_views(views: Sequence[View]) -> Survey:
     """Fuse a visit's views, leaving out any that is unsound, repeated, or of another cluster.
 
-    Their order changes the spots only if they show two clusters. Then the cluster that was seen
-    first counts, unless it has only one view and the other has more, or the other has four times as
-    many.
+    Their order does not change the spots. If they show two clusters, the one with more counts.
     """
     sound = [view for view in views if is_sound(view)]
     return _fuse_one_cluster(tuple(list_distinct(sound)))
@@ -124,15 +122,11 @@ def fuse_views(views: Sequence[View]) -> Survey:
 
 @lru_cache(maxsize=32)
 def _fuse_one_cluster(views: tuple[View, ...]) -> Survey:
-    """Fuse the views that show one cluster, and put the survey's views in the order taken.
-
-    If a view that does not fit shows the tag, the left-out views may be of a second cluster. They
-    are fused too, and `_choose_survey` decides between the two.
-    """
+    """Fuse the views that show one cluster, and put the survey's views in the order taken."""
     survey = _fuse(views)
     left_out = [view for view in views if view not in dict(survey.poses)]
-    if any(view.result.tag for view in left_out):
-        survey = _choose_survey(survey, _fuse(left_out), views)
+    if len(left_out) > len(survey.poses):  # The middle view may be of another cluster.
+        survey = max(survey, _fuse(left_out), key=lambda each: len(each.poses))
 
     poses = dict(survey.poses)
     spots = []
@@ -144,22 +138,6 @@ def _fuse_one_cluster(views: tuple[View, ...]) -> Survey:
     has_misfit = len(misfits) * VIEWS_PER_MISFIT > len(poses)
     poses_as_taken = tuple((view, poses[view]) for view in views if view in poses)
     return Survey(poses_as_taken, tuple(spots), has_misfit)
-
-
-def _choose_survey(one: Survey, other: Survey, views: Sequence[View]) -> Survey:
-    """Return the survey that counts when the views of one scan show two different clusters.
-
-    The survey with more views wins if it has `VIEWS_PER_MISFIT` times as many, or if the other has
-    only one. Otherwise, the survey whose first view is earlier in `views` wins.
-    """
-    smaller, larger = sorted((one, other), key=lambda each: len(each.poses))
-    if len(smaller.poses) * VIEWS_PER_MISFIT <= len(larger.poses):
-        return larger
-    if len(smaller.poses) == 1 and len(larger.poses) > 1:
-        return larger
-    smaller_start = min(views.index(view) for view, _ in smaller.poses)
-    larger_start = min(views.index(view) for view, _ in larger.poses)
-    return smaller if smaller_start <= larger_start else larger
 
 
 def _fuse(views: Sequence[View]) -> Survey:

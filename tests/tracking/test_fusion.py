@@ -175,10 +175,9 @@ def test_appearance_tells_apart_twins_that_the_arrangement_cannot(kinds: list[in
 
 
 @pytest.mark.parametrize(
-    ("names", "used"),
-    [("ax", "a"), ("xa", "x"), ("xab", "ab"), ("axyb", "ab"), ("axy", "xy"), ("abxyz", "ab")],
+    ("names", "used"), [("xab", "ab"), ("axb", "ab"), ("axy", "xy"), ("abxyz", "xyz")]
 )
-def test_two_clusters_under_one_tag_keep_the_first_that_is_seen_twice(
+def test_of_two_clusters_under_one_tag_the_one_with_more_views_is_asked_about(
     names: str, used: str
 ) -> None:
     views = [
