@@ -98,4 +98,5 @@ def measure_misses(trail: Floats, times_s: Floats, corners_px: Floats) -> Floats
     misses_px = np.linalg.norm(known @ maps - seen_px, axis=2).sum(axis=1) / (4 * shared)
     side_px = np.median(np.linalg.norm(corners_px - np.roll(corners_px, 1, axis=1), axis=2))
     limits_px = side_px * np.minimum(MISS_PER_VIEW * (shared - 1), MAX_MISS)
-    return np.asarray(misses_px / limits_px.clip(min=1e-6))
+    no_proof = np.full(len(at_s), np.inf)
+    return np.asarray(np.divide(misses_px, limits_px, out=no_proof, where=limits_px > 0))

@@ -36,8 +36,8 @@ from fieldcam.worker.previews import PreviewProcess
 MAX_SHORTFALL_S = 1.5
 """A video that ends this long before its stated duration is truncated."""
 MIN_LOOP_S = 2.0
-MAX_STEP_DEG = 20.0
-"""No hand moves farther around a cluster from one preview to the next."""
+MAX_STEP_DEG, MAX_STEP_PARALLAX = 20.0, 0.02
+"""No hand moves farther around a cluster from one preview to the next. The latter is in widths."""
 MISSED_BECAUSE = {
     Guide.FOREIGN_TAG: "is not on the block's route",
     Guide.CLOSER: "is too far from the camera",
@@ -270,7 +270,7 @@ def _follows(before: PreviewResult, seen: PreviewResult) -> bool:
     """Return whether the first preview of a file may be the one after the last of another."""
     tag = before.aimed and seen.find_tag(before.aimed.id)
     if before.aimed is None or tag is None:
-        return seen.motion is not None
+        return seen.motion is not None and seen.motion.parallax <= MAX_STEP_PARALLAX
     return measure_angle_deg(compute_bearing(before.aimed), compute_bearing(tag)) <= MAX_STEP_DEG
 
 

@@ -23,6 +23,7 @@ from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
 
+UNTAGGED_HINT = "Film each cluster with all of its tag in the picture."
 TWO_LOOPS = Reason(
     ReasonCode.TWO_LOOPS,
     "The video shows this tag beside two different clusters, or on two days. Each cluster needs its"
@@ -73,7 +74,8 @@ def scan_clusters(
     report = run_import(request, service=_LocalService(analyzer))
     (file,) = report.files
     if not (report.rows or report.retakes):
-        raise VideoError(f"{file.name} shows no pass. {file.reason}")
+        hint = UNTAGGED_HINT if file.outcome is Outcome.SKIPPED else ""
+        raise VideoError(f"{file.name} shows no pass. {file.reason}", hint)
     for note in file.notes:
         warn(note)
     scans = {e.tag_id: VideoScan(e.tag_id, e.day, flaw=e.reason) for e in report.retakes}
