@@ -10,6 +10,7 @@ Arrays have hypotheses (H), points of the first set (N) and points of the second
 """
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass, fields
 from functools import cache
 from typing import Self
@@ -17,7 +18,7 @@ from typing import Self
 import numpy as np
 import numpy.typing as npt
 from scipy.spatial.transform import Rotation
-from scipy.special import gammaln, logsumexp
+from scipy.special import gammaln
 
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import TagPose
@@ -155,7 +156,7 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
     likeliest_first = np.argsort(-log_odds.max(axis=0), kind="stable")
     for index in likeliest_first:
         beam = _extend(beam, first, origin_mm, second, index, log_odds[:, index])
-    log_evidence = float(logsumexp(beam.log_weight))
+    log_evidence = float(np.logaddexp.reduce(beam.log_weight))
     posterior = np.exp(beam.log_weight - log_evidence)
     is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
     probabilities = np.tensordot(posterior, is_match, axes=1)
@@ -302,11 +303,8 @@ def _extend(
     arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
     arms_mm *= np.exp(beam.log_scale)[:, None, None]
     gaps_mm = second.centers_mm[index] - arms_mm - beam.center_mm[:, None]
-    jacobians = _compute_jacobians(arms_mm)
-    rotation = beam.rotation[:, None]
-    cross_covariance = jacobians @ beam.covariance[:, None]
     # A gap's covariance is the sum of those from the pose, the first point and the second point.
-    gap_mm2 = cross_covariance @ jacobians.mT + rotation @ first.covariances_mm2 @ rotation.mT
+    gap_mm2 = _propagate_covariances(beam, arms_mm, first.covariances_mm2)
     gap_mm2 += second.covariances_mm2[index]
     precision, determinant = _invert_symmetric(gap_mm2)
     mahalanobis_squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
@@ -329,7 +327,8 @@ def _extend(
     # Student's t gives a distant match less weight, so that a gross error cannot drag the pose.
     trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + mahalanobis_squared[branch]), 1)
     trust *= is_match
-    kalman_gain = cross_covariance[branch].mT @ precision[branch] * trust[:, None, None]
+    cross_covariance = _compute_jacobians(arms_mm[branch]) @ beam.covariance
+    kalman_gain = cross_covariance.mT @ precision[branch] * trust[:, None, None]
     step = (kalman_gain @ gaps_mm[branch][..., None])[..., 0]
     return _Hypotheses(
         log_weight=scores[kept],
@@ -337,8 +336,24 @@ def _extend(
         rotation=Rotation.from_rotvec(step[:, :3]).as_matrix() @ beam.rotation,
         center_mm=beam.center_mm + step[:, 3:6],
         log_scale=beam.log_scale + step[:, 6],
-        covariance=beam.covariance - kalman_gain @ cross_covariance[branch],
+        covariance=beam.covariance - kalman_gain @ cross_covariance,
     )
+
+
+def _propagate_covariances(beam: _Hypotheses, arms_mm: F64, covariances_mm2: F64) -> F64:
+    """Return the (H, N, 3, 3) covariances J P Jᵀ + R C Rᵀ of the points that the poses map.
+
+    The Jacobian J is linear in a point's (H, N, 3) arm, so both terms are one product for each
+    hypothesis. That is several times faster than small products for each point.
+    """
+    count, points, _ = arms_mm.shape
+    homogeneous = np.concatenate([arms_mm, np.ones((count, points, 1))], axis=2)
+    arm_products = (homogeneous[..., None] * homogeneous[..., None, :]).reshape(count, points, 16)
+    by_arm = (_JACOBIAN_BASIS @ beam.covariance @ _JACOBIAN_BASIS.T).reshape(count, 4, 3, 4, 3)
+    from_pose = arm_products @ by_arm.transpose(0, 1, 3, 2, 4).reshape(count, 16, 9)
+    turns = np.einsum("hia,hjb->habij", beam.rotation, beam.rotation).reshape(count, 9, 9)
+    from_points = covariances_mm2.reshape(points, 9) @ turns
+    return np.asarray(from_pose + from_points).reshape(count, points, 3, 3)
 
 
 def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
@@ -368,6 +383,18 @@ def _compute_jacobians(arms_mm: F64) -> F64:
     by_center = np.broadcast_to(np.eye(3), by_rotation.shape)
     by_log_scale = arms_mm[..., None]
     return np.concatenate([by_rotation, by_center, by_log_scale], axis=-1)
+
+
+_AT_PIVOT = _compute_jacobians(np.zeros(3))
+_JACOBIAN_BASIS = np.vstack([*(_compute_jacobians(np.eye(3)) - _AT_PIVOT), _AT_PIVOT])
+"""The four (3, 7) matrices whose sum, weighted by an arm's x, y, z and 1, is its Jacobian."""
+
+
+def average_rotations(rotations: Sequence[F64]) -> F64:
+    """Return the chordal mean of (3, 3) rotations. SciPy takes twenty times as long."""
+    left, _, right = np.linalg.svd(np.sum(rotations, axis=0))
+    left[:, 2] *= np.linalg.det(left @ right)
+    return np.asarray(left @ right)
 
 
 def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F64:

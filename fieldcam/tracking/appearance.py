@@ -69,14 +69,14 @@ def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
     A fruitlet without features gets zeros. If fewer than two of `cluster` have features, the
     differences would say nothing, and an empty (N, 0) array is returned.
     """
-    known = [np.mean(each, axis=0) for each in cluster if each]
+    known = [sum(each) / len(each) for each in cluster if each]
     if len(known) < 2:
         return np.zeros((len(fruitlets), 0))
     mean = np.mean(known, axis=0)
     traits = np.zeros((len(fruitlets), len(mean)))
     for row, looks in enumerate(fruitlets):
         if looks:
-            traits[row] = np.mean(looks, axis=0) - mean
+            traits[row] = sum(looks) / len(looks) - mean
     return traits
 
 

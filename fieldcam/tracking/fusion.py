@@ -12,7 +12,6 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 
 import numpy as np
-from scipy.spatial.transform import Rotation
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import (
@@ -22,6 +21,7 @@ from fieldcam.tracking.alignment import (
     Motion,
     PointSet,
     Pose,
+    average_rotations,
     compute_t_log_density,
     match_points,
 )
@@ -353,8 +353,7 @@ def _center_frame(survey: Survey) -> Survey:
     """Return a survey whose frame is rotated to the mean of its cameras' orientations."""
     if len(survey.poses) < 2:
         return survey
-    rotations = Rotation.from_matrix([pose.rotation for _, pose in survey.poses])
-    turn = rotations.mean().as_matrix()
+    turn = average_rotations([pose.rotation for _, pose in survey.poses])
     poses = []
     for view, pose in survey.poses:
         turned = replace(pose, origin_mm=turn @ pose.origin_mm, rotation=pose.rotation @ turn.T)

@@ -11,11 +11,11 @@ from functools import cached_property, lru_cache
 from statistics import median
 
 import numpy as np
-from scipy.spatial.transform import Rotation
 
 from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
     Pose,
+    average_rotations,
 )
 from fieldcam.tracking.appearance import Looks
 from fieldcam.tracking.membership import Cues, weigh_membership
@@ -46,6 +46,8 @@ nothing. On rendered loops, that separated nearly all strays from well-hidden fr
 SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
+_combine_known_views = lru_cache(maxsize=256)(combine_views)
+"""Fusion takes spots apart and puts them together again, mostly as they were."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -104,7 +106,7 @@ class Spot:
     @cached_property
     def sighting(self) -> Sighting:
         """Its size from all views."""
-        return combine_views(self.measurements)
+        return _combine_known_views(tuple(self.measurements))
 
     @property
     def measurements(self) -> list[Sized]:
@@ -157,7 +159,7 @@ class Survey:
         if not tags:
             return None
         x, y, z = np.mean(centers_mm, axis=0).tolist()
-        mean_rotation = Rotation.from_matrix(rotations).mean().as_matrix()
+        mean_rotation = average_rotations(rotations)
         rows = tuple((a, b, c) for a, b, c in mean_rotation.tolist())
         return replace(tags[0], translation_mm=(x, y, z), rotation=rows)
 
