@@ -15,13 +15,15 @@ from fieldcam.vision.quality import measure_tag_blur_px
 from fieldcam.vision.segmentation import is_cut
 from fieldcam.vision.sizing import EllipseFit, SizedOutline, measure_width_px, size_without_depth
 from fieldcam.vision.stages import Stages
-from fieldcam.vision.tags import choose_tag, refit_corners, solve_tag_pose
+from fieldcam.vision.tags import TagHint, choose_tag, refit_corners, solve_tag_pose
 from fieldcam.vision.verdict import MAX_TAG_BLUR_PX
 
 AIM_REACH_MM = 68.0
 """Half the side of the square in the middle of the image that is always searched."""
 ABOVE_TAG_MM, TAG_REACH_MM = 40.0, 50.0
 """The place and half the side of another square, for an operator who aims at the tag."""
+TAG_REACH = 0.3
+"""How far from the middle a tag is searched for thoroughly, in long sides of the image."""
 UNSIZED_SD = 0.15
 """The relative error of the width of an outline that is too poor for a size."""
 
@@ -89,7 +91,9 @@ def find_tag(
     """Return a cluster's tag in an (H, W, 3) image if it is whole, and whether it is blurred."""
     gray = as_gray(image)
     camera = guess_camera((image.shape[1], image.shape[0]))
-    own = [each for each in stages.read_tags(gray) if tag_id in (None, each.id)]
+    middle = Region.around([(camera.cx_px, camera.cy_px)], TAG_REACH * max(camera.size_px))
+    tags = stages.read_tags(gray, hint=TagHint(tag_id, middle))
+    own = [each for each in tags if tag_id in (None, each.id)]
     tag = choose_tag(own, tag_id, camera.size_px)
     corners_px = None if tag is None else refit_corners(gray, tag)
     if tag is None or corners_px is None:

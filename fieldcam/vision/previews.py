@@ -6,16 +6,19 @@ also shows which way the camera went, and how far.
 """
 
 import math
+from collections import deque
 from collections.abc import Sequence
 from typing import cast
 
 import cv2
 import numpy as np
 
-from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, TagPose
+from fieldcam.types import BoolMask, Calibration, Floats, ImageU8, Region, TagPose
 from fieldcam.types.aiming import ImageMotion, PreviewResult
-from fieldcam.vision.tags import SHADOW_CURVES, detect_tags
+from fieldcam.vision.tags import SHADOW_CURVES, TagHint, detect_tags
 
+HINT_PREVIEWS, HINT_SIDES = 16, 1.5
+"""For how many previews, and within how many of its sides, a tag is sought where it last was."""
 FLOW_WIDTH_PX = 360
 MAX_CORNERS, MIN_CORNERS = 200, 12
 MAX_ROUND_TRIP_PX = 1.0
@@ -38,24 +41,42 @@ MAX_DEG_PER_PARALLAX = 2500.0
 """Foliage gives 400 to 1500° per image width of parallax. Far more is an error, as wind causes."""
 
 
-def analyze_preview(
-    before: ImageU8 | None, gray: ImageU8, step: int, camera: Calibration | None, tag_size_mm: float
-) -> PreviewResult:
-    """Find the tags in a preview, and its motion since the one `before`.
+class PreviewSequence:
+    """An analyzer of one camera's previews, each of which builds on those before it."""
 
-    The tags are not corrected for lens distortion, which is close enough for aiming.
+    def __init__(self, finds_motion: bool = True) -> None:
+        self._finds_motion = finds_motion
+        self._before: ImageU8 | None = None
+        self._hints: deque[TagHint | None] = deque(maxlen=HINT_PREVIEWS)
 
-    Args:
-        before: The previous (h, w) preview, or None if there is none.
-        gray: The (h, w) preview.
-        step: The factor by which previews are smaller than the camera's images.
-        camera: The calibration of the full image. Without it, the tags have no pose.
-        tag_size_mm: The side of a tag's black square.
-    """
-    tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm)
-    if before is None or before.shape != gray.shape:
-        return PreviewResult(tags, camera)
-    return PreviewResult(tags, camera, estimate_motion(before, gray, camera, tags))
+    def analyze(
+        self, gray: ImageU8, step: int, camera: Calibration | None, tag_size_mm: float
+    ) -> PreviewResult:
+        """Find the tags in the next preview, and its motion since the last.
+
+        The tags are not corrected for lens distortion, which is close enough for aiming.
+
+        Args:
+            gray: The (h, w) preview.
+            step: The factor by which previews are smaller than the camera's images.
+            camera: The calibration of the full image. Without it, the tags have no pose.
+            tag_size_mm: The side of a tag's black square.
+        """
+        hint = next(filter(None, reversed(self._hints)), None)
+        tags = detect_tags(gray, camera and camera.subsample(step), tag_size_mm, hint)
+        motion = None
+        if self._before is not None and self._before.shape == gray.shape:
+            motion = estimate_motion(self._before, gray, camera, tags)
+        if self._finds_motion:
+            self._before = gray
+        seen = PreviewResult(tags, camera, motion)
+        self._hints.append(seen.aimed and _hint_at(seen.aimed))
+        return seen
+
+
+def _hint_at(tag: TagPose) -> TagHint:
+    side_px = np.ptp(tag.corners_px, axis=0).max()
+    return TagHint(tag.id, Region.around(tag.corners_px, HINT_SIDES * side_px))
 
 
 def estimate_motion(
@@ -154,9 +175,11 @@ def _match_corners(first: ImageU8, second: ImageU8, corners: Floats) -> tuple[Fl
 
 def _find_coherent(start: Floats, end: Floats) -> BoolMask:
     """Return which of (N, 2) corners have moved like another one nearby."""
-    flow = end - start
-    is_near = np.linalg.norm(start[:, None] - start, axis=2) < NEIGHBOR_PX
-    is_alike = np.linalg.norm(flow[:, None] - flow, axis=2) < SAME_FLOW_PX
+    # Distances between complex numbers are several times faster than norms.
+    places = start[:, 0] + 1j * start[:, 1]
+    flow = end[:, 0] + 1j * end[:, 1] - places
+    is_near = np.abs(places[:, None] - places) < NEIGHBOR_PX
+    is_alike = np.abs(flow[:, None] - flow) < SAME_FLOW_PX
     return np.asarray((is_near & is_alike).sum(axis=1) > 1)
 
 

@@ -28,6 +28,7 @@ from fieldcam.types import (
     StereoPair,
     TagPose,
 )
+from fieldcam.types.aiming import AIM_MM
 from fieldcam.types.images import CLUSTER_FIELD_MM, MIN_PX_PER_MM
 from fieldcam.types.results import PointPx, SpanPx, get_center_px
 from fieldcam.vision.stereo import (
@@ -37,6 +38,7 @@ from fieldcam.vision.stereo import (
     match_region,
     match_whole,
 )
+from fieldcam.vision.tags import TagHint
 
 MULTIPLE_PX = 32
 MIN_SIDE_PX = 256
@@ -120,6 +122,15 @@ class AnalysisTask:
     def searches_center(self, tag: TagPose | None) -> bool:
         """Return whether the cluster is sought where the operator aims, for lack of its tag."""
         return tag is None and self.expectation.tag_id is not None
+
+    def hint_at_tag(self) -> TagHint:
+        """Return which tag is sought, and where. In a later view of a scan, it is near the aim."""
+        expected = self.expectation
+        if not expected.is_followed and expected.cluster_mm is None:
+            return TagHint(expected.tag_id)
+        width, height = self.pair.size_px
+        reach_px = (AIM_MM + self.settings.tag_size_mm) * self.estimate_px_per_mm(None)
+        return TagHint(expected.tag_id, Region.around([(width / 2, height / 2)], reach_px))
 
     def select_region(self, tag: TagPose | None) -> Region:
         """Return the region of the left image to search."""

@@ -92,7 +92,8 @@ class Stages:
         """Return the cluster's tag in the left image, if any, and all tags in view."""
         if task.expectation.untagged:
             return None, ()
-        tags = self.read_tags(task.pair.left, task.calibration, task.settings.tag_size_mm)
+        hint = task.hint_at_tag()
+        tags = self.read_tags(task.pair.left, task.calibration, task.settings.tag_size_mm, hint)
         expected = task.expectation
         own = [each for each in tags if each.id == expected.tag_id or not expected.is_followed]
         return choose_tag(own, expected.tag_id, task.pair.size_px), tags

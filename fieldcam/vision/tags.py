@@ -9,7 +9,7 @@ as those in the working range.
 import math
 import threading
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Protocol
 
@@ -64,6 +64,20 @@ crosses the tag, shaded white falls below that threshold and the tag's outline b
 """
 COMMON_SHADOW_CURVE = np.clip(3 * _LEVELS, 0, 255).astype(np.uint8)
 """(256,) the one curve that finds the most of those tags. It is tried on every image."""
+LARGE_IMAGE_PX = 720
+"""In an image with longer sides, a tag at the working range is found at quarter resolution."""
+ALIGNMENT_PX = 8
+"""The library thresholds in tiles. A crop on their grid gives the corners that the whole would."""
+
+
+@dataclass(frozen=True, slots=True)
+class TagHint:
+    """What is known about the tag that matters in an image, which saves most of the search."""
+
+    id: int | None = None
+    """None if any tag will do."""
+    region: Region | None = None
+    """Where it is worth a thorough search. None is everywhere."""
 
 
 def is_refinable(corners_px: Floats) -> bool:
@@ -262,28 +276,61 @@ def _search(gray: ImageU8) -> list[Detection]:
     if not found or not all(is_refinable(detection.corners) for detection in found):
         found = _detect_clear(gray, 1.0)
     for shaded in _detect_clear(np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8), 2.0):
-        reach_px = math.dist(shaded.center, shaded.corners[0]) / 2
-        if all(math.dist(shaded.center, each.center) > reach_px for each in found):
+        if _is_new(shaded, found):
             found.append(shaded)
     lifted = (np.asarray(cv2.LUT(gray, curve), np.uint8) for curve in SHADOW_CURVES)
     return found or next(filter(None, (_detect_clear(each, 2.0) for each in lifted)), [])
+
+
+def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
+    """Search the image coarsely, and thoroughly only around what that finds or fails to find."""
+    decimation = 4.0 if min(gray.shape) >= LARGE_IMAGE_PX else 2.0
+    lifted = np.asarray(cv2.LUT(gray, COMMON_SHADOW_CURVE), np.uint8)
+    found: list[Detection] = []
+    for coarse in (*_detect_clear(gray, decimation), *_detect_clear(lifted, decimation)):
+        if _is_new(coarse, found):
+            side_px = np.ptp(coarse.corners, axis=0).max()
+            around = Region.around(coarse.corners.tolist(), side_px / 2)
+            found += [each for each in _search_region(gray, around) if _is_new(each, found)]
+    if not any(hint.id in (None, each.tag_id) for each in found):
+        found += [each for each in _search_region(gray, hint.region) if _is_new(each, found)]
+    return found
+
+
+def _search_region(gray: ImageU8, region: Region | None) -> list[Detection]:
+    whole = Region.whole(gray.shape[1], gray.shape[0])
+    inside = (region or whole).intersect(whole)
+    if min(inside.width, inside.height) < MIN_IMAGE_SIDE_PX:
+        return []
+    x0, y0 = (each // ALIGNMENT_PX * ALIGNMENT_PX for each in (inside.x0, inside.y0))
+    found = _search(np.ascontiguousarray(gray[y0 : inside.y1, x0 : inside.x1]))
+    for each in found:
+        each.center += (x0, y0)
+        each.corners += (x0, y0)
+    return found
+
+
+def _is_new(detection: Detection, found: Iterable[Detection]) -> bool:
+    reach_px = math.dist(detection.center, detection.corners[0]) / 2
+    return all(math.dist(detection.center, each.center) > reach_px for each in found)
 
 
 def detect_tags(
     image: ImageU8,
     calibration: Calibration | None = None,
     tag_size_mm: float = TAG_SIZE_MM,
+    hint: TagHint | None = None,
 ) -> tuple[TagPose, ...]:
     """Detect all tags in an (H, W, 3) or (H, W) image, including duplicates.
 
-    Without a calibration, the tags have no pose.
+    Without a calibration, the tags have no pose. With a `hint`, other tags than the one that it is
+    about may be missed if they are small or shaded.
     """
     if min(image.shape[:2]) < MIN_IMAGE_SIDE_PX:
         return ()
     gray = np.ascontiguousarray(as_gray(image))
-    return tuple(
-        _make_tag_pose(detection, gray, calibration, tag_size_mm) for detection in _search(gray)
-    )
+    found = _search(gray) if hint is None else _search_by_hint(gray, hint)
+    return tuple(_make_tag_pose(each, gray, calibration, tag_size_mm) for each in found)
 
 
 def choose_tag(
@@ -400,6 +447,7 @@ class TagReader(Protocol):
         image: ImageU8,
         calibration: Calibration | None = None,
         tag_size_mm: float = TAG_SIZE_MM,
+        hint: TagHint | None = None,
     ) -> tuple[TagPose, ...]:
         """Detect the tags in an image."""
 
@@ -409,19 +457,20 @@ def find_in_right(
 ) -> TagPose | None:
     """Find a left-image tag in the (H, W, 3) right image, without computing its pose.
 
-    The expected region is searched first, and then the whole image.
+    The expected region is searched first, and then the whole image, with care along the tag's rows.
     """
     if tag is None:
         return None
     everywhere = Region.whole(right.shape[1], right.shape[0])
-    for region in (predict_right_region(tag, calibration, everywhere), everywhere):
-        if region is None:
-            continue
-        found = read_tags(np.ascontiguousarray(right[region.slices]), None)
-        same = [_to_image_coordinates(t, region) for t in found if t.id == tag.id]
-        if same:
-            return choose_tag(same, tag.id, (everywhere.width, everywhere.height))
-    return None
+    expected = predict_right_region(tag, calibration, everywhere)
+    found: list[TagPose] = []
+    rows = None
+    if expected is not None:
+        in_crop = read_tags(np.ascontiguousarray(right[expected.slices]), None)
+        found = [_to_image_coordinates(each, expected) for each in in_crop if each.id == tag.id]
+        rows = replace(everywhere, y0=expected.y0, y1=expected.y1)
+    found = found or [e for e in read_tags(right, hint=TagHint(tag.id, rows)) if e.id == tag.id]
+    return choose_tag(found, tag.id, (everywhere.width, everywhere.height))
 
 
 def predict_right_region(tag: TagPose, calibration: Calibration, image: Region) -> Region | None:

@@ -32,7 +32,7 @@ from fieldcam.types.videos import (
     VideoReading,
     record_trail,
 )
-from fieldcam.vision.previews import analyze_preview
+from fieldcam.vision.previews import PreviewSequence
 from fieldcam.vision.tags import detect_tags
 
 PREVIEW_PX = 640
@@ -91,6 +91,7 @@ def read_clip(
     step = _choose_step(reader.info)
     camera = guess_camera((width, height))
     encoder = LoopEncoder(round(width / step), round(height / step))
+    previews = PreviewSequence(finds_motion=False)
     times_s: list[float] = []
     seen: list[PreviewResult] = []
     sketches = []
@@ -100,7 +101,7 @@ def read_clip(
         for index, burst in enumerate(reader.iter_bursts(step)):
             gray = as_gray(burst.small[0])
             times_s.append(burst.time_s)
-            seen.append(analyze_preview(None, gray, step, camera, tag_size_mm))
+            seen.append(previews.analyze(gray, step, camera, tag_size_mm))
             sketches.append(cv2.resize(gray, SKETCH_PX, interpolation=cv2.INTER_AREA).ravel())
             if seen[-1].aimed is not None:
                 aimed_s = burst.time_s

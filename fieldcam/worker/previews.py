@@ -3,8 +3,9 @@
 It is separate from the analysis worker, so that choosing views never waits for the networks.
 """
 
+from functools import cache
 from pathlib import Path
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import numpy as np
 from PIL import Image
@@ -14,6 +15,9 @@ from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.state import WorkerConfig
+
+if TYPE_CHECKING:
+    from fieldcam.vision.previews import PreviewSequence
 
 TIMEOUT_S = 20.0
 """The first preview includes loading OpenCV, while the worker loads its networks."""
@@ -32,11 +36,9 @@ class PreviewAnalyzer(Protocol):
 class PreviewProcess:
     """A `PreviewAnalyzer` for one thread, whose subprocess starts on demand and after a crash."""
 
-    def __init__(self, config: WorkerConfig, finds_motion: bool = True) -> None:
+    def __init__(self, config: WorkerConfig) -> None:
         self._config = config
-        self._finds_motion = finds_motion
         self._process: FunctionProcess | None = None
-        self._before: ImageU8 | None = None
 
     def analyze(self, preview: Preview, calibration: Calibration | Path | None) -> PreviewResult:
         """Return a preview's tags and its motion since the previous one.
@@ -46,12 +48,9 @@ class PreviewProcess:
             CalibrationError: If the calibration cannot be used for this camera.
         """
         gray = np.asarray(Image.fromarray(preview.left).convert("L"))
-        before = self._before
-        if self._finds_motion:
-            self._before = gray
         camera = calibration or self._config.camera
         tag_size_mm = self._config.settings.tag_size_mm
-        arguments = before, gray, preview.downsample, preview.full_px, camera, tag_size_mm
+        arguments = gray, preview.downsample, preview.full_px, camera, tag_size_mm
         try:
             self._process = self._process or FunctionProcess()
             return self._process.call(_analyze, *arguments, timeout_s=TIMEOUT_S)
@@ -70,18 +69,23 @@ class PreviewProcess:
 
 
 def _analyze(
-    before: ImageU8 | None,
     gray: ImageU8,
     step: int,
     full_px: tuple[int, int],
     source: Calibration | Path | None,
     tag_size_mm: float,
 ) -> PreviewResult:
+    from fieldcam.calibration.rectification import load_cached_camera
+
+    camera = load_cached_camera(source, full_px).calibration if isinstance(source, Path) else source
+    return _get_sequence().analyze(gray, step, camera, tag_size_mm)
+
+
+@cache
+def _get_sequence() -> "PreviewSequence":
     import cv2
 
-    from fieldcam.calibration.rectification import load_cached_camera
-    from fieldcam.vision.previews import analyze_preview
+    from fieldcam.vision.previews import PreviewSequence
 
     cv2.setNumThreads(1)  # The networks need the cores.
-    camera = load_cached_camera(source, full_px).calibration if isinstance(source, Path) else source
-    return analyze_preview(before, gray, step, camera, tag_size_mm)
+    return PreviewSequence()

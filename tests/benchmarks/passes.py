@@ -47,7 +47,7 @@ from fieldcam.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, WalkRoute
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.scans import FruitletList
-from fieldcam.vision.previews import analyze_preview
+from fieldcam.vision.previews import PreviewSequence
 
 SPEEDS = (0.5, 1.0, 2.0)
 SEED, CLUSTERS = 7, 16
@@ -70,8 +70,8 @@ def load_loop(index: int, cache: Path) -> tuple[str, SimulatedPass, list[ImageU8
 
 def analyze_frames(images: Sequence[ImageU8], camera: Calibration) -> list[PreviewResult]:
     grays = [np.ascontiguousarray(each[..., 1]) for each in images]
-    pairs = zip([None, *grays], grays, strict=False)
-    return [analyze_preview(before, gray, 2, camera, TAG_SIZE_MM) for before, gray in pairs]
+    sequence = PreviewSequence()
+    return [sequence.analyze(gray, 2, camera, TAG_SIZE_MM) for gray in grays]
 
 
 def choose_frames(previews: Sequence[PreviewResult], frame_s: float) -> list[tuple[int, int]]:

@@ -57,7 +57,11 @@ class FakeTagDetector:
     tags: Sequence[TagPose]
 
     def __call__(
-        self, image: ImageU8, calibration: Calibration | None = None, tag_size_mm: float = 27.95
+        self,
+        image: ImageU8,
+        calibration: Calibration | None = None,
+        tag_size_mm: float = 27.95,
+        hint: object = None,
     ) -> tuple[TagPose, ...]:
         if calibration is not None:
             return tuple(self.tags)
