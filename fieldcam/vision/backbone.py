@@ -42,8 +42,8 @@ class Backbone:
     @classmethod
     def from_file(cls, path: Path, threads: int = THREADS) -> Self:
         """Create a backbone from its ONNX file, which is loaded on first use."""
-        # One thread per tile is faster than all threads on one tile at a time.
-        return cls(OnnxModel(path, SIGNATURE, threads=1), threads)
+        # Tiles run side by side, and a single one gets all of the threads.
+        return cls(OnnxModel(path, SIGNATURE, threads), threads)
 
     def encode(self, image: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> FloatMap:
         """Compute the (C, h, w) float32 features of a grid of patches that covers an image.

@@ -161,14 +161,14 @@ class Pipeline:
         expected = task.expectation
         with timer.stage("tags"):
             tag, tags = stages.find_tags(task)
-        with timer.stage("segmentation"):
-            segmented = stages.detect(task, tag)
-        with timer.stage("stereo"):
-            window = stages.match(task, tag, segmented.instances)
-        # Sizing uses only one core, so the checks that do not need its results run on the other.
+        # Most stages use only one core, so the checks that need none of them run on the other.
         with ThreadPoolExecutor(1) as beside:
             right_tag = beside.submit(find_in_right, stages.read_tags, pair.right, tag, calibration)
             pair_quality = beside.submit(measure_pair_quality, pair, task.select_region(tag), tag)
+            with timer.stage("segmentation"):
+                segmented = stages.detect(task, tag)
+            with timer.stage("stereo"):
+                window = stages.match(task, tag, segmented.instances)
             fruitlets = stages.measure(task, segmented.instances, window, timer)
             with timer.stage("clustering"):
                 width, height = pair.size_px
