@@ -36,7 +36,7 @@ def has_seam(image: ImageU8) -> bool:
     height, width = image.shape[:2]
     if min(width, height) <= 4 * MARGIN_ROWS:
         return False
-    gray = image if image.ndim == 2 else image[..., 1]
+    gray = image if image.ndim == 2 else cv2.extractChannel(image, 1)
     rows = cv2.resize(gray, (SEGMENTS * SAMPLES_PER_SEGMENT, height), interpolation=cv2.INTER_AREA)
     parts = rows.astype(np.float32).reshape(height, SEGMENTS, SAMPLES_PER_SEGMENT)
     steps = np.diff(parts, axis=0).std(axis=2) + NOISE_LEVEL
