@@ -10,6 +10,7 @@ from fractions import Fraction
 import av
 import numpy as np
 from av.video.frame import PictureType
+from av.video.reformatter import VideoReformatter
 
 from fieldcam.errors import ImageReadError
 from fieldcam.types import ImageU8
@@ -43,9 +44,11 @@ class LoopEncoder:
 def decode_loop(content: bytes, name: str) -> list[ImageU8]:
     """Return a copy's frames as (h, w, 3) RGB, or raise ImageReadError, which names the file."""
     codec = av.CodecContext.create("h264", "r")
+    reformatter = VideoReformatter()  # Setting one up takes longer than using it.
     try:
         packets = *codec.parse(content), *codec.parse(None), None
         frames = (frame for packet in packets for frame in codec.decode(packet))
-        return [np.asarray(each.to_ndarray(format="rgb24"), np.uint8) for each in frames]
+        converted = (reformatter.reformat(each, format="rgb24") for each in frames)
+        return [np.asarray(each.to_ndarray(), np.uint8) for each in converted]
     except av.FFmpegError as error:
         raise ImageReadError(f"The loop {name} cannot be decoded.") from error

@@ -22,9 +22,11 @@ Image = cv2.typing.MatLike
 FRUIT_PX = 14
 """Frames in which a typical fruit is wider are reduced, because that is faster and no worse."""
 DISC_RADIUS = 0.55
-"""In widths of the fruit, as are the next two. A smooth fruit has nothing to match but its rim."""
+"""In widths of the fruit, as are the next three. A smooth fruit has only its rim to match."""
 REACH = 0.75
 """How far from its predicted place a disc is searched for."""
+COARSE_STEP = 0.15
+"""The spacing of the places that are compared first."""
 MAX_LANDING_GAP = 0.35
 """How near to an outline's center a disc must arrive."""
 MAX_WIDTH_RATIO = 1.35
@@ -78,7 +80,9 @@ def _find_links(
     full_px = views[0].size_px
     scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
     size_px = round(scale * full_px[0]), round(scale * full_px[1])
-    frames = [cv2.resize(each, size_px, interpolation=cv2.INTER_AREA) for each in loop]
+    # Averaging takes ten times as long, and is needed only where interpolation would skip pixels.
+    method = cv2.INTER_AREA if 2 * size_px[0] < loop[0].shape[1] else cv2.INTER_LINEAR
+    frames = [cv2.resize(each, size_px, interpolation=method) for each in loop]
 
     outlined: list[dict[OutlineRef, _Disc]] = [{} for _ in frames]
     for index, view in enumerate(views):
@@ -132,21 +136,29 @@ def _find_disc(before: Image, after: Image, disc: _Disc, shift_px: F64) -> _Disc
     if disc.template is not None:
         template = cv2.addWeighted(disc.template, MEMORY, template, 1 - MEMORY, 0)
     window = cv2.getRectSubPix(after, (side + 2 * reach, side + 2 * reach), expected_px.tolist())
-    differences = _compare_discs(window, template)
+    # Every few places are compared first, and then all of those around the best one.
+    step = max(round(COARSE_STEP * disc.width_px), 1)
+    _, _, best, _ = cv2.minMaxLoc(_compare_discs(window, template, step))
+    x0, y0 = (max(step * (each - 1) - 1, 0) for each in best)
+    span = side + 2 * step + 2
+    differences = _compare_discs(window[y0 : y0 + span, x0 : x0 + span], template, 1)
     least, _, (x, y), _ = cv2.minMaxLoc(differences)
-    is_at_edge = not (0 < x < 2 * reach and 0 < y < 2 * reach)
+    rows, columns = differences.shape
+    is_at_edge = not (0 < x < columns - 1 and 0 < y < rows - 1)
     if is_at_edge or least > LOST_DIFFERENCE:
         return None
     # The differences rise like a V around their minimum, which places it between the pixels.
     low, _, high = np.array([differences[y, x - 1 : x + 2], differences[y - 1 : y + 2, x]]).T
     fraction = (low - high) / (2 * (np.maximum(low, high) - least)).clip(min=1e-6)
-    return _Disc(expected_px + np.array([x, y]) - reach + fraction, disc.width_px, template)
+    offset_px = np.array([x0 + x, y0 + y]) - reach + fraction
+    return _Disc(expected_px + offset_px, disc.width_px, template)
 
 
-def _compare_discs(window: Image, template: Image) -> F64:
-    """Return the mean difference of a square template's disc from each place in a square window."""
+def _compare_discs(window: Image, template: Image, step: int) -> F64:
+    """Return the mean difference of a square template's disc from every `step`-th place."""
     side = len(template)
-    places = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
+    places = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))
+    places = places[::step, :: 3 * step]
     patches = places.reshape(-1, template.size)
     differences = cv2.absdiff(patches, np.tile(template.ravel(), (len(patches), 1)))
     is_in_disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
