@@ -41,6 +41,7 @@ from fieldcam.tui.screens.walk_screen import STRIP_GROUP, WalkScreen
 from fieldcam.tui.start_options import Task
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
+from fieldcam.types.state import AnalysisState
 from fieldcam.vision.model_registry import find_models
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
@@ -116,6 +117,7 @@ class DemoApp(FieldcamApp):
     def _begin_walk(self) -> None:
         self.opening_task = Task.ADVICE if self._is_over else Task.CAMERA
         self._is_changing = False
+        self._run.playback.held_until_s = math.inf  # Until the networks are loaded.
         super()._begin_walk()
 
     def on_mount(self) -> None:
@@ -134,9 +136,10 @@ class DemoApp(FieldcamApp):
         playback = self._run.playback
         if isinstance(event, messages.PassEnded):
             playback.held_until_s = math.inf
-        is_waiting = self.state is not None and self.state.waiting > 0
-        if playback.held_until_s == math.inf and not is_waiting:
-            self._hold_for_strip()
+        if playback.held_until_s == math.inf and isinstance(event, messages.Changed):
+            is_loading = event.state.analysis.state is AnalysisState.STARTING
+            if not (is_loading or event.state.waiting):
+                self._hold_for_strip()
 
     def _hold_for_strip(self) -> None:
         """Hold the video, and start that time again for as long as the strip is being loaded."""
