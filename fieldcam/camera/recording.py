@@ -125,7 +125,7 @@ class RecordedCamera:
         self._photos += 1
         return SideBySideFrame(
             found[1],
-            ".png",
+            ".jpg",
             PixelFormat.RGB8_SIDE_BY_SIDE,
             taken_at=self._started_at + timedelta(seconds=found[0]),
             timestamp_ns=round(found[0] * 1e9),

@@ -123,6 +123,13 @@ def encode_png(image: ImageU8) -> bytes:
     return encoded.tobytes()
 
 
+def encode_jpeg(image: ImageU8, quality: int) -> bytes:
+    """Encode an (H, W, 3) RGB image as JPEG, with a quality of up to 100."""
+    bgr = cv2.cvtColor(image, cv2.COLOR_RGB2BGR)
+    _done, encoded = cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, quality])
+    return encoded.tobytes()
+
+
 def _decode_pixels(file: ImageFile) -> ImageU8:
     """Decode a validated file to (H, W, 3) RGB."""
     if file.header.pixel_offset:
@@ -214,9 +221,9 @@ def _stored_rows(image: ImageU8) -> Values:
 def _repeating_runs(rows: Values) -> list[Run]:
     """Return the (start, end) byte offsets of long runs of a repeating fill pattern."""
     flat = rows.reshape(-1)
-    blocks = flat[: len(flat) // PERIOD * PERIOD].reshape(-1, PERIOD)
-    # Quick rejection: a run implies many identical blocks, which few images have.
-    if not _has_run((blocks[1:] == blocks[:-1]).all(axis=1), MIN_GAP_BYTES // PERIOD - 2):
+    beginnings = flat[: len(flat) // PERIOD * PERIOD].view(np.uint64)[:: PERIOD // 8]
+    # Quick rejection: a run implies many blocks that begin alike, which few images have.
+    if not _has_run(beginnings[1:] == beginnings[:-1], MIN_GAP_BYTES // PERIOD - 2):
         return []
     starts, ends = _find_runs(flat[PERIOD:] == flat[:-PERIOD])
     ends += PERIOD

@@ -20,7 +20,7 @@ from av.video.reformatter import VideoReformatter
 
 from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import VideoError
-from fieldcam.io.images import encode_png, measure_sharpness
+from fieldcam.io.images import encode_jpeg, measure_sharpness
 from fieldcam.io.video_dates import find_recording_time
 from fieldcam.types import ImageU8
 from fieldcam.types.videos import PREVIEWS_PER_S, VideoInfo
@@ -37,8 +37,9 @@ MAX_REORDERING_S = 0.5
 BLACK_LEVEL = 6
 MAX_PHONE_PX = 1920
 """A phone's larger frames are reduced to this. The networks gain nothing from more detail."""
-JPEG_QUALITY = 95
-"""A phone's frames are stored as JPEG, which adds little to the losses of their video."""
+PHONE_QUALITY, STEREO_QUALITY = 95, 99
+"""Frames are stored as JPEG, which adds little to the losses of their video. PNG took longer than
+the networks."""
 PQ, HLG = 16, 18
 """The codes of the two transfer functions of HDR (ITU-T H.273)."""
 BT2020_TO_BT709 = np.array([(1.66, -0.59, -0.07), (-0.12, 1.13, -0.01), (-0.02, -0.1, 1.12)])
@@ -63,6 +64,8 @@ class Burst(NamedTuple):
     sharpest_s: float
     encode_photo: Callable[[], bytes]
     """Returns the sharpest frame in full, as a JPEG file."""
+    held_bytes: int
+    """The memory of that frame, which `encode_photo` holds on to."""
 
 
 class VideoReader:
@@ -125,7 +128,7 @@ class VideoReader:
         return time_s, np.ascontiguousarray(image[::step, : image.shape[1] // 2 : step])
 
     def read_photo(self) -> tuple[float, bytes] | None:
-        """Return the time and the PNG file of the sharpest frame in the current interval.
+        """Return the time and the JPEG file of the sharpest frame in the current interval.
 
         Returns None before the first preview.
         """
@@ -138,7 +141,7 @@ class VideoReader:
         width, height = self.info.frame_px
         center = np.s_[height // 4 : 3 * height // 4, width // 8 : 3 * width // 8, 1]
         time_s, sharpest = max(burst, key=lambda each: measure_sharpness(each[1][center]))
-        return time_s, encode_png(sharpest)
+        return time_s, encode_jpeg(sharpest, STEREO_QUALITY)
 
     def iter_bursts(self, step: int) -> Iterator[Burst]:
         """Yield up to `MAX_BURST_FRAMES` of each interval's frames, `step` times smaller."""
@@ -147,8 +150,10 @@ class VideoReader:
             frames = frames[:: math.ceil(len(frames) / MAX_BURST_FRAMES)]
             small = [self._to_rgb(each.pixels, step) for each in frames]
             sharpest = int(np.argmax([self._measure_sharpness(each.pixels) for each in frames]))
-            encode_photo = partial(self._encode_jpeg, frames[sharpest].pixels)
-            yield Burst(frames[0].time_s, small, sharpest, frames[sharpest].time_s, encode_photo)
+            photo_s, pixels = frames[sharpest]
+            encode_photo = partial(self._encode_jpeg, pixels)
+            held_bytes = sum(each.buffer_size for each in pixels.planes)
+            yield Burst(frames[0].time_s, small, sharpest, photo_s, encode_photo, held_bytes)
 
     def iter_samples(self, step: int, apart_s: float) -> Iterator[ImageU8]:
         """Yield a frame from each `apart_s` of the video, `step` times smaller."""
@@ -161,15 +166,14 @@ class VideoReader:
         yield from self._frames
 
     def _measure_sharpness(self, pixels: av.VideoFrame) -> float:
-        gray = self._reformatters["gray"].reformat(pixels, format="gray").to_ndarray()
-        height, width = gray.shape
-        middle = gray[height // 4 : 3 * height // 4, width // 4 : 3 * width // 4]
-        return measure_sharpness(np.asarray(middle, np.uint8))
+        # Most videos have this format already, and their luma then needs no copy.
+        luma, *_ = self._reformatters["luma"].reformat(pixels, format="yuv420p").planes
+        gray = np.frombuffer(luma, np.uint8).reshape(-1, luma.line_size)
+        height, width = luma.height, luma.width
+        return measure_sharpness(gray[height // 4 : 3 * height // 4, width // 4 : 3 * width // 4])
 
     def _encode_jpeg(self, pixels: av.VideoFrame) -> bytes:
-        bgr = cv2.cvtColor(self._to_rgb(pixels), cv2.COLOR_RGB2BGR)
-        _, jpeg = cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])
-        return jpeg.tobytes()
+        return encode_jpeg(self._to_rgb(pixels), PHONE_QUALITY)
 
     def _is_in_interval(self) -> bool:
         """Return whether the next frame is no later than the interval of the last preview."""

@@ -6,7 +6,8 @@ OpenCV, so it runs in a subprocess.
 """
 
 import math
-from collections.abc import Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import accumulate, count
 from pathlib import Path
@@ -39,16 +40,19 @@ PREVIEW_PX = 640
 """The approximate length of the longer side of the small frames."""
 MAX_LOOP_BYTES = 5 << 20
 """A loop of seven seconds takes about 2 MB. Of a much slower one, fewer frames are kept."""
+MAX_HELD_BYTES = 250 << 20
+"""Ten seconds of photos at 1080p. Few of them become views, so they are encoded late."""
 SAMPLE_S, MIN_SAMPLES = 2.0, 20
 """A search for any tag looks at frames this far apart, or at this many of a short video."""
 SKETCH_PX = 32, 24
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _Waiting:
-    """A moment whose files are in the temporary folder."""
+    """A moment whose small frames are in the temporary folder."""
 
-    photo: Path
+    read_photo: Callable[[], bytes]
+    held_bytes: int
     photo_s: float
     sharpest: int
     frames: Path
@@ -86,6 +90,7 @@ def read_clip(
     Raises:
         VideoError: If the clip cannot be read, or is a stereo camera's.
     """
+    cv2.setNumThreads(1)  # The analysis of the last clip needs the other core.
     reader = VideoReader(path, is_phone=True)
     width, height = reader.info.frame_px
     step = _choose_step(reader.info)
@@ -96,6 +101,7 @@ def read_clip(
     seen: list[PreviewResult] = []
     sketches = []
     waiting = {}
+    held = deque[_Waiting]()
     aimed_s = -math.inf
     with translate_disk_errors(objects.folder), TemporaryDirectory(dir=objects.folder) as folder:
         for index, burst in enumerate(reader.iter_bursts(step)):
@@ -107,6 +113,8 @@ def read_clip(
                 aimed_s = burst.time_s
             if burst.time_s - aimed_s <= MAX_UNREAD_S:
                 waiting[index] = _set_aside(burst, encoder, Path(folder, str(index)))
+                held.append(waiting[index])
+                _release_photos(held)
             yield burst.time_s
         _check_single(path, seen)
         has_tag = any(each.tags for each in seen)
@@ -131,12 +139,22 @@ def _check_single(path: Path, seen: Sequence[PreviewResult]) -> None:
         )
 
 
-def _set_aside(burst: Burst, encoder: LoopEncoder, stem: Path) -> _Waiting:
-    photo = stem.with_suffix(".jpg")
-    photo.write_bytes(burst.encode_photo())
+def _set_aside(burst: Burst, encoder: LoopEncoder, path: Path) -> _Waiting:
     parts = encoder.encode(burst.small)
-    stem.write_bytes(b"".join(parts))
-    return _Waiting(photo, burst.sharpest_s, burst.sharpest, stem, list(map(len, parts)))
+    path.write_bytes(b"".join(parts))
+    sizes = list(map(len, parts))
+    return _Waiting(
+        burst.encode_photo, burst.held_bytes, burst.sharpest_s, burst.sharpest, path, sizes
+    )
+
+
+def _release_photos(held: deque[_Waiting]) -> None:
+    """Move the oldest photos to the disk, until the rest fit `MAX_HELD_BYTES`."""
+    while sum(each.held_bytes for each in held) > MAX_HELD_BYTES:
+        oldest = held.popleft()
+        photo = oldest.frames.with_suffix(".jpg")
+        photo.write_bytes(oldest.read_photo())
+        oldest.read_photo = photo.read_bytes
 
 
 def _save_pass(
@@ -156,7 +174,7 @@ def _save_pass(
     shots = []
     for index, attitude_deg in found.attitudes_deg.items():
         view = waiting[index]
-        name = objects.save(view.photo.read_bytes(), ".jpg").name
+        name = objects.save(view.read_photo(), ".jpg").name
         shot = Shot(name, name, PixelFormat.RGB8_PHONE, sha256, view.photo_s, attitude_deg)
         shots.append(replace(shot, loop_frame=starts[index - first] + view.sharpest))
     return FoundPass(found.tag_id, tuple(shots), objects.save(loop, ".h264").name)

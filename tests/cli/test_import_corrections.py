@@ -85,7 +85,7 @@ class Command:
         return self.refuse(*arguments, code=ExitCode.CHECK_FAILED)
 
     def list_files(self) -> tuple[bytes, list[Path]]:
-        images = self.data.glob("objects/*/*.png")
+        images = self.data.glob("objects/*/*.[jp][pn]g")
         return (self.data / "journal.jsonl").read_bytes(), sorted(images)
 
     def load(self, block: str = "North") -> StoredSeason:

@@ -60,7 +60,7 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     with open_read_only(walked_demo.folder) as store:
         captures = store.choose_season(None).captures.values()
     assert {(e.taken.exposure.simulated, e.taken.left.name[-4:]) for e in captures} == {
-        (True, ".png")
+        (True, ".jpg")
     }
     actions = Counter(each.action for each in captures)
     # Two views from the far sides fail the check of the stereo pair.

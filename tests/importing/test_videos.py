@@ -162,7 +162,7 @@ SPOILED: dict[str, Callable[[ImageU8], ImageU8]] = {
 def test_unusable_video_stores_nothing(tmp_path: Path, capsys: Capture, message: str) -> None:
     video = write_video(tmp_path / "walk.avi", map(SPOILED[message], read_frames(DEMO, 5, 12)))
     assert run_import(tmp_path, video, "--date", str(DAY)) == ExitCode.BAD_INPUT
-    assert message in capsys.readouterr().err and not list(tmp_path.rglob("*.png"))
+    assert message in capsys.readouterr().err and not list(tmp_path.rglob("*.jpg"))
 
 
 @pytest.mark.parametrize(
