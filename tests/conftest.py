@@ -268,6 +268,12 @@ def data(tmp_path: Path) -> Path:
 
 
 @pytest.fixture(autouse=True)
+def one_lane(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make imports ask their fake analyzers in the same order on any computer."""
+    monkeypatch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
+
+
+@pytest.fixture(autouse=True)
 def fresh_networks() -> None:
     """Keep the API from reusing networks, real or fake, that an earlier test loaded."""
     api._loaded_pipeline.clear()  # noqa: SLF001

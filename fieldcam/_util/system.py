@@ -268,6 +268,13 @@ def count_cores() -> int:
     return os.cpu_count() or 1
 
 
+def measure_free_memory_bytes() -> int:
+    """Return how much memory new processes can use without swapping."""
+    import psutil
+
+    return psutil.virtual_memory().available
+
+
 def open_in_browser(path: Path) -> None:
     """Show a page if there is a desktop. Without one, a text browser would take the terminal."""
     with suppress(OSError, subprocess.TimeoutExpired):  # Some launchers wait for the browser.

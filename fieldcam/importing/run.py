@@ -2,11 +2,12 @@
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
+from concurrent.futures import CancelledError, Future, wait
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from functools import cache as cache_results
+from functools import partial
 from itertools import groupby
 from pathlib import Path
 from threading import Event
@@ -30,6 +31,7 @@ from fieldcam.importing.files import (
     find_files,
     name_files,
 )
+from fieldcam.importing.lanes import ToolPool, count_lanes
 from fieldcam.importing.passes import NewPass, Origin, PassAnalyzer, find_flaw, list_stored_passes
 from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
@@ -82,6 +84,8 @@ from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoReading
 from fieldcam.vision.model_registry import find_models
 
 _Result = TypeVar("_Result")
+_Begun = tuple[list[VideoReading], dict[NewPass, Future[NewPass]]]
+"""What each part of a recording shows, and the analysis of each of its passes."""
 POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
 NOT_FILMED = Reason(
@@ -103,7 +107,7 @@ def run_import(
         request: The import.
         notify: Is called several times a second. It may raise to stop the import, which goes on
             from there when it is run again.
-        service: What analyzes the views. The default is a new worker process.
+        service: What analyzes the views. The default is a new worker process for each lane.
 
     Raises:
         InputError: If no file is a video that can be opened, or the tags' size is in question.
@@ -119,10 +123,11 @@ def run_import(
             store = stack.enter_context(open_with_tables(request.data, DataKind.FIELD))
             store.operator = IMPORT_OPERATOR
         cache = stack.enter_context(open_cache(request.data, lambda: notify(Progress(0.0, ()))))
-        if service is None:
-            config = WorkerConfig(None, data=request.data)
-            service = stack.enter_context(walk.start_analysis(config, request.data))
-        run = _Run(request, store, cache, service, files, notify)
+        services = [] if service is None else [service]
+        config = WorkerConfig(None, data=request.data)
+        for _ in range(0 if services else count_lanes(len(videos))):
+            services.append(stack.enter_context(walk.start_analysis(config, request.data)))
+        run = stack.enter_context(closing(_Run(request, store, cache, services, files, notify)))
         if folder is None:
             run.measure_videos(videos)
         else:
@@ -257,7 +262,7 @@ class _Run:
         request: ImportRequest,
         store: Store | None,
         cache: Cache,
-        service: AnalysisService,
+        services: Sequence[AnalysisService],
         files: _Files,
         notify: Callable[[Progress], None],
     ) -> None:
@@ -273,7 +278,10 @@ class _Run:
         self._tag_size_mm = self._measured_mm or (
             self._season.tag_size_mm if self._season else TAG_SIZE_MM
         )
-        self._analyzer = PassAnalyzer(service, find_models(request.data).hashes, self._wait)
+        models = find_models(request.data).hashes
+        self._analyzers = [PassAnalyzer(each, models, self._wait_for_worker) for each in services]
+        self._analysis = ToolPool(self._analyzers)
+        self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
         seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
         self._judge = Judge(request, stored, seasons, set(), self._get_decision)
@@ -283,6 +291,11 @@ class _Run:
         self._read: dict[Video, float] = {}
         self._done = 0.0
         """Both are fractions of the whole: what is read of each video, and what is analyzed."""
+
+    def close(self) -> None:
+        """Stop the work in the background."""
+        self._is_stopped.set()
+        self._analysis.close()
 
     def _get_decision(self, key: str) -> Decision:
         """Return what the user has said about a pass, in this import or in an earlier one."""
@@ -310,7 +323,7 @@ class _Run:
         return request.tag_size_mm
 
     def measure_videos(self, videos: Sequence[Video]) -> None:
-        """Analyze and rule on the passes of each recording, while the next one is read."""
+        """Analyze and rule on the passes of each recording, while the next ones are read."""
         request = self._request
         calibration = None
         if not request.is_phone:
@@ -330,10 +343,9 @@ class _Run:
 
         # A video that was not closed properly does not state its duration.
         total_s = sum(each.info.duration_s or 1.0 for each in videos)
-        is_stopped = Event()
 
         def note_frame(video: Video, time_s: float) -> None:
-            if is_stopped.is_set():
+            if self._is_stopped.is_set():
                 raise CancelledError
             self._read[video] = min(time_s, video.info.duration_s or 1.0) / total_s
 
@@ -342,29 +354,31 @@ class _Run:
             route = WalkRoute(
                 tuple(Stop(k, None, ScanState.TODO) for k in self._season.route), True
             )
-        reader = Reader(
-            self._cache, request.is_phone, calibration, self._tag_size_mm, route, note_frame
-        )
-        with closing(reader.decoder), ThreadPoolExecutor(1) as thread:
-            try:
-                for parts, future in [(e, thread.submit(reader.read, e)) for e in recordings]:
-                    share = sum(each.info.duration_s or 1.0 for each in parts) / total_s
-                    self._measure_recording(parts, future, name or None, share)
-            finally:
-                is_stopped.set()
-                thread.shutdown(cancel_futures=True)
+        options = self._cache, request.is_phone, calibration, self._tag_size_mm, route, note_frame
+        readers = [Reader(*options) for _ in self._analyzers]
+        with ExitStack() as stack:
+            for reader in readers:
+                stack.callback(reader.decoder.close)
+            reading = stack.enter_context(closing(ToolPool(readers)))
+            stack.callback(self._is_stopped.set)
+            futures = [reading.submit(partial(self._begin, e, name or None)) for e in recordings]
+            for parts, future in zip(recordings, futures, strict=True):
+                share = sum(each.info.duration_s or 1.0 for each in parts) / total_s
+                self._measure_recording(parts, future, share)
+
+    def _begin(self, parts: Sequence[Video], calibration: str | None, reader: Reader) -> _Begun:
+        """Read a recording, and queue the analysis of its passes. This runs in the background."""
+        readings = reader.read(parts)
+        passes = [self._place(e, parts, calibration) for each in readings for e in each.passes]
+        return readings, {each: self._queue_analysis(each) for each in passes}
 
     def _measure_recording(
-        self,
-        parts: Sequence[Video],
-        future: Future[list[VideoReading]],
-        calibration: str | None,
-        share: float,
+        self, parts: Sequence[Video], future: Future[_Begun], share: float
     ) -> None:
         done = self._done + share
+        analyses: dict[NewPass, Future[NewPass]] = {}
         try:
-            readings = self._wait(future)
-            passes = [found for each in readings for found in each.passes]
+            readings, analyses = self._wait(future)
             for video, reading in zip(parts, readings, strict=True):
                 is_blank = not (reading.has_tag or reading.notes)
                 outcome = Outcome.SKIPPED if is_blank else Outcome.UNUSABLE
@@ -374,10 +388,12 @@ class _Run:
                     self._flaws[day, tag_id] = Reason(code, REMEDIES[code])
                     notes = self._files.cluster_notes.setdefault(video.path, [])
                     notes.append(f"Tag {tag_id}: {REMEDIES[code]}")
-            for found in passes:
-                self._measure(self._place(found, parts, calibration))
-                self._done += share / len(passes)
+            for new, analysis in analyses.items():
+                self._measure(new, analysis)
+                self._done += share / len(analyses)
         except InputError as error:  # One bad video must not hold up the others.
+            for analysis in analyses.values():
+                analysis.cancel()
             for video in parts:
                 self._files.note(video.path, Outcome.UNUSABLE, str(error))
         self._done = done
@@ -434,7 +450,8 @@ class _Run:
             for pairs in groups.values():
                 found = FoundPass(pairs[0].tag_id, tuple(each.found.shots[0] for each in pairs))
                 origins = tuple(each.origins[0] for each in pairs)
-                self._measure(replace(pairs[0], found=found, origins=origins))
+                new = replace(pairs[0], found=found, origins=origins)
+                self._measure(new, self._queue_analysis(new))
 
     def _read_pair(self, file: CaptureFile, seen: dict[Shot, Path]) -> NewPass:
         pair = read_pair_files(file)
@@ -460,26 +477,37 @@ class _Run:
             if not self._request.is_forced:
                 check_whole_passes(self._judge.stored, self._judge.replaced)
 
-    def _measure(self, new: NewPass) -> None:
-        """Analyze a pass unless it is stored, and rule on it."""
-        if self._store is not None:
-            self._store.space.check()
-        if self._judge.needs_analysis(new):
-            failure = "Its analysis failed."
-            try:
-                analyzed = self._analyzer.analyze(new)
-            except WorkerStoppedError:
-                raise
-            except AnalysisError as error:
-                failure = f"{error.message} Import it again when the computer is less busy."
-                analyzed = None
-            for each in set(new.origins).difference(analyzed.origins if analyzed else ()):
-                self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {failure}")
-            if analyzed is None:
-                return
-            new = analyzed
-        self._judge.add(new)
+    def _queue_analysis(self, new: NewPass) -> Future[NewPass]:
+        """Return a future for a pass with its results, or as it is if it is stored already."""
+
+        def analyze(analyzer: PassAnalyzer) -> NewPass:
+            if self._store is not None:
+                self._store.space.check()
+            return analyzer.analyze(new) if self._judge.needs_analysis(new) else new
+
+        return self._analysis.submit(analyze)
+
+    def _measure(self, new: NewPass, analysis: Future[NewPass]) -> None:
+        """Rule on a pass once it is analyzed, and account for the views whose analysis failed."""
+        try:
+            analyzed = self._wait(analysis)
+        except WorkerStoppedError:
+            raise
+        except AnalysisError as error:
+            text = f"{error.message} Import it again when the computer is less busy."
+            for each in new.origins:
+                self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {text}")
+            return
+        for each in set(new.origins).difference(analyzed.origins):
+            self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed.")
+        self._judge.add(analyzed)
         self._show_progress()
+
+    def _wait_for_worker(self, future: Future[_Result]) -> _Result:
+        while not wait([future], POLL_S).done:
+            if self._is_stopped.is_set():
+                raise CancelledError
+        return future.result()
 
     def _wait(self, future: Future[_Result]) -> _Result:
         while not wait([future], POLL_S).done:
@@ -570,7 +598,7 @@ class _Run:
             strip = load_comparison(store.load_season(season.block.id), tag_id, day, scan.listed)
             for new in passes:
                 rows[new] = replace(rows[new], strip=strip)
-                questions = [self._analyzer.ask(new, shot) for shot in new.found.shots]
+                questions = [self._analyzers[0].ask(new, shot) for shot in new.found.shots]
                 if new.key not in rivals:  # Its pictures may still be asked for.
                     self._cache.discard([*new.found.names, *new.results], questions)
             self._notify(Progress(1.0, tuple(rows.values())))

@@ -5,6 +5,7 @@ from dataclasses import replace
 from datetime import date, timedelta
 from itertools import permutations
 from pathlib import Path
+from threading import Barrier
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -13,15 +14,18 @@ from support.cli import Capture, run
 from support.fake_clips import FIRST, SECOND, Loop, Phone
 from support.phone_loops import DIAMETERS_MM
 
+from fieldcam._util import system
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
+from fieldcam.importing.lanes import count_lanes
 from fieldcam.importing.requests import Decision, DoubtKind, ImportReport, Outcome, Progress
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.recovery import verify_folder
 from fieldcam.store.store import open_read_only, open_store
-from fieldcam.types import TAG_SIZE_MM, ReasonCode, Setting
+from fieldcam.types import TAG_SIZE_MM, Expectation, ReasonCode, SavedCapture, Setting
+from fieldcam.types.serialization import EncodedResult
 
 pytestmark = pytest.mark.integration
 GROWN = Loop(growth_mm=2, hand=1)
@@ -266,3 +270,33 @@ def test_replacing_one_visit_with_another_tag_size_gets_a_warning(phone: Phone) 
     assert not phone.run().warnings
     assert phone.run(clips[1], replaces=True, tag_size_mm=27).warnings
     assert not phone.run(replaces=True, tag_size_mm=27).warnings
+
+
+@pytest.mark.parametrize(
+    ("cores", "free_gb", "videos", "lanes"),
+    [(1, 8, 70, 1), (2, 8, 70, 1), (8, 8, 70, 4), (8, 4, 70, 2), (8, 1, 70, 1), (8, 8, 3, 3)],
+)
+def test_lanes_fit_the_cores_the_memory_and_the_videos(
+    monkeypatch: pytest.MonkeyPatch, cores: int, free_gb: int, videos: int, lanes: int
+) -> None:
+    monkeypatch.setattr(system, "count_cores", lambda: cores)
+    monkeypatch.setattr(system, "measure_free_memory_bytes", lambda: free_gb << 30)
+    assert count_lanes(videos) == lanes
+
+
+def test_several_lanes_analyze_at_once_and_rule_in_order(
+    phone: Phone, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    together = Barrier(3, timeout=60)
+    analyze = Phone.analyze
+
+    def meet(self: Phone, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        together.wait()
+        return analyze(self, saved, expectation)
+
+    monkeypatch.setattr(Phone, "analyze", meet)
+    monkeypatch.setattr("fieldcam.importing.run.count_lanes", lambda videos: 3)
+    phone.film("1.mov", FIRST, Loop())
+    phone.film("2.mov", SECOND, GROWN)
+    phone.film("3.mov", SECOND + timedelta(days=1), GROWN)
+    assert list_outcomes(phone.run()) == {"1.mov": "measured", "2.mov": "measured", "3.mov": "held"}

@@ -137,8 +137,9 @@ class Phone:
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         assert saved.phone_pass and saved.phone_pass.loop and saved.tag_size_mm
-        self.analyzed.append(msgspec.json.decode(saved.phone_pass.loop.read_bytes(), type=Loop))
-        return encoded(_analyze(self.analyzed[-1]).correct_tag_size(saved.tag_size_mm))
+        loop = msgspec.json.decode(saved.phone_pass.loop.read_bytes(), type=Loop)
+        self.analyzed.append(loop)
+        return encoded(_analyze(loop).correct_tag_size(saved.tag_size_mm))
 
     def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
         if not path.read_bytes().startswith(b"{"):

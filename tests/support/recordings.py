@@ -103,12 +103,12 @@ def paint_tag(image: ImageU8, corners_px: object, tag_id: int | None, border: in
     cv2.warpPerspective(printed, onto, image.shape[1::-1], image, borderMode=cv2.BORDER_TRANSPARENT)
 
 
-def shift_tag_ids(png: bytes, by: int) -> bytes:
-    """Return a side-by-side PNG in which each tag has a higher ID."""
-    frame = np.asarray(cv2.imdecode(np.frombuffer(png, np.uint8), cv2.IMREAD_COLOR), np.uint8)
+def shift_tag_ids(jpeg: bytes, by: int) -> bytes:
+    """Return a side-by-side JPEG in which each tag has a higher ID."""
+    frame = np.asarray(cv2.imdecode(np.frombuffer(jpeg, np.uint8), cv2.IMREAD_COLOR), np.uint8)
     for tag in detect_tags(frame):
         paint_tag(frame, tag.corners_px, tag.id + by)
-    return cv2.imencode(".png", frame)[1].tobytes()
+    return cv2.imencode(".jpg", frame)[1].tobytes()
 
 
 def swap_tags(left: ImageU8, index: int) -> None:
