@@ -32,7 +32,14 @@ from fieldcam.importing.files import (
     name_files,
 )
 from fieldcam.importing.lanes import ToolPool, count_lanes
-from fieldcam.importing.passes import NewPass, Origin, PassAnalyzer, find_flaw, list_stored_passes
+from fieldcam.importing.passes import (
+    NewPass,
+    Origin,
+    Pass,
+    PassAnalyzer,
+    find_flaw,
+    list_stored_passes,
+)
 from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
     Decision,
@@ -534,7 +541,7 @@ class _Run:
             return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
         return row
 
-    def _get_analyzed(self, new: NewPass) -> NewPass:
+    def _get_analyzed(self, new: NewPass) -> Pass:
         return new if new.results else self._judge.rulings[new].original or new
 
     def _find_flaw(self, new: NewPass) -> Reason | None:

@@ -39,7 +39,11 @@ def has_seam(image: ImageU8) -> bool:
     gray = image if image.ndim == 2 else cv2.extractChannel(image, 1)
     rows = cv2.resize(gray, (SEGMENTS * SAMPLES_PER_SEGMENT, height), interpolation=cv2.INTER_AREA)
     parts = rows.astype(np.float32).reshape(height, SEGMENTS, SAMPLES_PER_SEGMENT)
-    steps = np.diff(parts, axis=0).std(axis=2) + NOISE_LEVEL
+    changes = np.diff(parts, axis=0)
+    # NumPy's own standard deviation is slow along so short an axis.
+    mean = np.full(SAMPLES_PER_SEGMENT, 1 / SAMPLES_PER_SEGMENT, np.float32)
+    variances = changes**2 @ mean - (changes @ mean) ** 2
+    steps = np.sqrt(variances.clip(min=0)) + NOISE_LEVEL
     usual = np.max([np.mean([np.roll(steps, k, 0) for k in ks], 0) for ks in NEIGHBORS], axis=0)
     for size in LARGE_BLOCK_ROWS:
         edges = np.s_[size - 1 :: size]

@@ -168,7 +168,7 @@ class VideoReader:
     def _measure_sharpness(self, pixels: av.VideoFrame) -> float:
         # Most videos have this format already, and their luma then needs no copy.
         luma, *_ = self._reformatters["luma"].reformat(pixels, format="yuv420p").planes
-        gray = np.frombuffer(luma, np.uint8).reshape(-1, luma.line_size)
+        gray = np.asarray(luma, np.uint8).reshape(-1, luma.line_size)
         height, width = luma.height, luma.width
         return measure_sharpness(gray[height // 4 : 3 * height // 4, width // 4 : 3 * width // 4])
 

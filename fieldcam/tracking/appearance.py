@@ -69,7 +69,7 @@ def _find_traits(fruitlets: Sequence[Looks], cluster: Sequence[Looks]) -> F64:
     A fruitlet without features gets zeros. If fewer than two of `cluster` have features, the
     differences would say nothing, and an empty (N, 0) array is returned.
     """
-    known = [sum(each) / len(each) for each in cluster if each]
+    known = [np.asarray(sum(each)) / len(each) for each in cluster if each]
     if len(known) < 2:
         return np.zeros((len(fruitlets), 0))
     mean = np.mean(known, axis=0)

@@ -70,7 +70,7 @@ class PreviewSequence:
         if self._finds_motion:
             self._before = gray
         seen = PreviewResult(tags, camera, motion)
-        self._hints.append(seen.aimed and _hint_at(seen.aimed))
+        self._hints.append(None if seen.aimed is None else _hint_at(seen.aimed))
         return seen
 
 

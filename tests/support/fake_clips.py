@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, date, datetime
 from functools import cache
 from pathlib import Path
+from threading import Lock
 from typing import Any
 
 import msgspec
@@ -37,6 +38,8 @@ OTHER_CENTERS_MM = np.array(
     [(-20, -60, -10), (-8, -62, -30), (14, -35, -12), (22, -58, -18)], float
 )
 OTHER_DIAMETERS_MM = [5.5, 6.1, 6.4, 7.6]
+_PATCHING = Lock()
+"""`analyze` replaces a function of the product while it runs, and an import has threads."""
 
 
 class Loop(msgspec.Struct, frozen=True):
@@ -64,7 +67,8 @@ def _analyze(loop: Loop) -> PassResult:
     first_mm = OTHER_DIAMETERS_MM if loop.is_other_cluster else DIAMETERS_MM
     sizes_mm = [each + loop.growth_mm for each in first_mm]
     angles = ANGLES + np.random.default_rng(loop.hand).uniform(-0.4, 0.4, len(ANGLES))
-    whole = analyze(film(angles, centers_mm=centers_mm, diameters_mm=sizes_mm))
+    with _PATCHING:
+        whole = analyze(film(angles, centers_mm=centers_mm, diameters_mm=sizes_mm))
     views = (replace(e, tag=e.tag and replace(e.tag, id=loop.tag_id)) for e in whole.views)
     unsized = (replace(e, diameter_mm=None, sd_mm=None) for e in whole.fruit[: loop.unsized])
     return replace(whole, views=tuple(views), fruit=(*unsized, *whole.fruit[loop.unsized :]))

@@ -13,8 +13,8 @@ import pytest
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
 from fieldcam.io.images import read_image
-from fieldcam.types import Calibration, ImageU8, TagPose
-from fieldcam.vision.tags import choose_tag, detect_tags, refit_corners
+from fieldcam.types import Calibration, ImageU8, Region, TagPose
+from fieldcam.vision.tags import TagHint, choose_tag, detect_tags, refit_corners
 
 Array = npt.NDArray[np.float64]
 
@@ -37,6 +37,22 @@ def test_corners_use_integer_pixel_centers(side_px: int, turn_deg: int) -> None:
     assert tag.id == 17
     assert np.abs(errors).max() < (0.1 if side_px >= 60 else 0.6)
     assert np.abs(np.array(tag.center_px) - (80.3, 78.8)).max() < (0.1 if side_px >= 60 else 0.4)
+
+
+@pytest.mark.parametrize("size_px", [(720, 540), (1440, 1080)])
+@pytest.mark.parametrize("side_px", [20, 40, 110])
+@pytest.mark.parametrize("hint", [TagHint(), TagHint(17, Region(250, 150, 450, 350))])
+def test_hint_changes_no_corner(size_px: tuple[int, int], side_px: int, hint: TagHint) -> None:
+    gray = draw_tag(square(side_px, (350.3, 241.8), 20), size_px)
+    (plain,), (hinted,) = detect_tags(gray), detect_tags(gray, hint=hint)
+    assert np.array(hinted.corners_px) == pytest.approx(np.array(plain.corners_px), abs=0.01)
+
+
+def test_outside_a_hint_only_large_tags_are_found() -> None:
+    elsewhere = TagHint(3, Region(900, 600, 1200, 900))
+    small, large = (draw_tag(square(each, (350, 240)), (1440, 1080)) for each in (20, 110))
+    assert detect_tags(small) and not detect_tags(small, hint=elsewhere)
+    assert [each.id for each in detect_tags(large, hint=elsewhere)] == [17]
 
 
 def test_color_and_gray_images_give_the_same_tags() -> None:
