@@ -20,7 +20,7 @@ from fieldcam.errors import ImageReadError
 from fieldcam.io.images_raw import decode_raw, encode_raw
 from fieldcam.session.messages import Listener, Previewed
 from fieldcam.types import ImageU8
-from fieldcam.types.aiming import Cue
+from fieldcam.types.aiming import Cue, Guide
 
 IMAGE_NAME, CUE_NAME = "preview.pnm", "preview.json"
 RUNTIME_DIR_VARIABLE = "XDG_RUNTIME_DIR"
@@ -89,6 +89,8 @@ class PreviewFeed:
         self._frame_s = frame_s
         self._moved_s = monotonic()
         """When the camera last moved."""
+        self._shown_guide: Guide | None = None
+        """The guide of the last frame, or None if that was left out."""
         self._shared_s = -math.inf
         """When a frame was last written for other processes, or minus infinity if none was."""
 
@@ -97,10 +99,12 @@ class PreviewFeed:
         """The time between the starts of two frames, which is longer once the camera lies idle."""
         return IDLE_FRAME_S if monotonic() - self._moved_s > IDLE_AFTER_S else self._frame_s
 
-    def show(self, frame: Previewed) -> None:
+    def show(self, frame: Previewed, is_behind: bool = False) -> None:
         """Send a frame to the screen, and write it for other processes every `SHARE_EVERY_S`.
 
-        Also note whether the camera has moved, which keeps up the full frame rate.
+        Also note whether the camera has moved, which keeps up the full frame rate. While the
+        analysis `is_behind`, every other frame is left out unless it has a new guide, because
+        drawing it would delay the verdict.
         """
         now_s = monotonic()
         motion = frame.cue.seen.motion
@@ -108,6 +112,10 @@ class PreviewFeed:
         may_have_moved = motion is None or math.hypot(*motion.pan) > RESTING_PAN
         if may_have_moved:
             self._moved_s = now_s
+        is_due = not is_behind or frame.cue.guide is not self._shown_guide
+        self._shown_guide = frame.cue.guide if is_due else None
+        if not is_due:
+            return
         self._notify(frame)
         if now_s - self._shared_s >= SHARE_EVERY_S:
             self._shared_s = now_s

@@ -53,6 +53,8 @@ from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
 from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
 
 _Params = ParamSpec("_Params")
+MAX_WAITING_VIEWS = 2
+"""With more views to analyze, the live picture gives way."""
 
 
 def _same_day() -> None:
@@ -342,7 +344,8 @@ class LiveWalk:
             return
         cue = self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready)
         if cue is not None:
-            self._previews.show(messages.Previewed(preview.left, cue))
+            is_behind = len(self._results.in_progress) > MAX_WAITING_VIEWS
+            self._previews.show(messages.Previewed(preview.left, cue), is_behind)
 
     def _carry_out(self, order: Order) -> None:
         """Execute one order of the capture machine. All but a preview change the walk's state."""

@@ -32,7 +32,8 @@ def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS, zoom: int = 1) -> s
     height, width = (zoom * side for side in image.shape[:2])
     reduced = Image.fromarray(image).quantize(colors, Image.Quantize.FASTOCTREE)
     palette = np.reshape(reduced.getpalette() or (), (-1, 3))[:colors] * (100 / 255)
-    registers = (f"#{k};2;{r:.0f};{g:.0f};{b:.0f}" for k, (r, g, b) in enumerate(palette))
+    percents = palette.round().astype(int).tolist()
+    registers = (f"#{k};2;{r};{g};{b}" for k, (r, g, b) in enumerate(percents))
     lines, columns, sixels, lengths = _find_runs(np.asarray(reduced), zoom)
     # A run is up to four parts, each with its digits. Zeros mark what it does not need.
     is_first = np.diff(lines, prepend=-1) != 0

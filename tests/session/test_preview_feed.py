@@ -218,6 +218,16 @@ def test_video_slows_down_while_the_camera_is_put_down(
         assert view.frame_s == frame_s
 
 
+def test_every_other_frame_is_left_out_while_the_analysis_is_behind(tmp_path: Path) -> None:
+    shown: list[object] = []
+    feed = PreviewFeed(PreviewFile(tmp_path), shown.append)
+    guides = [*[Guide.CIRCLE] * 5, Guide.CLOSER, Guide.NOTHING]
+    frames = [Previewed(PREVIEW.left, Cue(PreviewResult(), each)) for each in guides]
+    for frame in frames:
+        feed.show(frame, is_behind=True)
+    assert shown == [frames[k] for k in (0, 2, 4, 5, 6)]
+
+
 def test_unwritable_folder_keeps_the_video(walk: WalkHarness, tmp_path: Path) -> None:
     (tmp_path / "run").touch()
     walk.start()

@@ -145,12 +145,14 @@ class LiveSketch:
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the frame's center, which is as wide as a cluster with its tag needs."""
-        image = brighten(as_rgb(self.frame.image))
-        cue = self.frame.cue
-        if (camera := cue.seen.calibration) is None:
-            return _render_center(image, 1.0, size, np.inf)
-        field_px = LIVE_FIELD_MM * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
-        return _render_center(image, camera.width_px / image.shape[1], size, field_px)
+        image = self.frame.image
+        step = 1.0
+        field_px = np.inf
+        if (camera := self.frame.cue.seen.calibration) is not None:
+            step = camera.width_px / image.shape[1]
+            field_px = LIVE_FIELD_MM * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
+        center, crop = _render_center(image, step, size, field_px)
+        return as_rgb(brighten(center, image)), crop
 
 
 def _render_center(
