@@ -2,7 +2,8 @@
 
     PYTHONPATH=tests python -m benchmarks.demo_walk [--views 1000]
 
-With `--views`, the first video is repeated with new tags, as fast as it can be analyzed.
+With `--views`, the first video is repeated with new tags, as fast as it can be analyzed. It fails
+if a figure is a third worse than its record in `records.py`.
 """
 
 import argparse
@@ -10,28 +11,33 @@ import json
 import os
 import sys
 from collections.abc import Callable
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from select import select
-from statistics import median
+from statistics import median, quantiles
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 from typing import Any
 
 import psutil
 from support.terminals import Terminal
+from textual.events import Key
 
+from benchmarks.records import measure_pace_s, report
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.demo.app import DemoRun, run_demo
+from fieldcam.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session import messages
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import open_store
 from fieldcam.tui.runner import run_app
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind, Presence, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewProcess
@@ -40,6 +46,7 @@ SIZE, SIXEL, PATIENCE_S = (120, 36), b"\x1bP0;1q", 300.0
 STEADY_AFTER_S = 0.5
 """The time into each pass of the recording at which the camera has come to rest."""
 PASS_S, TAGS = 9.5, 2
+KEY, ANSWER, KEY_EVERY_S, LOST_KEY_S = "~", "Pressed", 0.4, 3.0
 Log = list[dict[str, Any]]
 
 
@@ -81,7 +88,12 @@ def run_logged_demo(folder: Path) -> None:
                 file.write(json.dumps({"kind": "steady", "at_s": monotonic()}) + "\n")
         return found
 
+    def answer(app: DemoApp, event: Key) -> None:
+        if event.character == KEY and isinstance(app.screen, FullScreen):
+            app.screen.show_notice(Notice(f"{ANSWER} {monotonic()}"))
+
     use_sixel(folder)
+    DemoApp.on_key = answer  # type: ignore[method-assign, assignment]
     RecordedCamera.preview = log_rest  # type: ignore[method-assign, assignment]
     DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
     run_demo(folder / "data", folder)
@@ -96,31 +108,35 @@ def read_log(folder: Path) -> Log:
     return [json.loads(line) for line in lines if line.endswith("\n")]
 
 
-def time_size_s() -> float:
-    """Return the median time of `fieldcam.size` on the recording."""
-    import numpy as np
-    from support.recordings import read_frames
+def time_api(folder: Path) -> dict[str, float]:
+    """Return the median times of `fieldcam.size` and `Scan.add` on the recording."""
+    from benchmarks import speed
 
-    import fieldcam
-
-    times_s = []
-    for frame in list(read_frames(first=10, count=30))[::4]:
-        started_s = monotonic()
-        left, right = np.hsplit(frame[..., ::-1], 2)
-        fieldcam.size(left, right, calibration=CALIBRATION)
-        times_s.append(monotonic() - started_s)
-    return median(times_s[1:])
+    loops = speed.write_demo_loops(folder)
+    with ExitStack() as stack:
+        timers = [speed.start_timer(stack, speed.HERE)]
+        names = "one pair", "a later view of a scan"
+        return {name: speed.time_views_s(timers, name, CALIBRATION, loops)[0] for name in names}
 
 
-def time_demo(folder: Path) -> str:
-    """Watch the whole demo, and return its figures."""
+def time_demo(folder: Path) -> dict[str, float]:
+    """Watch the whole demo, pressing a key now and then, and return its figures."""
     started_s, pictures_s, tail = monotonic(), list[float](), b""
+    pressed_s, answered_s = [started_s], [started_s]
     command = sys.executable, sys.executable, "-m", "benchmarks.demo_walk", "--child", str(folder)
     with Terminal(partial(os.execl, *command), SIZE) as terminal:
         while b"THIN" not in tail and b"ON TARGET" not in tail:
             assert monotonic() - started_s < PATIENCE_S, "The demo has stalled."
             tail = tail[-20:] + (new := read_terminal(terminal))
             pictures_s += [monotonic()] * (SIXEL in new)
+            if len(answered_s) < len(pressed_s):
+                # A change of the visit may take the answer away.
+                is_lost = monotonic() > pressed_s[-1] + LOST_KEY_S
+                answered_s += [monotonic()] * (ANSWER.encode() in tail or is_lost)
+            elif pictures_s and monotonic() > answered_s[-1] + KEY_EVERY_S:
+                tail = b""
+                pressed_s.append(monotonic())
+                terminal.press(KEY)
         total_s = monotonic() - started_s
         terminal.press("\x11")
         terminal.ended()
@@ -142,15 +158,22 @@ def time_demo(folder: Path) -> str:
         for f, s, (a, b) in zip(frames_s, shown_s, passes, strict=True)
     ]
     first_s = next(e["at_s"] for e in log if e["kind"] == "state" and e["sized"]) - started_s
-    return (
-        f"- first size after {first_s:.1f} s, recommendation after {total_s:.1f} s\n"
-        f"- {len(passes)} passes with {len(views_s)} views\n"
-        f"- first steady aim to verdict: median {median(aim_s):.2f} s, at most {max(aim_s):.2f} s\n"
-        f"- last view to verdict: median {median(wait_s):.2f} s, at most {max(wait_s):.2f} s\n"
-        f"- live preview in a pass: at least {min(rates):.1f} frames/s, still for at most"
-        f" {max(b - a for each in shown_s for a, b in pairwise(each)):.2f} s\n"
-        f"- longest gap in the whole demo: {max(b - a for a, b in pairwise(pictures_s)):.2f} s\n"
-    )
+    keys_ms = [
+        1000 * (at_s - since_s)
+        for since_s, at_s in zip(pressed_s, answered_s, strict=False)
+        if any(a <= since_s <= b for a, b in passes)
+    ]
+    return {
+        "passes": len(passes),
+        "views": len(views_s),
+        "first size, s": first_s,
+        "recommendation, s": total_s,
+        "steady aim to verdict": median(aim_s),
+        "last view to verdict": median(wait_s),
+        "key press to screen, 95th percentile": quantiles(keys_ms, n=20)[-1],
+        "live frames per second in the slowest pass": min(rates),
+        "longest gap in a pass, s": max(b - a for each in shown_s for a, b in pairwise(each)),
+    }
 
 
 class EndlessRow(RecordedCamera):
@@ -207,8 +230,8 @@ def run_long_walk(folder: Path) -> None:
         run_app(start)
 
 
-def measure_memory(folder: Path, views: int) -> str:
-    """Walk until enough views are analyzed, and return the peak memory in each fifth of them."""
+def measure_memory(folder: Path, views: int) -> dict[str, float]:
+    """Walk until enough views are analyzed, and return the peak memory and how it has grown."""
     peaks_mb, done, checked_s = [0.0] * 5, 0, 0.0
     with Terminal(partial(run_long_walk, folder), SIZE) as terminal:
         while done < views:
@@ -223,8 +246,7 @@ def measure_memory(folder: Path, views: int) -> str:
             peaks_mb[5 * done // views] = max(peaks_mb[5 * done // views], used_mb)
             done = (folder / "log").read_text().count('"result"')
         terminal.press("\x11")
-    figures = ", ".join(f"{each:.0f}" for each in peaks_mb)
-    return f"- peak memory of all processes in each fifth of {done} views: {figures} MB\n"
+    return {"growth, MB": peaks_mb[-1] - peaks_mb[0], "peak memory of all processes": max(peaks_mb)}
 
 
 def measure_resident_mb(process: psutil.Process) -> float:
@@ -244,11 +266,12 @@ def main() -> None:
         return
     with TemporaryDirectory() as name:
         (Path(name) / "log").touch()
+        pace_s = measure_pace_s()
         if options.views:
-            sys.stdout.write(measure_memory(Path(name), options.views))
+            figures = measure_memory(Path(name), options.views)
         else:
-            figures = time_demo(Path(name))
-            sys.stdout.write(f"\nThe demo, where a pair takes {time_size_s():.2f} s:\n{figures}")
+            figures = time_demo(Path(name)) | time_api(Path(name))
+    sys.exit(not report(figures, max(pace_s, measure_pace_s())))
 
 
 if __name__ == "__main__":
