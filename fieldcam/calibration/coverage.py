@@ -149,7 +149,7 @@ class Cell(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Coverage:
+class BoardCoverage:
     """The image cells, tilts and distances that a set of views covers."""
 
     left: Counts
@@ -228,7 +228,7 @@ class PosedView:
 
 def compute_coverage(
     seen: Sequence[PosedView], size_px: tuple[int, int], camera: Calibration | None = None
-) -> Coverage:
+) -> BoardCoverage:
     """Summarize the image regions, tilts and distances that the board views cover.
 
     `size_px` is the images' (width, height). Without `camera`, the poses must be those of
@@ -236,7 +236,7 @@ def compute_coverage(
     """
     typical = Calibration(*size_px, TYPICAL_FOCAL_RATIO * size_px[0], 0, 0, TYPICAL_BASELINE_MM)
     ranges_mm = [each.pose.range_mm for each in seen]
-    return Coverage(
+    return BoardCoverage(
         left=_count_corners((each.left_px for each in seen), size_px),
         right=_count_corners((each.right_px for each in seen), size_px),
         tilts=frozenset(each.pose.tilt for each in seen if each.pose.tilt is not None),
@@ -259,14 +259,14 @@ def _count_corners(views_px: Iterable[Pixels], size_px: tuple[int, int]) -> Coun
 
 
 @dataclass(frozen=True, slots=True)
-class Advice:
+class BoardAdvice:
     """Whether to keep a view, with a message for the operator."""
 
     keep: bool
     text: str
 
 
-class Guide:
+class BoardGuide:
     """A collector of views that tells the operator how to hold the board next."""
 
     def __init__(self, size_px: tuple[int, int], enough: int = ENOUGH_VIEWS) -> None:
@@ -281,7 +281,7 @@ class Guide:
         return len(self._seen)
 
     @property
-    def coverage(self) -> Coverage:
+    def coverage(self) -> BoardCoverage:
         """The image regions, tilts and distances covered by the accepted board images."""
         return compute_coverage(self._seen, self._size_px)
 
@@ -290,18 +290,20 @@ class Guide:
         """Whether there are enough views and their coverage is complete."""
         return self.kept >= self._enough and not self.coverage.missing_hints
 
-    def consider(self, view: BoardView) -> Advice:
+    def consider(self, view: BoardView) -> BoardAdvice:
         """Keep a board view if it is useful, and return advice on how to hold the board next."""
         pose = estimate_rough_pose(view.board_mm, view.left_px, self._size_px)
         if pose is None:
-            return Advice(False, f"Cannot estimate the board's pose. {self.instruction}")
+            return BoardAdvice(False, f"Cannot estimate the board's pose. {self.instruction}")
         seen = PosedView(view.left_px, view.right_px, pose)
         after = compute_coverage([*self._seen, seen], self._size_px)
         adds = len(after.missing_hints) < len(self.coverage.missing_hints)
         if self._is_duplicate(seen) or not (adds or self.kept < self._enough):
-            return Advice(False, f"This view is too similar to an earlier one. {self.instruction}")
+            return BoardAdvice(
+                False, f"This view is too similar to an earlier one. {self.instruction}"
+            )
         self._seen.append(seen)
-        return Advice(True, f"View {self.kept} kept. {self.instruction}")
+        return BoardAdvice(True, f"View {self.kept} kept. {self.instruction}")
 
     @property
     def instruction(self) -> str:

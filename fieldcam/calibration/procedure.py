@@ -23,7 +23,7 @@ from fieldcam.calibration.boards import (
     find_corners,
     match_corners,
 )
-from fieldcam.calibration.coverage import Coverage, PosedView, compute_coverage
+from fieldcam.calibration.coverage import BoardCoverage, PosedView, compute_coverage
 from fieldcam.calibration.formats.document import (
     CALIBRATION_NAMES,
     MM_PER_UNIT,
@@ -109,7 +109,7 @@ class CalibrationResult:
     rig: StereoRig
     views: tuple[ViewReport, ...]
     unseen: tuple[FailedDetection, ...]
-    coverage: Coverage
+    coverage: BoardCoverage
     """The coverage of the views that were used."""
 
     @property

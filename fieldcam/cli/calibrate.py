@@ -73,17 +73,17 @@ def _create_folder(folder: Path) -> None:
 
 def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
     """Capture and save calibration board images until the coverage guide has enough."""
-    from fieldcam.calibration.coverage import Guide
+    from fieldcam.calibration.coverage import BoardGuide
     from fieldcam.calibration.procedure import FailedDetection, detect_board
 
-    guide: Guide | None = None
+    guide: BoardGuide | None = None
     while guide is None or not guide.done:
         try:
             pair = _capture_pair(camera, f"{1 if guide is None else guide.kept + 1:03d}")
         except (CaptureTimeoutError, IncompleteFrameError) as error:
             narrate(error.message)
             continue
-        guide = guide or Guide(pair.size_px, enough)
+        guide = guide or BoardGuide(pair.size_px, enough)
         found = detect_board(board, pair)
         if isinstance(found, FailedDetection):
             narrate(f"{found.reason[:1].upper()}{found.reason[1:]}. {guide.instruction}")

@@ -12,7 +12,7 @@ from fieldcam.cli.options import DataFolder, Name, answer_to
 from fieldcam.growth.assumptions import Question
 
 if TYPE_CHECKING:
-    from fieldcam.evaluation.blocks import Comparison
+    from fieldcam.evaluation.blocks import CaliperComparison
     from fieldcam.spreadsheets.calipers import CaliperTable
 
 HTML_REASON = "the report is an HTML page"
@@ -74,7 +74,7 @@ def _check_targets(csv: Path | None, report: Path | None) -> None:
         check_target(report, ".html", HTML_REASON)
 
 
-def _write_files(csv: Path | None, report: Path | None, found: Comparison) -> None:
+def _write_files(csv: Path | None, report: Path | None, found: CaliperComparison) -> None:
     from fieldcam._util.atomic import write_target
     from fieldcam.evaluation.documents import comparison_csv
     from fieldcam.evaluation.page import render_comparison_page

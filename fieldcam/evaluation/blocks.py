@@ -34,7 +34,7 @@ SAME_MM = 0.005
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class CaliperComparison:
     """A block's camera sizes beside its caliper sizes."""
 
     block: str
@@ -82,7 +82,7 @@ def read_caliper_table(
     return table
 
 
-def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Comparison:
+def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> CaliperComparison:
     """Pair a block's camera sizes with those of a caliper table.
 
     Without `table`, the caliper sizes that were entered in the app are used.
@@ -120,7 +120,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Co
         *format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos)),
         _describe_entered_sizes(season, calipers),
     )
-    return Comparison(
+    return CaliperComparison(
         name,
         calipers,
         pairs,

@@ -10,7 +10,7 @@ from fieldcam.evaluation.agreement import (
     only_by_camera,
     score_sizes,
 )
-from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.io.output import Json, format_csv, round_all, round_optional
 
 SCHEMA_VERSION = 3
@@ -21,7 +21,7 @@ CSV_COLUMNS = ("block", "source", "day", "association", "measure", "value")
 CsvRow = tuple[str, str, str, str, float | int | None]
 
 
-def comparison_document(found: Comparison) -> Json:
+def comparison_document(found: CaliperComparison) -> Json:
     """Return the document that `--json` prints. Differences are camera minus calipers."""
     sizes = {
         day.isoformat(): score_document(score_sizes(pairs))
@@ -61,7 +61,7 @@ def pairs_document(pairs: Sequence[SizePair], unnamed: int) -> Json:
     }
 
 
-def comparison_csv(found: Comparison) -> str:
+def comparison_csv(found: CaliperComparison) -> str:
     """Return the statistics of `comparison_document` as CSV."""
     (results,) = comparison_document(found)["result_sets"]
     return format_measures(found.block, flatten_sizes(results))

@@ -15,7 +15,7 @@ from fieldcam.evaluation.agreement import (
     only_by_camera,
     score_sizes,
 )
-from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.evaluation.plots import plot_bland_altman
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 
@@ -31,7 +31,7 @@ METHOD = (
 )
 
 
-def render_comparison_page(found: Comparison) -> str:
+def render_comparison_page(found: CaliperComparison) -> str:
     """Render a block's bias, limits of agreement and Bland-Altman plot as an HTML document."""
     title = f"Camera vs. calipers: {found.block}"
     overall = score_sizes(found.pairs)

@@ -11,10 +11,10 @@ from fieldcam.evaluation.agreement import (
     only_by_camera,
     score_sizes,
 )
-from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.blocks import CaliperComparison
 
 
-def format_comparison(found: Comparison) -> Iterator[str]:
+def format_comparison(found: CaliperComparison) -> Iterator[str]:
     """Yield the lines of a comparison: the agreement of each visit, and what was left out."""
     visits = {str(day): pairs for day, pairs in group_by_day(found.pairs).items()}
     visits["all"] = list(found.pairs)

@@ -36,7 +36,7 @@ MAX_STEREO_FAULTS = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Origin:
+class ViewOrigin:
     """Where and when one view was taken."""
 
     path: Path
@@ -51,7 +51,7 @@ class NewPass:
     """A pass of the files that are being imported."""
 
     found: FoundPass
-    origins: tuple[Origin, ...]
+    origins: tuple[ViewOrigin, ...]
     """One for each of its shots."""
     name: str
     block: str

@@ -34,9 +34,9 @@ from fieldcam.importing.files import (
 from fieldcam.importing.lanes import ToolPool, count_lanes
 from fieldcam.importing.passes import (
     NewPass,
-    Origin,
     Pass,
     PassAnalyzer,
+    ViewOrigin,
     find_flaw,
     list_stored_passes,
 )
@@ -415,7 +415,7 @@ class _Run:
         for shot in found.shots:
             video = videos[shot.video or ""]
             taken_at = video.start_on(given) + timedelta(seconds=shot.time_s)
-            origins.append(Origin(video.path, taken_at))
+            origins.append(ViewOrigin(video.path, taken_at))
         block = _get_label(self._store, decision.block) if decision.block else self._block
         # Another block's tags may be from another printer.
         elsewhere = None if block == self._block else self._judge.seasons.get(block)
@@ -468,7 +468,7 @@ class _Run:
             raise InputError(f"It has the same images as {self._files.names[first]}.")
         return NewPass(
             FoundPass(file.tag_id, (shot,)),
-            (Origin(file.left, file.local_time, file.view),),
+            (ViewOrigin(file.left, file.local_time, file.view),),
             self._files.names[file.left],
             self._block,
             file.day,

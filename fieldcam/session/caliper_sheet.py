@@ -25,7 +25,7 @@ class LastSize:
 
 
 @dataclass(frozen=True, slots=True)
-class SheetRow:
+class CaliperRow:
     """One fruitlet on a caliper sheet."""
 
     number: int
@@ -50,11 +50,11 @@ class CaliperSheet:
     """A cluster's fruitlets with their last sizes and today's caliper entries."""
 
     tag_id: int
-    rows: tuple[SheetRow, ...]
+    rows: tuple[CaliperRow, ...]
     """The fruitlets by number. The last row is an empty one, for a new fruitlet."""
 
     @property
-    def next_row(self) -> SheetRow:
+    def next_row(self) -> CaliperRow:
         """The first row that still needs an entry, or else the empty row for a new fruitlet."""
         return next((row for row in self.rows if row.is_open), self.rows[-1])
 
@@ -67,10 +67,10 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
         for each in listed.fruitlets:
             if listed_on < day and each.diameter_mm and each.source:
                 last_sizes[each.number] = LastSize(listed_on, each.diameter_mm, each.source)
-    rows = {number: SheetRow(number, seen) for number, seen in entered.items()}
+    rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}
     for each in season.load_list(tag_id, day).fruitlets:
         # A fruitlet is known unless today's caliper entry is the only evidence of it.
-        rows[each.number] = SheetRow(
+        rows[each.number] = CaliperRow(
             each.number,
             entered.get(each.number),
             is_known=bool(each.before or each.refs) or each.number not in entered,
@@ -78,7 +78,7 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
             last=last_sizes.get(each.number),
             refs=(*each.earlier_refs, *each.refs),
         )
-    empty_row = SheetRow(max(rows, default=0) + 1)
+    empty_row = CaliperRow(max(rows, default=0) + 1)
     in_order = [rows[number] for number in sorted(rows)]
     return CaliperSheet(tag_id, (*in_order, empty_row))
 

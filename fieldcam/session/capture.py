@@ -17,7 +17,7 @@ from enum import Enum, auto
 from fieldcam.session.messages import PassEnded, PassStarted
 from fieldcam.session.passes import Aim, Look, Orbit, Pass
 from fieldcam.types import ScanState, TagPose, WalkRoute
-from fieldcam.types.aiming import Advice, Cue, Guide, PreviewResult
+from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
@@ -186,7 +186,7 @@ class CaptureMachine:
         return self._is_pressed or (self.in_flight is not None and not self.in_flight.is_followed)
 
     @property
-    def advice(self) -> Advice:
+    def advice(self) -> ScanAdvice:
         """The live corrections to the current scan's next step, which stored views can't give.
 
         They say whether the scan has had its one extra look and all results are in, so that it gets
@@ -194,7 +194,7 @@ class CaptureMachine:
         """
         is_analyzed = self._tag_id not in self._analyzing and self._pass is None
         has_had_look = self._looks_by_tag[self._tag_id] > 0 and is_analyzed
-        return Advice(has_had_look, None if self._look is None else self._look.move)
+        return ScanAdvice(has_had_look, None if self._look is None else self._look.move)
 
     def pop_orders(self) -> Iterator[Order]:
         """Yield and remove the queued orders, including any that are added while they are run.

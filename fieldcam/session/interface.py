@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
-from fieldcam.session.actions import Outcome
+from fieldcam.session.actions import CommandOutcome
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx
@@ -16,7 +16,7 @@ class Walk(Protocol):
 
     def do(
         self,
-        command: Callable[Concatenate[OpenVisit, _Params], str | Outcome],
+        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:

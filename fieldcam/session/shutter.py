@@ -39,7 +39,7 @@ CLOSE_TIMEOUT_S = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Shot:
+class PhotoRequest:
     """A request for one capture."""
 
     tag_id: int | None
@@ -117,7 +117,7 @@ class Shutter:
         self._thread = threading.Thread(target=self._run, name="camera", daemon=True)
         self._thread.start()
 
-    def fire(self, shot: Shot) -> None:
+    def fire(self, shot: PhotoRequest) -> None:
         """Queue a capture to be taken and saved. It does not wait for a scheduled preview."""
         self._tasks.put(partial(self._take, shot))
 
@@ -256,7 +256,7 @@ class Shutter:
         self._report.camera(CameraFailed(error, is_repeated=error.message == self._last_error))
         self._last_error = error.message
 
-    def _take(self, shot: Shot) -> None:
+    def _take(self, shot: PhotoRequest) -> None:
         """Take a capture and report its outcome. A lost camera is closed, to be reopened."""
         outcome = self._capture(shot)
         self._report.outcome(outcome)
@@ -264,7 +264,7 @@ class Shutter:
             self._missed = outcome.error.message
             self._close_camera()
 
-    def _capture(self, shot: Shot) -> Saved | CameraFailed | StorageFailed:
+    def _capture(self, shot: PhotoRequest) -> Saved | CameraFailed | StorageFailed:
         """Take and save a capture, checking for disk space before the flash fires."""
         try:
             self._store.space.check()
@@ -288,7 +288,11 @@ class Shutter:
         return Saved(saved, shot.tag_id, (perf_counter() - started) * 1000)
 
     def _save(
-        self, shot: Shot, raw: RawPair | SideBySideFrame, shutter: Moment, position: Position | None
+        self,
+        shot: PhotoRequest,
+        raw: RawPair | SideBySideFrame,
+        shutter: Moment,
+        position: Position | None,
     ) -> SavedCapture:
         """Store the `raw` images of a shot, with the time of the `shutter` and the GPS position."""
         return self._store.save(

@@ -18,7 +18,7 @@ from fieldcam.types import (
     Detection,
     EntryId,
     GpsStatus,
-    Progress,
+    RoutePosition,
     SavedCapture,
     ScanState,
     WalkRoute,
@@ -153,7 +153,7 @@ class WalkState:
     """The current cluster. None if all clusters are done or a new one is to be learned."""
     next_tag: int | None
     """The cluster after the current one."""
-    progress: Progress | None
+    progress: RoutePosition | None
     shown: DisplayedCapture | None
     route: WalkRoute
     fruitlets: FruitletList = field(default_factory=FruitletList)

@@ -21,7 +21,7 @@ from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
 from fieldcam.errors import FieldcamError
 from fieldcam.session import messages
-from fieldcam.session.actions import Outcome
+from fieldcam.session.actions import CommandOutcome
 from fieldcam.session.actions.navigation import (
     check_photo_is_due,
     follow_aim,
@@ -154,7 +154,7 @@ class LiveWalk:
 
     def do(
         self,
-        command: Callable[Concatenate[OpenVisit, _Params], str | Outcome],
+        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
@@ -259,7 +259,7 @@ class LiveWalk:
             if status:
                 self._notify(messages.Done(status))
 
-    def _run_command(self, command: Callable[[], str | Outcome]) -> str:
+    def _run_command(self, command: Callable[[], str | CommandOutcome]) -> str:
         """Run a command in one transaction, and return its status message.
 
         Tell the capture machine which scan the command finished, reopened or discarded, and submit
@@ -268,7 +268,7 @@ class LiveWalk:
         """
         before = self._visit.now.location
         outcome = self._store.transact(command)
-        outcome = Outcome(outcome) if isinstance(outcome, str) else outcome
+        outcome = CommandOutcome(outcome) if isinstance(outcome, str) else outcome
         now = self._visit.now
         if outcome.finished is not None:
             self._machine.close_scan(outcome.finished)

@@ -23,7 +23,7 @@ from fieldcam.growth.typos import find_season_typos
 from fieldcam.spreadsheets.blank_sheet import LEGEND
 from fieldcam.spreadsheets.dates import Calendar, DateCell, is_date_like, parse_dates, strip_time
 from fieldcam.spreadsheets.groups import is_group_heading, select_group
-from fieldcam.spreadsheets.headers import TREE, Table, TableRow, column_names, is_unit
+from fieldcam.spreadsheets.headers import TREE, HeadedTable, TableRow, column_names, is_unit
 from fieldcam.spreadsheets.layouts import (
     FALLEN,
     FRUIT,
@@ -210,7 +210,7 @@ def list_parts(path: Path) -> list[str]:
 
 def _select_tables(
     name: str, ledgers: Ledgers, roles: Roles, block: str | None
-) -> tuple[list[Table], str | None]:
+) -> tuple[list[HeadedTable], str | None]:
     """Return the tables with only the rows to read, and the block's name if the file has one."""
     filled = [ledger.sheet for ledger in ledgers.values() if ledger.sheet.rows]
     if not filled:
@@ -240,7 +240,7 @@ def _select_tables(
     return [_drop_rows(table, partial(is_stray_row, table)) for table in selected], group
 
 
-def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
+def _drop_ignored(table: HeadedTable, ledger: Ledger, roles: Roles) -> HeadedTable:
     """Leave out what the user wants ignored, and drop the rows that are about something else."""
     sheet = table.sheet
     body = {row.number for row in table.rows}
@@ -264,12 +264,16 @@ def _drop_ignored(table: Table, ledger: Ledger, roles: Roles) -> Table:
     )
 
 
-def _drop_rows(table: Table, is_dropped: Callable[[TableRow], object]) -> Table:
+def _drop_rows(table: HeadedTable, is_dropped: Callable[[TableRow], object]) -> HeadedTable:
     return replace(table, rows=tuple(row for row in table.rows if not is_dropped(row)))
 
 
 def _account_for(
-    table: Table, cells: Sequence[CaliperCell], ledger: Ledger, roles: Roles, questions: Problems
+    table: HeadedTable,
+    cells: Sequence[CaliperCell],
+    ledger: Ledger,
+    roles: Roles,
+    questions: Problems,
 ) -> list[CaliperCell]:
     """Claim what was read of a table, leave out the rest, and return the cells with their codes."""
     rows = [row.number for row in table.rows]
@@ -320,7 +324,7 @@ def _has_remark(label: str, ledger: Ledger) -> bool:
     return bool(_REMARK_IN_LABEL.search(label)) or ledger.has_mark(label)
 
 
-def _leave_out_notes(table: Table, ledger: Ledger) -> None:
+def _leave_out_notes(table: HeadedTable, ledger: Ledger) -> None:
     """Leave out the places for notes and Field Book's other fields, unless they mention a mark."""
     sheet = table.sheet
     printed = NOT_READ, LEGEND.lower()

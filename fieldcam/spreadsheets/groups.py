@@ -12,7 +12,7 @@ from itertools import pairwise
 from fieldcam._util.text import normalize_name
 from fieldcam.errors import SeveralGroupsError
 from fieldcam.spreadsheets.dates import is_date_like, strip_time
-from fieldcam.spreadsheets.headers import ROW, TREE, FillRule, Table, TableRow, fill_down
+from fieldcam.spreadsheets.headers import ROW, TREE, FillRule, HeadedTable, TableRow, fill_down
 from fieldcam.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
 from fieldcam.spreadsheets.sheets import normalize_label
 
@@ -32,8 +32,8 @@ Group = tuple[tuple[str, str], ...]
 
 
 def select_group(
-    file_name: str, tables: Sequence[Table], wanted: str | None
-) -> tuple[list[Table], str | None]:
+    file_name: str, tables: Sequence[HeadedTable], wanted: str | None
+) -> tuple[list[HeadedTable], str | None]:
     """Keep only the rows of one block.
 
     Args:
@@ -98,7 +98,7 @@ def _matches(groups: Sequence[Group], wanted: str) -> list[Group]:
     return exact or [group for group in groups if whole in _key(group) or parts <= set(_key(group))]
 
 
-def _with_section_column(table: Table, wanted: str | None) -> Table:
+def _with_section_column(table: HeadedTable, wanted: str | None) -> HeadedTable:
     """Turn rows that hold only a name, such as "Gala" above Gala's rows, into a block column.
 
     This applies if `wanted` is one of the names, or if the table begins with one of several.
@@ -127,7 +127,7 @@ def is_group_heading(name: str) -> bool:
     return bool(_GROUP_COLUMN.fullmatch(name))
 
 
-def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
+def _is_group_column(table: HeadedTable, name: str, wanted: str | None) -> bool:
     """Return True if a column's heading, or the user's choice, says that it separates blocks."""
     if is_known_column(name) or name in (*ROW, *TREE):
         return False
@@ -140,7 +140,7 @@ def _is_group_column(table: Table, name: str, wanted: str | None) -> bool:
     return is_group_heading(name) or (wanted is not None and _fold(wanted) in values)
 
 
-def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterator[Group]:
+def _row_groups(table: HeadedTable, sheet_group: Group, wanted: str | None) -> Iterator[Group]:
     """Yield the group of each row; an empty cell repeats the one above, as in merged cells."""
     values = {name: _UNNAMED for name in table.columns if _is_group_column(table, name, wanted)}
     for row in table.rows:
@@ -148,7 +148,7 @@ def _row_groups(table: Table, sheet_group: Group, wanted: str | None) -> Iterato
         yield (*sheet_group, *(item for item in values.items() if item[1] != _UNNAMED))
 
 
-def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
+def _sheet_groups(tables: Sequence[HeadedTable]) -> list[Group]:
     """Return the group, such as a block or variety, that each sheet's title stands for.
 
     Titles are not used if the sheets are visits or trees of one block.
@@ -167,7 +167,7 @@ def _sheet_groups(tables: Sequence[Table]) -> list[Group]:
     return [(("sheet", title),) if title else () for title in titles]
 
 
-def _visit_texts(table: Table) -> set[str]:
+def _visit_texts(table: HeadedTable) -> set[str]:
     """Return the visit labels in a table's date column, size headers or sheet title."""
     if (column := table.column(DATE)) is not None:
         return {strip_time(row.cells[column]) for row in table.rows if row.cells[column]}

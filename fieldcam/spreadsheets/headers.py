@@ -70,7 +70,7 @@ class TableRow:
 
 
 @dataclass(frozen=True, slots=True)
-class Table:
+class HeadedTable:
     """A header and the rows below it."""
 
     sheet: Sheet
@@ -116,7 +116,7 @@ class Table:
             raise InputError(f"{start}: there are two columns named {name}.")
 
 
-def find_table(sheet: Sheet, is_heading: IsHeading) -> Table | None:
+def find_table(sheet: Sheet, is_heading: IsHeading) -> HeadedTable | None:
     """Find a header row near the top of a sheet and return the table below it, or None.
 
     `is_heading` decides from a row's normalized column names whether it is the header.
@@ -207,7 +207,7 @@ def _is_number(cell: str) -> bool:
     return bool(re.fullmatch(r"[+-]?\d+(?:[.,]\d+)?", cell)) and not is_date_like(cell)
 
 
-def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> Table:
+def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> HeadedTable:
     """Build the table whose header has `length` rows starting at index `start`."""
     columns = {name: names.index(name) for name in names if name}
     duplicates = frozenset(name for name in columns if names.count(name) > 1)
@@ -231,12 +231,12 @@ def build_table(sheet: Sheet, start: int, length: int, names: Sequence[str]) -> 
         if row in split
     )
     titles = tuple(" ".join(filter(None, row.cells)) for row in sheet.rows[:start])
-    return Table(
+    return HeadedTable(
         sheet, range(start, end), tuple(names), columns, duplicates, rows, titles, bad_rows
     )
 
 
-def guess_table(sheet: Sheet) -> Table:
+def guess_table(sheet: Sheet) -> HeadedTable:
     """Return the table of a nonempty sheet with unknown headings, which precede its numbers."""
     numeric = (k for k, row in enumerate(sheet.rows) if sum(map(_is_number, row.cells)) > 1)
     if first := next(numeric, 1):
@@ -264,7 +264,7 @@ class FillRule:
     """
 
 
-def fill_down(table: Table, rule: FillRule) -> tuple[list[TableRow], str]:
+def fill_down(table: HeadedTable, rule: FillRule) -> tuple[list[TableRow], str]:
     """Fill empty cells from the row above, as for merged cells, in the rule's columns.
 
     Returns:
@@ -325,7 +325,7 @@ class TreeRef:
     tree: str
 
 
-def parse_tree(table: Table, row: TableRow) -> TreeRef:
+def parse_tree(table: HeadedTable, row: TableRow) -> TreeRef:
     """Read the tree from the `row` and `tree` columns, where they exist."""
     columns = (table.column(names) for names in (ROW, TREE))
     labels = (normalize_label(row.name(column)) if column else "" for column in columns)

@@ -20,7 +20,7 @@ from fieldcam.spreadsheets.headers import (
     TREE,
     UNITS,
     FillRule,
-    Table,
+    HeadedTable,
     TableRow,
     TreeRef,
     build_table,
@@ -185,12 +185,12 @@ def parse_confidence(text: str, location: str) -> float:
     raise InputError(f"{location}: {text!r} is not a confidence from 0 to 1.")
 
 
-def find_any_table(sheet: Sheet) -> Table:
+def find_any_table(sheet: Sheet) -> HeadedTable:
     """Return a nonempty sheet's table as it is written, even if its headings are unknown."""
     return find_table(sheet, _is_heading) or guess_table(sheet)
 
 
-def find_caliper_table(sheet: Sheet, roles: Roles) -> Table | None:
+def find_caliper_table(sheet: Sheet, roles: Roles) -> HeadedTable | None:
     """Return a nonempty sheet's caliper table, or None if it has no matching header.
 
     A column's role replaces its heading, and a sheet's role replaces the date in its title.
@@ -225,7 +225,7 @@ def _hide_side_table(names: Sequence[str]) -> Sequence[str]:
     return names
 
 
-def _add_trait_columns(table: Table, trait: str) -> Table:
+def _add_trait_columns(table: HeadedTable, trait: str) -> HeadedTable:
     """Convert a Field Book table, which has a row for each trait, to the long layout.
 
     A trait is either the diameter, or a fruitlet such as "king" if each entry is a cluster.
@@ -252,8 +252,8 @@ def _add_trait_columns(table: Table, trait: str) -> Table:
 
 
 def _add_title_column(
-    table: Table, names: Sequence[str], parse: Callable[[str], str | None]
-) -> Table:
+    table: HeadedTable, names: Sequence[str], parse: Callable[[str], str | None]
+) -> HeadedTable:
     """Turn rows that only say "Tree 2" or "May 19" into a column, unless the table has it.
 
     `parse` returns the value in a title, or None if the text is no such title.
@@ -281,7 +281,7 @@ def _find_tree(title: str) -> str | None:
     return match[1] if (match := _TREE_TITLE.fullmatch(title)) else None
 
 
-def _split_cluster_labels(table: Table) -> Table:
+def _split_cluster_labels(table: HeadedTable) -> HeadedTable:
     """Split labels such as T2-C14 into a tree and a cluster, if the table has no tree column."""
     if table.column(TREE) or (cluster := table.column(CLUSTER)) is None:
         return table
@@ -314,7 +314,7 @@ def is_summary_row(row: TableRow) -> bool:
     return not is_southeast and SUMMARY.search(keys or " ".join(row.cells.values())) is not None
 
 
-def is_stray_row(table: Table, row: TableRow) -> bool:
+def is_stray_row(table: HeadedTable, row: TableRow) -> bool:
     """Return whether a row is about no fruitlet, like a note or a total without a label."""
     cluster, fruit = (row.cells.get(table.column(each) or "", "") for each in (CLUSTER, FRUIT))
     if _parse_cluster(cluster) is not None or len(fruit.split()) == 1:
@@ -334,25 +334,25 @@ def _parse_cluster(text: str) -> int | None:
     return parse_whole_number(_CLUSTER_PREFIX.sub("", text) if text[:1] not in "-." else text)
 
 
-def list_label_columns(table: Table) -> list[str]:
+def list_label_columns(table: HeadedTable) -> list[str]:
     """Return the columns that say whose size a row holds, and how it was measured."""
     keys = (ROW, TREE, CLUSTER, FRUIT, _TRAIT, () if visit_columns(table) else DATE)
     exported = (name for name in table.columns if _is_exported(name))
     return [*filter(None, map(table.column, keys)), *exported]
 
 
-def list_size_columns(table: Table) -> list[str]:
+def list_size_columns(table: HeadedTable) -> list[str]:
     """Return the columns that hold sizes, or are waiting for those of a later visit."""
     single = [name for name in table.columns if _OTHER_UNIT.sub("", name) in DIAMETER]
     return [*visit_columns(table).values()] or find_fruit_columns(table) or single
 
 
-def is_field_book(table: Table) -> bool:
+def is_field_book(table: HeadedTable) -> bool:
     """Return whether a table is the database export of the Field Book app."""
     return _TRAIT_VALUE in table.columns and table.column(_TRAIT) is not None
 
 
-def visit_columns(table: Table) -> dict[str, str]:
+def visit_columns(table: HeadedTable) -> dict[str, str]:
     """Return the size columns, keyed by their visit's date or number."""
     found: dict[str, str] = {}
     for name in table.columns:
@@ -371,7 +371,7 @@ def is_visit_number(visit: str) -> bool:
     return parse_whole_number(visit) is not None and visit.isdigit() and not is_date_like(visit)
 
 
-def find_fruit_columns(table: Table) -> list[str]:
+def find_fruit_columns(table: HeadedTable) -> list[str]:
     """Return the columns that each hold one fruitlet of a cluster, such as fl1, or king and L1."""
     found = [name for name in table.columns if _FRUIT_COLUMN.fullmatch(_OTHER_UNIT.sub("", name))]
     for name in found:
@@ -463,7 +463,7 @@ class _SizeColumn:
 
 
 def parse_cells(
-    table: Table, dates: Sequence[date], roles: Roles, problems: Problems
+    table: HeadedTable, dates: Sequence[date], roles: Roles, problems: Problems
 ) -> tuple[list[CaliperCell], str]:
     """Parse the size cells of a table.
 
@@ -504,12 +504,12 @@ def parse_cells(
     return cells, merged
 
 
-def has_dates(table: Table) -> bool:
+def has_dates(table: HeadedTable) -> bool:
     """Return whether a table has dates in a column, its headers or its sheet title."""
     return bool(table.sheet.day or visit_columns(table) or table.column(DATE))
 
 
-def _fill_rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
+def _fill_rows(table: HeadedTable, cluster: str) -> tuple[list[TableRow], str]:
     """Fill empty row, tree, cluster and date cells from above; return rows and a note."""
     whole = [name for name in (table.column(ROW), table.column(TREE), cluster) if name]
     dates = table.column(DATE)
@@ -517,7 +517,7 @@ def _fill_rows(table: Table, cluster: str) -> tuple[list[TableRow], str]:
 
 
 def _detect_layout(
-    table: Table, dates: Sequence[date]
+    table: HeadedTable, dates: Sequence[date]
 ) -> Callable[[TableRow], Iterator[_SizeColumn]]:
     """Recognize the table's layout, and return a function that lists a row's size columns."""
     visits = visit_columns(table)
@@ -543,14 +543,16 @@ def _detect_layout(
     return partial(_long_layout, table, _require_column(table, columns))
 
 
-def _cluster_layout(table: Table, columns: Sequence[str], row: TableRow) -> Iterator[_SizeColumn]:
+def _cluster_layout(
+    table: HeadedTable, columns: Sequence[str], row: TableRow
+) -> Iterator[_SizeColumn]:
     """Yield the columns fl1 to flN of the layout with a row for each cluster and visit."""
     day = _get_row_date(table, row)
     for column in columns:
         yield _SizeColumn(column, normalize_fruit_name(column), day)
 
 
-def _long_layout(table: Table, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
+def _long_layout(table: HeadedTable, diameter: str, row: TableRow) -> Iterator[_SizeColumn]:
     """Yield the size column of the layout with a row for each fruitlet and visit."""
     fruit = table.column(FRUIT)
     yield _SizeColumn(
@@ -559,7 +561,7 @@ def _long_layout(table: Table, diameter: str, row: TableRow) -> Iterator[_SizeCo
 
 
 def _wide_layout(
-    table: Table, fruit: str, days: Mapping[str, DateCell], row: TableRow
+    table: HeadedTable, fruit: str, days: Mapping[str, DateCell], row: TableRow
 ) -> Iterator[_SizeColumn]:
     """Yield the size columns of the layout with a row for each fruitlet."""
     states = _columns_with_prefix(table, STATE)
@@ -573,13 +575,13 @@ def _wide_layout(
             yield _SizeColumn(column, name, day, state, certainties.get(day.text))
 
 
-def _columns_with_prefix(table: Table, prefix: str) -> dict[str, str]:
+def _columns_with_prefix(table: HeadedTable, prefix: str) -> dict[str, str]:
     names = (name for name in table.columns if name.startswith(prefix))
     return {name.removeprefix(prefix): name for name in names}
 
 
 def _parse_size(
-    table: Table, row: TableRow, column: _SizeColumn, roles: Roles
+    table: HeadedTable, row: TableRow, column: _SizeColumn, roles: Roles
 ) -> tuple[str, SizeCell, float]:
     """Return a size cell's text, its content, and the certainty of its match from 0 to 1."""
     text = row.cells[column.name]
@@ -623,7 +625,7 @@ def _make_cell(
     )
 
 
-def _get_row_date(table: Table, row: TableRow) -> DateCell:
+def _get_row_date(table: HeadedTable, row: TableRow) -> DateCell:
     """Return a row's date from the date column, or else from the sheet title."""
     column = table.column(DATE)
     if column is not None:
@@ -633,12 +635,12 @@ def _get_row_date(table: Table, row: TableRow) -> DateCell:
     raise _make_missing_column_error(table, DATE)
 
 
-def _make_date_cell(table: Table, text: str, location: str) -> DateCell:
+def _make_date_cell(table: HeadedTable, text: str, location: str) -> DateCell:
     return DateCell(text, location, typed=text not in table.sheet.real_dates)
 
 
 def _dates_from_option(
-    table: Table, visits: Mapping[str, str], dates: Sequence[date]
+    table: HeadedTable, visits: Mapping[str, str], dates: Sequence[date]
 ) -> dict[str, DateCell]:
     """Map numbered size columns to the dates given with `--dates`, in visit order."""
     columns = [visits[number] for number in sorted(visits, key=int)]
@@ -667,7 +669,7 @@ def _dates_from_option(
     }
 
 
-def _require_column(table: Table, names: Sequence[str]) -> str:
+def _require_column(table: HeadedTable, names: Sequence[str]) -> str:
     """Return the first of these column names that the table has, or raise InputError."""
     found = table.column(names)
     if found is None:
@@ -675,5 +677,5 @@ def _require_column(table: Table, names: Sequence[str]) -> str:
     return found
 
 
-def _make_missing_column_error(table: Table, names: Sequence[str]) -> InputError:
+def _make_missing_column_error(table: HeadedTable, names: Sequence[str]) -> InputError:
     return InputError(f"{table.name}: the column {names[0]} is missing.", LAYOUTS_HINT)

@@ -17,7 +17,7 @@ from operator import itemgetter
 
 from fieldcam.errors import OpenPartsError
 from fieldcam.spreadsheets.dates import is_date_like
-from fieldcam.spreadsheets.headers import Table
+from fieldcam.spreadsheets.headers import HeadedTable
 from fieldcam.spreadsheets.patterns import MAX_CODES, RowPatterns
 from fieldcam.spreadsheets.sheets import (
     FORMULA,
@@ -128,7 +128,7 @@ def is_positional(part: str) -> bool:
     return _POSITION.fullmatch(part) is not None
 
 
-def name_column(table: Table, index: int) -> tuple[str, ...]:
+def name_column(table: HeadedTable, index: int) -> tuple[str, ...]:
     """Return a column's names for `Roles`, the most useful one first."""
     positions = name_position(table.sheet, f"column {format_column(index)}")
     header = table.sheet.rows[table.header.start : table.header.stop]
@@ -219,7 +219,7 @@ class Ledger:
             LeftOut(part, reason, len(texts), ranked, is_prominent, codes, is_text, singled_out)
         )
 
-    def read_codes(self, table: Table, roles: Roles) -> dict[int, str]:
+    def read_codes(self, table: HeadedTable, roles: Roles) -> dict[int, str]:
         """Claim the codes that the user has explained, and return their meaning by row number."""
         meanings: dict[int, str] = {}
         rows = [row.number for row in table.rows]
@@ -237,7 +237,7 @@ class Ledger:
         return meanings
 
     def close_formats(
-        self, table: Table, sized: Set[int], patterns: RowPatterns, roles: Roles
+        self, table: HeadedTable, sized: Set[int], patterns: RowPatterns, roles: Roles
     ) -> None:
         """Leave out each strike, and each format that only some cells of a column have."""
         body = [row.number for row in table.rows]
@@ -298,7 +298,7 @@ class Ledger:
         self._add(part, Omission.UNREAD, texts)
 
     def check_table(
-        self, table: Table, sized: Set[int], labeled: Set[int], has_fruit_rows: bool
+        self, table: HeadedTable, sized: Set[int], labeled: Set[int], has_fruit_rows: bool
     ) -> Iterator[OpenPartsError]:
         """Yield an error for each open part of a table's sheet that may have sizes.
 
@@ -320,7 +320,7 @@ class Ledger:
                 roles = ("DATE", "diameter") if has_fruit_rows else (LATERAL, "DATE")
                 yield ask_for_role(location, problem, part, *roles, IGNORE)
 
-    def close_table(self, table: Table, patterns: RowPatterns) -> None:
+    def close_table(self, table: HeadedTable, patterns: RowPatterns) -> None:
         """Leave out the rest of a table's sheet."""
         above, header, body, strays = self._divide_rows(table)
         for index in self._list_columns([*header, *body]):
@@ -347,7 +347,7 @@ class Ledger:
         self._add(part, Omission.UNREAD, list(self.sheet.comments.values()), False, singled_out)
         self._add(name_position(self.sheet, "text boxes")[0], Omission.UNREAD, self.sheet.texts)
 
-    def _divide_rows(self, table: Table) -> tuple[list[int], list[int], list[int], list[int]]:
+    def _divide_rows(self, table: HeadedTable) -> tuple[list[int], list[int], list[int], list[int]]:
         """Return the numbers of the rows above a table, of its header, of its body and the rest."""
         above = [row.number for row in self.sheet.rows[: table.header.start]]
         header = [self.sheet.rows[k].number for k in table.header]
@@ -360,7 +360,7 @@ class Ledger:
 
     def _close_column(
         self,
-        table: Table,
+        table: HeadedTable,
         index: int,
         header: Sequence[int],
         body: Sequence[int],

@@ -13,7 +13,7 @@ from fieldcam.spreadsheets.headers import (
     ROW,
     TREE,
     FillRule,
-    Table,
+    HeadedTable,
     TableRow,
     TreeRef,
     build_table,
@@ -51,7 +51,7 @@ def read_route(path: Path) -> PlannedRoute:
     return PlannedRoute(stops, tuple(filter(None, (merged, renamed))))
 
 
-def _find_route_table(path: Path) -> Table:
+def _find_route_table(path: Path) -> HeadedTable:
     """Return the table of the only sheet that contains a route."""
     filled = [sheet for sheet in read_sheets(path) if sheet.rows]
     if not filled:
@@ -89,7 +89,7 @@ def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:
         before = each.tree
 
 
-def _parse_tags(table: Table, rows: Sequence[TableRow]) -> list[int]:
+def _parse_tags(table: HeadedTable, rows: Sequence[TableRow]) -> list[int]:
     """Return each row's tag ID, raising InputError for an invalid or repeated one."""
     column = table.column(TAG) or ""
     locations: dict[int, str] = {}

@@ -51,7 +51,7 @@ SAME_CLUSTER_LOG_ODDS = 8.0
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Prediction:
+class ExpectedFruitlet:
     """Where a track expects its fruitlet today, and what that should look like."""
 
     center_mm: F64
@@ -80,7 +80,7 @@ class VisitMatching:
 
 
 def match_visit(
-    predicted: Sequence[Prediction],
+    predicted: Sequence[ExpectedFruitlet],
     tag: TagPose | None,
     survey: Survey,
     days: int,
@@ -130,7 +130,7 @@ def match_visit(
     return VisitMatching(matching.probabilities, matching.pose, same_cluster)
 
 
-def _compute_seen_again_odds(predicted: Sequence[Prediction], survey: Survey) -> F64:
+def _compute_seen_again_odds(predicted: Sequence[ExpectedFruitlet], survey: Survey) -> F64:
     """Return the (N,) odds that each known fruitlet is on the tree and detected in some view."""
     missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
     seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
@@ -141,7 +141,9 @@ def _compute_seen_again_odds(predicted: Sequence[Prediction], survey: Survey) ->
     return np.asarray(probability / (1 - probability))
 
 
-def _weigh_cluster(matching: Matching, predicted: Sequence[Prediction], survey: Survey) -> float:
+def _weigh_cluster(
+    matching: Matching, predicted: Sequence[ExpectedFruitlet], survey: Survey
+) -> float:
     """Return the probability that a survey shows the predicted cluster, and not an unrelated one.
 
     Args:
@@ -178,7 +180,7 @@ def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
     return 1 / (membership / NEW_PER_MM3 + (1 - membership) / NEIGHBOR_PER_MM3)
 
 
-def _compute_growth_log_odds(predicted: Sequence[Prediction], spots: Sequence[Spot]) -> F64:
+def _compute_growth_log_odds(predicted: Sequence[ExpectedFruitlet], spots: Sequence[Spot]) -> F64:
     """Return the (N, M) log odds, by size, that each predicted fruitlet has grown into each spot.
 
     The density of that growth, under a mixture of stalled and growing fruitlets, is compared with

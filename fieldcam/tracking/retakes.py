@@ -7,7 +7,7 @@ two passes are matched by geometry and appearance, like two visits without any g
 from functools import lru_cache
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
-from fieldcam.tracking.association import Prediction, match_visit
+from fieldcam.tracking.association import ExpectedFruitlet, match_visit
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.surveys import remove_struck
 from fieldcam.tracking.tracks import View
@@ -26,7 +26,9 @@ def follow_detections(
     if not before.chosen or not now.spots:
         return {}
     predicted = [
-        Prediction(spot.center_mm, spot.covariance_mm2, spot.sighting, 0, 0.0, True, spot.looks)
+        ExpectedFruitlet(
+            spot.center_mm, spot.covariance_mm2, spot.sighting, 0, 0.0, True, spot.looks
+        )
         for spot in before.chosen
     ]
     matching = match_visit(predicted, before.tag, now, days=0, confirmed={})

@@ -20,7 +20,7 @@ from scipy.optimize import linear_sum_assignment
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
 from fieldcam.tracking.appearance import Looks
-from fieldcam.tracking.association import BENT_SD_MM, Prediction, VisitMatching, match_visit
+from fieldcam.tracking.association import BENT_SD_MM, ExpectedFruitlet, VisitMatching, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
@@ -171,14 +171,14 @@ class _OpenTrack:
                 return day, visit.sighting
         return today, Sighting(Presence.SEEN)
 
-    def predict(self, today: date) -> Prediction:
+    def predict(self, today: date) -> ExpectedFruitlet:
         """Return the fruitlet's last position, size and appearance, for matching it `today`.
 
         A view must have shown it before, so that it has a position.
         """
         assert self.where is not None
         sized_on, size = self.find_last_size(today)
-        return Prediction(
+        return ExpectedFruitlet(
             center_mm=self.where.center_mm,
             covariance_mm2=self.where.covariance_mm2,
             size=size,

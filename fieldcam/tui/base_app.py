@@ -34,7 +34,7 @@ from fieldcam._util import system
 from fieldcam.errors import SignalInterrupt
 from fieldcam.tui.appearance import DARK, LIGHT, Appearance, Switch, load_switches, save_switches
 from fieldcam.tui.contrast import Readable
-from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, Burst
+from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, KeyBurst
 from fieldcam.tui.terminal import LINK
 
 ROUNDS = 3
@@ -64,9 +64,9 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
 
     def __init__(self, ansi_color: bool | None = None) -> None:
         super().__init__(ansi_color=ansi_color)
-        self._pending_keys: deque[tuple[Key | Paste, Burst]] = deque()
+        self._pending_keys: deque[tuple[Key | Paste, KeyBurst]] = deque()
         """The queued keys with their bursts. The first one is being processed."""
-        self._burst = Burst()
+        self._burst = KeyBurst()
         self._button_s: dict[str, float] = {}
         """When each key last arrived as a button, or as a repetition of that."""
 
@@ -103,7 +103,7 @@ class OrderedKeysApp(App[ReturnType], Generic[ReturnType]):
     def simulate_key(self, key: str) -> None:
         """Queue a key ahead of the waiting ones, because it replaces the current key."""
         if self._pending_keys:
-            self._pending_keys.insert(1, (Key(key, None), Burst()))
+            self._pending_keys.insert(1, (Key(key, None), KeyBurst()))
         else:
             super().simulate_key(key)
 

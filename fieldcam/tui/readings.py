@@ -21,7 +21,7 @@ _READING = re.compile(r"([+-]?(?:\d+[.,]?\d*|[.,]\d+))(mm|in|inch|inches|\"|)", 
 
 
 @dataclass(slots=True)
-class Burst:
+class KeyBurst:
     """Keys that arrived in quick succession, up to and including their terminators."""
 
     text: str = ""
@@ -33,14 +33,14 @@ class Burst:
         """Whether it contains a decimal number."""
         return _DECIMAL.search(self.text) is not None
 
-    def extend(self, key: str, character: str | None, time_s: float) -> "Burst":
+    def extend(self, key: str, character: str | None, time_s: float) -> "KeyBurst":
         """Add a key to this burst or to a new one, and return the burst that has it."""
         is_late = time_s - self.last_s > BURST_GAP_S
         is_terminator = key in TERMINATORS or (
             key in CURSOR_KEYS and self.is_reading and not is_late
         )
         is_over = is_late or (self.terminators and not is_terminator)
-        burst = Burst() if is_over else self
+        burst = KeyBurst() if is_over else self
         if not is_terminator:
             burst.text += character or ""
         burst.terminators += is_terminator

@@ -10,7 +10,7 @@ from fieldcam.types.blocks import (
     NumberScope,
     PlannedRoute,
     PlannedStop,
-    Progress,
+    RoutePosition,
     ScanState,
     Setting,
     SprayRecord,

@@ -97,7 +97,7 @@ class Coverage:
 
 
 @dataclass(frozen=True, slots=True)
-class Advice:
+class ScanAdvice:
     """What the live walk knows about a scan's next step, and the stored views do not show."""
 
     has_had_look: bool = False
@@ -123,7 +123,7 @@ class Cue:
     guide: Guide = Guide.NOTHING
     coverage: Coverage | None = None
     """Known during a pass, and on the way to one more look."""
-    advice: Advice = Advice()
+    advice: ScanAdvice = ScanAdvice()
 
 
 def measure_angle_deg(one: Floats, other: Floats) -> float:

@@ -127,7 +127,7 @@ class Stop:
 
 
 @dataclass(frozen=True, slots=True)
-class Progress:
+class RoutePosition:
     """The position of a cluster on the route, counted from 1."""
 
     tree: int
@@ -176,14 +176,16 @@ class WalkRoute:
         ordered = self.stops[start:] + self.stops[:start]
         return next((stop.tag_id for stop in ordered if stop.state.is_due), None)
 
-    def progress(self, tag_id: int) -> Progress | None:
+    def progress(self, tag_id: int) -> RoutePosition | None:
         """Return a tag's position (tree 4 of 10, cluster 3 of 7), or None if it is off route."""
         here = self.find_stop(tag_id)
         if here is None:
             return None
         trees = list(dict.fromkeys(stop.tree for stop in self.stops))
         same = [stop.tag_id for stop in self.stops if stop.tree == here.tree]
-        return Progress(trees.index(here.tree) + 1, len(trees), same.index(tag_id) + 1, len(same))
+        return RoutePosition(
+            trees.index(here.tree) + 1, len(trees), same.index(tag_id) + 1, len(same)
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from fieldcam.calibration.boards import Board, BoardKind, BoardView
 from fieldcam.calibration.coverage import (
     COLUMN_NAMES,
     ROW_NAMES,
-    Guide,
+    BoardGuide,
     PosedView,
     Tilt,
     compute_coverage,
@@ -81,7 +81,7 @@ def test_one_view_covers_its_own_cells() -> None:
 
 
 def test_duplicate_view_is_not_kept() -> None:
-    guide = Guide(SIZE, enough=20)
+    guide = BoardGuide(SIZE, enough=20)
     first = guide.consider(held(Tilt.LEFT, 420.0, 900.0, 540.0))
     again = guide.consider(held(Tilt.LEFT, 421.0, 902.0, 540.0))
     elsewhere = guide.consider(held(Tilt.LEFT, 420.0, 800.0, 640.0))
@@ -93,7 +93,7 @@ def test_duplicate_view_is_not_kept() -> None:
 
 def test_following_the_guide_completes_coverage() -> None:
     """The board is held exactly as each instruction says."""
-    guide = Guide(SIZE, enough=16)
+    guide = BoardGuide(SIZE, enough=16)
     rng = np.random.default_rng(5)
     tilts = {tilt.value: tilt for tilt in AXES}
     for _ in range(60):

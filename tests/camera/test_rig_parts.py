@@ -22,8 +22,8 @@ from fieldcam.camera.rig.device import (
     next_exposure_us,
 )
 from fieldcam.camera.rig.features import (
-    Adjustment,
     CameraRole,
+    FeatureSetting,
     Need,
     adjust,
     plan_flash,
@@ -59,7 +59,7 @@ def test_features_are_set_and_read_back() -> None:
     registers = MemoryRegisters()
     done = adjust(
         node_map(*MAP, registers=registers),
-        [Adjustment("TriggerMode", True), Adjustment("Gain", 3.0)],
+        [FeatureSetting("TriggerMode", True), FeatureSetting("Gain", 3.0)],
     )
     assert (done.values, done.warnings) == ({"TriggerMode": "On", "Gain": 3}, [])
     assert (registers.memory[0], registers.memory[4]) == (1, 3)
@@ -69,27 +69,27 @@ def test_boolean_auto_feature_is_turned_off() -> None:
     registers = MemoryRegisters(bytearray(b"\x01" * 16))
     switch = "<Boolean Name='GainAuto'><pValue>ModeReg</pValue></Boolean>"
     nodes = (register("ModeReg", 0, Length=1), switch)
-    done = adjust(node_map(*nodes, registers=registers), [Adjustment("GainAuto", "Off")])
+    done = adjust(node_map(*nodes, registers=registers), [FeatureSetting("GainAuto", "Off")])
     assert (done.values, done.warnings, registers.memory[0]) == ({"GainAuto": False}, [], 0)
 
 
 @pytest.mark.parametrize(
     ("wanted", "phrase"),
     [
-        (Adjustment("Gain", "High"), "Gain does not accept High"),
-        (Adjustment("Gain", 11), "Gain cannot be 11"),
-        (Adjustment("TriggerMode", "Perhaps"), "TriggerMode cannot be 'Perhaps'"),
-        (Adjustment("BalanceRatio", 2.0), "no feature BalanceRatio"),
+        (FeatureSetting("Gain", "High"), "Gain does not accept High"),
+        (FeatureSetting("Gain", 11), "Gain cannot be 11"),
+        (FeatureSetting("TriggerMode", "Perhaps"), "TriggerMode cannot be 'Perhaps'"),
+        (FeatureSetting("BalanceRatio", 2.0), "no feature BalanceRatio"),
     ],
 )
-def test_missing_feature_gives_a_note_or_an_error(wanted: Adjustment, phrase: str) -> None:
-    done = adjust(node_map(*MAP), [wanted, Adjustment("Gain", 2)])
+def test_missing_feature_gives_a_note_or_an_error(wanted: FeatureSetting, phrase: str) -> None:
+    done = adjust(node_map(*MAP), [wanted, FeatureSetting("Gain", 2)])
     assert len(done.warnings) == 1 and phrase in done.warnings[0]
     assert done.values == {"Gain": 2}
-    quiet = Adjustment("BalanceRatio", 2.0, need=Need.IF_PRESENT)
+    quiet = FeatureSetting("BalanceRatio", 2.0, need=Need.IF_PRESENT)
     assert adjust(node_map(*MAP), [quiet]).warnings == []
     with pytest.raises(MissingFeatureError):
-        adjust(node_map(*MAP), [Adjustment("TriggerSource", "Software", need=Need.MUST)])
+        adjust(node_map(*MAP), [FeatureSetting("TriggerSource", "Software", need=Need.MUST)])
 
 
 class Rounding(MemoryRegisters):
@@ -100,7 +100,7 @@ class Rounding(MemoryRegisters):
 
 
 def test_value_changed_by_the_camera_is_reported() -> None:
-    done = adjust(node_map(*MAP, registers=Rounding()), [Adjustment("Gain", 5)])
+    done = adjust(node_map(*MAP, registers=Rounding()), [FeatureSetting("Gain", 5)])
     assert done.warnings == ["Gain was set to 5 but reads back as 4."]
 
 
@@ -110,7 +110,7 @@ def test_each_missing_feature_is_reported_once_with_its_line() -> None:
 
     def lacks(line: str) -> list[str]:
         at = ("LineSelector", line)
-        wanted = [Adjustment("LineMode", "Output", at), Adjustment("LineMode", True, at)]
+        wanted = [FeatureSetting("LineMode", "Output", at), FeatureSetting("LineMode", True, at)]
         return adjust(features, wanted).warnings
 
     assert lacks("Line0") == ["Line0: LineMode cannot be set: it is read-only or currently locked."]
@@ -205,7 +205,7 @@ class Refusing(MemoryRegisters):
 
 def test_a_refused_write_names_its_feature() -> None:
     features = node_map(*MAP, registers=Refusing())
-    assert adjust(features, [Adjustment("Gain", 3)]).warnings == [
+    assert adjust(features, [FeatureSetting("Gain", 3)]).warnings == [
         "The camera refused to set Gain: access denied."
     ]
     with pytest.raises(CameraRefusedError, match="refused to set TriggerMode: access denied"):

@@ -7,7 +7,7 @@ import pytest
 from fieldcam.camera.genapi import node_map
 from fieldcam.camera.genapi.feature_file import load_feature_file
 from fieldcam.camera.genapi.node_map import NodeMap
-from fieldcam.camera.rig.features import Adjustment, CameraRole, adjust, plan_setup
+from fieldcam.camera.rig.features import CameraRole, FeatureSetting, adjust, plan_setup
 from fieldcam.camera.rig.settings import RigSettings
 from fieldcam.errors import CameraUnresponsiveError, MissingFeatureError
 
@@ -64,7 +64,7 @@ def test_only_a_faulty_node_and_its_users_are_lost(faulty: str) -> None:
 def test_value_is_rounded_to_the_increment(kind: str, wanted: int, found: int) -> None:
     limits = "<Value>20</Value><Min>20</Min><Max>2009</Max><Inc>10</Inc>"
     with open_nodes(f'<{kind} Name="ExposureTime">{limits}</{kind}>') as features:
-        done = adjust(features, [Adjustment("ExposureTime", wanted)])
+        done = adjust(features, [FeatureSetting("ExposureTime", wanted)])
     assert (done.values, done.warnings) == ({"ExposureTime": found}, [])
 
 

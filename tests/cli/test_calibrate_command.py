@@ -358,7 +358,7 @@ def test_enough_views_are_solved_immediately(
     from fieldcam.calibration import coverage
 
     monkeypatch.setattr(discovery, "open_camera", lambda data: BoardCamera(pairs, mosaic=True))
-    monkeypatch.setattr(coverage.Guide, "done", property(lambda self: self.kept >= VIEWS))
+    monkeypatch.setattr(coverage.BoardGuide, "done", property(lambda self: self.kept >= VIEWS))
     argv = ["calibrate", str(tmp_path / "taken"), "--out", str(tmp_path / "out"), "--camera"]
     assert main([*argv, *OPTIONS]) == ExitCode.OK
     captured = capsys.readouterr()

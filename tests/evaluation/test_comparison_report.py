@@ -7,7 +7,7 @@ from support.factories.evaluation import caliper_block, day
 from support.html import extract_page_text
 
 from fieldcam.evaluation.agreement import SizePair
-from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.evaluation.documents import comparison_csv, comparison_document
 from fieldcam.evaluation.page import render_comparison_page
 from fieldcam.evaluation.text import format_comparison
@@ -15,7 +15,7 @@ from fieldcam.evaluation.text import format_comparison
 PAIRS = [SizePair(17, str(k), day(0), 9.1 + k % 2 * 0.2, 9.0, True) for k in range(20)]
 """Differences of 0.1 and 0.3 mm, whose mean is 0.2 mm and standard deviation 0.1026 mm."""
 HIDDEN = SizePair(18, "z", day(4), None, 7.0, False)
-FOUND = Comparison("North", caliper_block([]), (*PAIRS, HIDDEN), unnamed=3)
+FOUND = CaliperComparison("North", caliper_block([]), (*PAIRS, HIDDEN), unnamed=3)
 
 
 def test_text_json_and_csv_have_bias_and_limits() -> None:

@@ -30,7 +30,7 @@ from fieldcam.journal.events import (
     WalkOpened,
 )
 from fieldcam.session.visit import VisitReader, find_last_walk
-from fieldcam.types import Action, Progress, ScanState, Setting, Status, Verdict
+from fieldcam.types import Action, RoutePosition, ScanState, Setting, Status, Verdict
 
 
 @pytest.fixture
@@ -134,7 +134,7 @@ def test_route_lists_planned_then_learned_tags(walk: StoredWalk) -> None:
         (99, None),
         (31, "tree 3"),
     ]
-    assert route.progress(21) == Progress(tree=1, trees=3, cluster=2, clusters=2)
+    assert route.progress(21) == RoutePosition(tree=1, trees=3, cluster=2, clusters=2)
     assert route.progress(12) is None
     assert route.next_tag(after=31) == 22
 

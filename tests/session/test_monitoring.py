@@ -22,7 +22,7 @@ from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.store import open_read_only
 from fieldcam.types import EntryId
-from fieldcam.types.aiming import Advice, Coverage, Cue, PreviewResult
+from fieldcam.types.aiming import Coverage, Cue, PreviewResult, ScanAdvice
 from fieldcam.types.scans import NextStep
 
 PATIENCE_S = 60.0
@@ -106,7 +106,7 @@ def test_preview_is_shown_until_stale(tmp_path: Path, monkeypatch: pytest.Monkey
             Cue(
                 PreviewResult(),
                 coverage=Coverage((9, 5), ((0, 0),)),
-                advice=Advice(move=(NextStep.UP, 30)),
+                advice=ScanAdvice(move=(NextStep.UP, 30)),
             ),
         ):
             file.write(image, cue)

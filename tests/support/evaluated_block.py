@@ -2,7 +2,7 @@
 
 from export.__main__ import main
 from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
-from fieldcam.evaluation.blocks import Comparison
+from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.types import BlockRecord, SizeSource
 from support.cli import Capture
 from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
@@ -30,7 +30,7 @@ def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -
 
 
 FOUND = evaluated()
-COMPARED = Comparison("North", caliper_block([]), FOUND.result_sets[0].pairs, unnamed=8)
+COMPARED = CaliperComparison("North", caliper_block([]), FOUND.result_sets[0].pairs, unnamed=8)
 """The same sizes, as `fieldcam evaluate` compares them."""
 
 

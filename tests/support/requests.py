@@ -5,12 +5,12 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from fieldcam.session.actions import Outcome
+from fieldcam.session.actions import CommandOutcome
 from fieldcam.session.actions.fruitlets import Pick, add_by_hand
 from fieldcam.session.interface import Walk
 from fieldcam.session.visit import OpenVisit
 
-Command = Callable[..., str | Outcome]
+Command = Callable[..., str | CommandOutcome]
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ def on(
 def one_more(diameter_mm: float | None = None) -> Request:
     """Request that a fruitlet be added by hand to the current scan."""
 
-    def add(visit: OpenVisit) -> Outcome:
+    def add(visit: OpenVisit) -> CommandOutcome:
         now, tag_id = visit.now, visit.require_tag()
         new = Pick.of_new(now.season, tag_id, now.day, now.load_list(tag_id))
         return add_by_hand(visit, new, diameter_mm)
@@ -72,7 +72,7 @@ def apply(visit: OpenVisit, request: Request, confirmed: bool = False) -> str:
     """Run a command without a walk's threads, and return its message."""
     command, *arguments = request.arguments
     visit.is_confirmed = confirmed
-    outcome: str | Outcome = visit.store.transact(command, visit, *arguments)
+    outcome: str | CommandOutcome = visit.store.transact(command, visit, *arguments)
     return outcome if isinstance(outcome, str) else outcome.message
 
 

@@ -17,7 +17,7 @@ from fieldcam.session.monitor import MonitorUpdate, NoWalk
 from fieldcam.tui.monitor_app import MonitorApp
 from fieldcam.tui.screens.monitor_screen import MonitorScreen
 from fieldcam.types import Status
-from fieldcam.types.aiming import Advice, Coverage, Guide
+from fieldcam.types.aiming import Coverage, Guide, ScanAdvice
 from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.integration
@@ -99,7 +99,7 @@ def test_phone_shows_the_way_to_one_more_look_from_the_camera(tmp_path: Path) ->
     state = with_step(verdict(tmp_path, Status.ACCEPT, fruitlets=4), NextStep.LEFT)
     frame = live_frame(Guide.MOVE)
     coverage = Coverage((0.0, 0.0), ((30.0, 25.0),), wanted_deg=(0.0, 25.0))
-    cue = replace(frame.cue, coverage=coverage, advice=Advice(move=(NextStep.UP, 25)))
+    cue = replace(frame.cue, coverage=coverage, advice=ScanAdvice(move=(NextStep.UP, 25)))
     _, text = render_updates(PHONE, state, replace(frame, cue=cue))
     assert all(each in text for each in ("MOVE UP", "25°", "Directions", "? wanted"))
 

@@ -10,11 +10,11 @@ from support.terminals import Terminal
 from fieldcam.cli import main
 from fieldcam.journal.events import Calipered
 from fieldcam.store.store import open_read_only
-from fieldcam.tui.readings import Burst
+from fieldcam.tui.readings import KeyBurst
 
 
 def test_a_pause_or_a_new_number_ends_a_burst() -> None:
-    burst = first = Burst().extend("8", "8", 1.0)
+    burst = first = KeyBurst().extend("8", "8", 1.0)
     for key, character in [("full_stop", "."), ("5", "5"), ("enter", "\r"), ("tab", "\t")]:
         burst = burst.extend(key, character, burst.last_s + 0.01)
     assert burst is first and (burst.is_reading, burst.terminators) == (True, 2)
@@ -24,7 +24,7 @@ def test_a_pause_or_a_new_number_ends_a_burst() -> None:
 
 @pytest.mark.parametrize(("pause_s", "terminators"), [(0.01, 2), (0.3, 0)])
 def test_only_an_immediate_arrow_key_belongs_to_a_reading(pause_s: float, terminators: int) -> None:
-    burst = Burst("8.52", terminators=1, last_s=1.0)
+    burst = KeyBurst("8.52", terminators=1, last_s=1.0)
     assert burst.extend("right", None, 1.0 + pause_s).terminators == terminators
 
 

@@ -11,8 +11,8 @@ from pathlib import Path
 from threading import Event
 
 from fieldcam.camera.rig.features import (
-    Adjustment,
     AdjustmentResult,
+    FeatureSetting,
     Need,
     adjust,
 )
@@ -50,8 +50,8 @@ LOAD_S = 2.0
 SLICE_S = 0.05
 """How quickly one camera gives up after the other has failed."""
 START, STOP, FIRE = "AcquisitionStart", "AcquisitionStop", "TriggerSoftware"
-STREAMING = Adjustment("TLParamsLocked", 1, need=Need.IF_PRESENT)
-STOPPED = Adjustment("TLParamsLocked", 0, need=Need.IF_PRESENT)
+STREAMING = FeatureSetting("TLParamsLocked", 1, need=Need.IF_PRESENT)
+STOPPED = FeatureSetting("TLParamsLocked", 0, need=Need.IF_PRESENT)
 
 
 class RigCamera:
@@ -83,7 +83,7 @@ class RigCamera:
         """The underlying USB camera, for events and other non-image data."""
         return self._camera
 
-    def set_up(self, wanted: Sequence[Adjustment]) -> AdjustmentResult:
+    def set_up(self, wanted: Sequence[FeatureSetting]) -> AdjustmentResult:
         """Reset the stopped camera to its power-on defaults, then apply the wanted settings.
 
         The reset ensures that nothing remains from an earlier camera.toml or another program. It is

@@ -17,7 +17,7 @@ from typing import Self
 import numpy as np
 
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import Adjustment, adjust, plan_flash, plan_preview
+from fieldcam.camera.rig.features import FeatureSetting, adjust, plan_flash, plan_preview
 from fieldcam.camera.rig.monitors import IdleTimer, ShutterWatch, is_line_high
 from fieldcam.camera.rig.opening import OpenRig
 from fieldcam.camera.rig.pairing import FramePair, Side, SideFrame, to_raw_pair
@@ -396,7 +396,7 @@ class UsbStereoRig:
         exposure_us = next_exposure_us(before_us, mean)
         if exposure_us != before_us:
             self._aiming.exposure_us = exposure_us
-            adjust(rig.leader.features, [Adjustment("ExposureTime", exposure_us)])
+            adjust(rig.leader.features, [FeatureSetting("ExposureTime", exposure_us)])
 
     def _log_condition(self, occasion: str) -> None:
         """Log each camera's temperature, link errors and frame counts, labeled `occasion`."""

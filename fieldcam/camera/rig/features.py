@@ -36,7 +36,7 @@ class Need(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Adjustment:
+class FeatureSetting:
     """The desired value of one feature."""
 
     name: str
@@ -65,7 +65,7 @@ class AdjustmentResult:
     """A warning for each adjustment that failed."""
 
 
-def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
+def adjust(features: NodeMap, wanted: Sequence[FeatureSetting]) -> AdjustmentResult:
     """Set camera features in order, and return the values read back and any warnings.
 
     A required adjustment that fails raises MissingFeatureError, FeatureAccessError or
@@ -90,14 +90,14 @@ def adjust(features: NodeMap, wanted: Sequence[Adjustment]) -> AdjustmentResult:
     return done
 
 
-def _prefix_entry(wanted: Adjustment, message: str) -> str:
+def _prefix_entry(wanted: FeatureSetting, message: str) -> str:
     """Prefix a message with the selector entry, unless the message already names it."""
     if wanted.selector is None or wanted.selector[1] in message:
         return message
     return f"{wanted.selector[1]}: {message}"
 
 
-def _set(features: NodeMap, wanted: Adjustment) -> tuple[Value, Value]:
+def _set(features: NodeMap, wanted: FeatureSetting) -> tuple[Value, Value]:
     """Apply one adjustment after its selector, and return the values written and read back."""
     if wanted.selector is not None and features.is_available(wanted.selector[0]):
         selector, entry = wanted.selector
@@ -139,12 +139,12 @@ class CameraRole(Enum):
     FOLLOWER = auto()
 
 
-def plan_setup(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+def plan_setup(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the adjustments that stay fixed while the camera is open, in order."""
     named = (settings.shutter_line, settings.charged_line)
     inputs = [_line_mode(line, "Input", Need.SHOULD) for line in named if line]
     return [
-        Adjustment("AcquisitionMode", "Continuous", need=Need.IF_PRESENT),
+        FeatureSetting("AcquisitionMode", "Continuous", need=Need.IF_PRESENT),
         *_image_format(settings),
         *_exposure(settings),
         *_trigger(settings, role),
@@ -153,12 +153,12 @@ def plan_setup(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
     ]
 
 
-def plan_flash(settings: RigSettings) -> list[Adjustment]:
+def plan_flash(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments that make the leading camera fire the flash on each exposure."""
-    return [Adjustment("ExposureTime", settings.exposure_us), *_strobe(settings)]
+    return [FeatureSetting("ExposureTime", settings.exposure_us), *_strobe(settings)]
 
 
-def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Adjustment]:
+def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[FeatureSetting]:
     """Return the adjustments that disable the flash on `line` for previews.
 
     The standard does not require a line source `Off`. The fallbacks are a user output held low, and
@@ -172,33 +172,33 @@ def plan_preview(features: NodeMap, line: str, exposure_us: float) -> list[Adjus
         raise FeatureAccessError("The rig fires its flash on its own.")
     selector = ("LineSelector", line)
     if features.is_available(selector[0]):
-        adjust(features, [Adjustment(*selector, need=Need.MUST)])
+        adjust(features, [FeatureSetting(*selector, need=Need.MUST)])
     sources = features.list_choices("LineSource") if features.is_available("LineSource") else ()
     low = next((source for source in sources if source.startswith(USER_OUTPUT)), None)
     if OFF in sources:
-        dark = [Adjustment("LineSource", OFF, selector, Need.MUST)]
+        dark = [FeatureSetting("LineSource", OFF, selector, Need.MUST)]
     elif low is not None and features.is_available("UserOutputValue"):
         dark = [
-            Adjustment("UserOutputValue", False, ("UserOutputSelector", low), Need.MUST),
-            Adjustment("LineSource", low, selector, Need.MUST),
+            FeatureSetting("UserOutputValue", False, ("UserOutputSelector", low), Need.MUST),
+            FeatureSetting("LineSource", low, selector, Need.MUST),
         ]
     else:
         dark = [_line_mode(line, "Input", Need.MUST)]
-    return [*dark, Adjustment("ExposureTime", exposure_us)]
+    return [*dark, FeatureSetting("ExposureTime", exposure_us)]
 
 
-def _image_format(settings: RigSettings) -> list[Adjustment]:
+def _image_format(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments for the configured pixel format and USB throughput limit."""
     found = []
     if settings.pixel_format is not None:
-        found.append(Adjustment("PixelFormat", settings.pixel_format))
+        found.append(FeatureSetting("PixelFormat", settings.pixel_format))
     if settings.throughput_bytes_per_s is not None:
-        found.append(Adjustment("DeviceLinkThroughputLimitMode", True, need=Need.IF_PRESENT))
-        found.append(Adjustment("DeviceLinkThroughputLimit", settings.throughput_bytes_per_s))
+        found.append(FeatureSetting("DeviceLinkThroughputLimitMode", True, need=Need.IF_PRESENT))
+        found.append(FeatureSetting("DeviceLinkThroughputLimit", settings.throughput_bytes_per_s))
     return found
 
 
-def _exposure(settings: RigSettings) -> list[Adjustment]:
+def _exposure(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments that fix exposure, gain and white balance.
 
     Automatic controls are disabled because they would make the two images and sizes differ.
@@ -207,36 +207,36 @@ def _exposure(settings: RigSettings) -> list[Adjustment]:
     ratio = "BalanceRatio"
     others = ("AnalogAll", "Tap1", "DigitalAll")
     found = [
-        Adjustment("ExposureMode", "Timed", need=Need.IF_PRESENT),
-        Adjustment("ExposureAuto", OFF, need=Need.IF_PRESENT),
-        Adjustment("GainAuto", OFF, all_gains, Need.IF_PRESENT, others),
-        Adjustment("BalanceWhiteAuto", OFF, need=Need.IF_PRESENT),
-        Adjustment("ExposureTime", settings.exposure_us),
-        Adjustment("Gain", settings.gain_db, all_gains, alternative_entries=others),
+        FeatureSetting("ExposureMode", "Timed", need=Need.IF_PRESENT),
+        FeatureSetting("ExposureAuto", OFF, need=Need.IF_PRESENT),
+        FeatureSetting("GainAuto", OFF, all_gains, Need.IF_PRESENT, others),
+        FeatureSetting("BalanceWhiteAuto", OFF, need=Need.IF_PRESENT),
+        FeatureSetting("ExposureTime", settings.exposure_us),
+        FeatureSetting("Gain", settings.gain_db, all_gains, alternative_entries=others),
     ]
     colors = (("Red", settings.white_balance_red), ("Blue", settings.white_balance_blue))
     found += [
-        Adjustment(ratio, value, (f"{ratio}Selector", color))
+        FeatureSetting(ratio, value, (f"{ratio}Selector", color))
         for color, value in colors
         if value is not None
     ]
     return found
 
 
-def _trigger(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+def _trigger(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the adjustments that make a camera expose on its role's trigger source."""
     selector = ("TriggerSelector", "FrameStart")
     others = ("ExposureStart",)
     source = settings.follower_line if role is CameraRole.FOLLOWER else settings.trigger
     return [
-        Adjustment("TriggerSource", source, selector, Need.MUST, others),
-        Adjustment("TriggerActivation", "RisingEdge", selector, Need.IF_PRESENT, others),
-        Adjustment("TriggerDelay", 0.0, selector, Need.IF_PRESENT, others),
-        Adjustment("TriggerMode", True, selector, Need.MUST, others),
+        FeatureSetting("TriggerSource", source, selector, Need.MUST, others),
+        FeatureSetting("TriggerActivation", "RisingEdge", selector, Need.IF_PRESENT, others),
+        FeatureSetting("TriggerDelay", 0.0, selector, Need.IF_PRESENT, others),
+        FeatureSetting("TriggerMode", True, selector, Need.MUST, others),
     ]
 
 
-def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
+def _lines(settings: RigSettings, role: CameraRole) -> list[FeatureSetting]:
     """Return the I/O line adjustments for the flash and for synchronizing two cameras."""
     if role is CameraRole.FOLLOWER:
         return [_line_mode(settings.follower_line, "Input", Need.IF_PRESENT)]
@@ -249,7 +249,7 @@ def _lines(settings: RigSettings, role: CameraRole) -> list[Adjustment]:
     return found
 
 
-def _strobe(settings: RigSettings) -> list[Adjustment]:
+def _strobe(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments that output the flash signal, if a strobe line is set."""
     line = settings.strobe_line
     if not line:
@@ -258,29 +258,29 @@ def _strobe(settings: RigSettings) -> list[Adjustment]:
     return [_line_mode(line, "Output", Need.IF_PRESENT), *source]
 
 
-def _line_source(line: str, source: str, need: Need) -> list[Adjustment]:
+def _line_source(line: str, source: str, need: Need) -> list[FeatureSetting]:
     """Return the adjustments that put a signal on a line. Hikrobot's lines also have a switch."""
     selector = ("LineSelector", line)
     others = EXPOSURE_SIGNALS if source == EXPOSURE_ACTIVE else ()
     return [
-        Adjustment("LineSource", source, selector, need, alternative_values=others),
-        Adjustment("StrobeEnabled", True, selector, Need.IF_PRESENT),
+        FeatureSetting("LineSource", source, selector, need, alternative_values=others),
+        FeatureSetting("StrobeEnabled", True, selector, Need.IF_PRESENT),
     ]
 
 
-def _timer(settings: RigSettings) -> list[Adjustment]:
+def _timer(settings: RigSettings) -> list[FeatureSetting]:
     """Return the adjustments for the camera timer that drives the flash, if one is used."""
     if not settings.strobe_line or not settings.strobe_source.startswith("Timer"):
         return []
     selector = ("TimerSelector", settings.strobe_source.removesuffix("Active"))
     found = [
-        Adjustment("TimerTriggerSource", "ExposureStart", selector),
-        Adjustment("TimerDelay", 0.0, selector, Need.IF_PRESENT),
+        FeatureSetting("TimerTriggerSource", "ExposureStart", selector),
+        FeatureSetting("TimerDelay", 0.0, selector, Need.IF_PRESENT),
     ]
     if settings.flash_us is not None:
-        found.append(Adjustment("TimerDuration", settings.flash_us, selector))
+        found.append(FeatureSetting("TimerDuration", settings.flash_us, selector))
     return found
 
 
-def _line_mode(line: str, mode: str, need: Need) -> Adjustment:
-    return Adjustment("LineMode", mode, ("LineSelector", line), need)
+def _line_mode(line: str, mode: str, need: Need) -> FeatureSetting:
+    return FeatureSetting("LineMode", mode, ("LineSelector", line), need)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from fieldcam.camera.genapi.node_map import NodeMap
 from fieldcam.camera.rig.cameras import RigCamera
-from fieldcam.camera.rig.features import Adjustment, adjust
+from fieldcam.camera.rig.features import FeatureSetting, adjust
 from fieldcam.errors import CameraRefusedError, DeviceError
 
 EVENT_WAIT_S = 0.1
@@ -87,8 +87,8 @@ def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
         return None
     others = [e for e in features.list_choices("EventSelector") if e != name]
     # Events left enabled by a crashed program would look like presses.
-    wanted = [Adjustment(NOTIFICATION, False, ("EventSelector", other)) for other in others]
-    wanted.append(Adjustment(NOTIFICATION, True, ("EventSelector", name)))
+    wanted = [FeatureSetting(NOTIFICATION, False, ("EventSelector", other)) for other in others]
+    wanted.append(FeatureSetting(NOTIFICATION, True, ("EventSelector", name)))
     try:
         channel = camera.usb.events()
         if channel is None or adjust(features, wanted).warnings:

@@ -279,7 +279,7 @@ class UsbDevice:
 
 
 @dataclass(frozen=True, slots=True)
-class Survey:
+class UsbInventory:
     """The USB devices connected to this machine."""
 
     candidates: tuple[UsbDevice, ...]
@@ -288,7 +288,7 @@ class Survey:
     """The number of hubs, keyboards, disks and similar devices."""
 
 
-def survey_bus(backend: IBackend | None = None) -> Survey:
+def survey_bus(backend: IBackend | None = None) -> UsbInventory:
     """List all USB devices that could be cameras, opening only those and claiming none.
 
     Raises:
@@ -306,7 +306,7 @@ def survey_bus(backend: IBackend | None = None) -> Survey:
                 skipped += 1
             else:
                 found.append(_inspect_device(device, raw))
-    return Survey(tuple(sorted(found, key=lambda each: (each.bus, each.port))), skipped)
+    return UsbInventory(tuple(sorted(found, key=lambda each: (each.bus, each.port))), skipped)
 
 
 def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:

@@ -18,7 +18,7 @@ from fieldcam.cli.console import get_screen_width
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.bootstrap import ManifestEntry
-    from fieldcam.camera.usb3vision.probe import CameraReport, Survey, UsbDevice
+    from fieldcam.camera.usb3vision.probe import CameraReport, UsbDevice, UsbInventory
     from fieldcam.camera.uvc.devices import UvcDevice
 
 README = """\
@@ -73,7 +73,7 @@ their lengths, order and first bytes matter.
 class Findings:
     """The findings of one probe."""
 
-    survey: Survey
+    survey: UsbInventory
     reports: tuple[CameraReport, ...]
     uvc: tuple[UvcDevice, ...] = ()
 
@@ -148,7 +148,7 @@ def format_registers(report: CameraReport) -> list[str]:
     return format_table([["block", "address", "register", "content"], *rows], "<><<")
 
 
-def _format_summary(survey: Survey) -> str:
+def _format_summary(survey: UsbInventory) -> str:
     """Say how many USB devices may be cameras and how many others were skipped."""
     found = format_count(len(survey.candidates), "USB device")
     return (

@@ -3,7 +3,7 @@
 import numpy as np
 
 from fieldcam.calibration.boards import Board
-from fieldcam.calibration.coverage import Coverage
+from fieldcam.calibration.coverage import BoardCoverage
 from fieldcam.calibration.procedure import CalibrationResult, ViewReport
 from fieldcam.calibration.solver import Lens
 from fieldcam.io.output import Json, round_all
@@ -76,7 +76,7 @@ def _view_report(view: ViewReport) -> Json:
     }
 
 
-def _coverage_report(coverage: Coverage) -> Json:
+def _coverage_report(coverage: BoardCoverage) -> Json:
     """Convert the image areas, tilts and distances covered by the board to JSON."""
     return {
         "left_corners": coverage.left.tolist(),

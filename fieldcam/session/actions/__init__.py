@@ -1,8 +1,8 @@
 """The operator's commands. Each is a function that checks the season and appends events.
 
-A command takes the `OpenVisit` and its own arguments, and returns a status message or an `Outcome`.
-A screen runs it with `walk.do(command, *arguments)`, in one transaction. If it raises
-CommandRefusedError or ConfirmationRequiredError, nothing is written.
+A command takes the `OpenVisit` and its own arguments, and returns a status message or a
+`CommandOutcome`. A screen runs it with `walk.do(command, *arguments)`, in one transaction. If it
+raises CommandRefusedError or ConfirmationRequiredError, nothing is written.
 """
 
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ MAX_MM = 100.0
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class CommandOutcome:
     """A command's status message, with the tags of today's scans that the camera must know of."""
 
     message: str

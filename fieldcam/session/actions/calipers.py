@@ -10,7 +10,7 @@ from fieldcam.session.actions.counts import count_without_sheet, find_compared_l
 from fieldcam.session.actions.fruitlets import confirm_last_photos
 from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.actions.scans import store_numbers
-from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow, load_caliper_sheet
+from fieldcam.session.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
 from fieldcam.session.errors import CommandRefusedError, DateChangedError
 from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
@@ -131,7 +131,7 @@ def _load_sheet(visit: OpenVisit) -> CaliperSheet:
 
 
 def _plan_missing(
-    visit: OpenVisit, tag_id: int, row: SheetRow, answer: Answer
+    visit: OpenVisit, tag_id: int, row: CaliperRow, answer: Answer
 ) -> tuple[events.Event, str]:
     """Return the event and the message for a known fruitlet that dropped or was not found."""
     if not row.is_known:
@@ -142,7 +142,7 @@ def _plan_missing(
 
 
 def _plan_size(
-    visit: OpenVisit, tag_id: int, row: SheetRow, diameter_mm: float
+    visit: OpenVisit, tag_id: int, row: CaliperRow, diameter_mm: float
 ) -> tuple[events.Event, str]:
     """Return the event and the message for a caliper size. A likely mistake needs confirmation."""
     check_diameter(diameter_mm)
@@ -153,7 +153,7 @@ def _plan_size(
     return event, f"Fruitlet {row.number}: {diameter_mm:.2f} mm."
 
 
-def _question_size(row: SheetRow, diameter_mm: float, day: date) -> str:
+def _question_size(row: CaliperRow, diameter_mm: float, day: date) -> str:
     """Return a question about a size that is probably a mistake, or an empty string.
 
     It probably is if it adds a fruitlet to an unusually large cluster, implies implausible growth

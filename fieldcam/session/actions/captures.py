@@ -7,7 +7,7 @@ from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.journal import events
 from fieldcam.journal.lists import FIRST_OUTLINE_ID, align_corrections, is_replaced
 from fieldcam.journal.season import Capture, Scan
-from fieldcam.session.actions import Outcome, check_tag_id
+from fieldcam.session.actions import CommandOutcome, check_tag_id
 from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.actions.scans import finish_if_done, store_numbers, to_pixel
 from fieldcam.session.errors import CommandRefusedError
@@ -26,7 +26,7 @@ UNSIZED_REASONS = {
 """Why a fruitlet that was pointed at has no size. The first entry whose flag it has applies."""
 
 
-def retake(visit: OpenVisit) -> Outcome:
+def retake(visit: OpenVisit) -> CommandOutcome:
     """Discard the latest pass with its extra looks, or else the last single photo.
 
     Pressing the key again discards nothing more.
@@ -36,7 +36,7 @@ def retake(visit: OpenVisit) -> Outcome:
     if (tag_id := now.tag_id) is None:  # The photo's tag is not known, so it is in no scan.
         if last.action is not Action.RETAKE:
             visit.store.append(events.Decided(last.id, Action.RETAKE))
-        return Outcome("Retake the photo.")
+        return CommandOutcome("Retake the photo.")
     scan = now.season.get_scan(tag_id, now.day)
     name = cluster_name(tag_id)
     is_single = last.taken.pass_id is None
@@ -57,8 +57,8 @@ def retake(visit: OpenVisit) -> Outcome:
         if caliper_sizes:
             message += f" Kept {format_count(len(caliper_sizes), 'size')} by hand."
     if is_single:
-        return Outcome(message, reopened=tag_id)
-    return Outcome(message, retaken=tag_id)
+        return CommandOutcome(message, reopened=tag_id)
+    return CommandOutcome(message, retaken=tag_id)
 
 
 def _discard_left_out(captures: Iterable[Capture]) -> list[events.Decided]:
@@ -79,7 +79,7 @@ def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterat
             yield events.Added(visit.id, tag_id, number=row.number)
 
 
-def start_again(visit: OpenVisit) -> Outcome:
+def start_again(visit: OpenVisit) -> CommandOutcome:
     """Discard all of the current scan's photos, sizes and answers, after asking."""
     visit.check_not_exposing()
     tag_id = visit.require_tag()
@@ -103,10 +103,10 @@ def start_again(visit: OpenVisit) -> Outcome:
     visit.store.append(
         events.Restarted(visit.id, tag_id), *rejected, *_discard_left_out(scan.captures)
     )
-    return Outcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
+    return CommandOutcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
 
 
-def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
+def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     """Assign the latest pass or single photo to another tag, and move to that cluster.
 
     A tag that is already done, or is not on a planned route, needs confirmation. Corrections that
@@ -158,7 +158,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> Outcome:
     to_reanalyze = tuple(
         each.id for each in captures if each.result is None or each.result.status is Status.RETAKE
     )
-    return Outcome(message, to_reanalyze=to_reanalyze)
+    return CommandOutcome(message, to_reanalyze=to_reanalyze)
 
 
 def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.Retracted]:
@@ -180,7 +180,7 @@ def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[even
     return []
 
 
-def switch_target(visit: OpenVisit) -> Outcome:
+def switch_target(visit: OpenVisit) -> CommandOutcome:
     """Make the next cluster the tagged one in all of the scan's views, wrapping around.
 
     The choice is stored with the last view that counts and shows several clusters. A view that was
@@ -214,7 +214,7 @@ def switch_target(visit: OpenVisit) -> Outcome:
     finish_if_done(visit)
     views_with_target = {ref.view for ref in visit.now.load_list(tag_id).numbers}
     views_without_target = tuple(each for each in used if each not in views_with_target)
-    return Outcome(
+    return CommandOutcome(
         f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=views_without_target
     )
 

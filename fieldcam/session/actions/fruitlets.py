@@ -12,7 +12,7 @@ from typing import Any, Self
 
 from fieldcam.journal import events
 from fieldcam.journal.lists import list_used_numbers
-from fieldcam.session.actions import Outcome, check_diameter
+from fieldcam.session.actions import CommandOutcome, check_diameter
 from fieldcam.session.actions.scans import finish_if_done, locate_detection, store_numbers
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
@@ -168,7 +168,7 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
     return "Excluded because it is not a fruitlet."
 
 
-def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> Outcome:
+def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> CommandOutcome:
     """Add a fruitlet that the views missed, under the number from `Pick.of_new`.
 
     Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
@@ -191,9 +191,9 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     visit.store.append(added, *store_numbers(season, tag_id, day))
     finish_if_done(visit)
     if diameter_mm is not None:
-        return Outcome(f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm).")
+        return CommandOutcome(f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm).")
     message = "Added one more fruitlet, which the next views will look for."
-    return Outcome(message, reopened=tag_id if day == visit.now.day else None)
+    return CommandOutcome(message, reopened=tag_id if day == visit.now.day else None)
 
 
 def match(visit: OpenVisit, pick: Pick, number: int) -> str:

@@ -7,7 +7,7 @@ from fieldcam.session.actions.scans import walk_on
 from fieldcam.session.capture import PhotoRole
 from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.messages import Alternative
-from fieldcam.session.shutter import Shot
+from fieldcam.session.shutter import PhotoRequest
 from fieldcam.session.visit import FIRST_TREE, OpenVisit, Standpoint
 from fieldcam.types import Action, cluster_name
 from fieldcam.types.scans import NextStep
@@ -152,7 +152,7 @@ def check_photo_is_due(now: Standpoint) -> None:
         )
 
 
-def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
+def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> PhotoRequest:
     """Return the capture request for the operator's current position.
 
     The request has the next view number of the scan, and names any photo that it replaces. `role`
@@ -160,7 +160,7 @@ def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> Shot:
     joins one takes the ID of this machine's last kept photo, and a single photo has none.
     """
     requested_at = now.season.entries[-1].logical_time
-    shot = Shot(now.tag_id, now.tree_for_new_tag, requested_at)
+    shot = PhotoRequest(now.tag_id, now.tree_for_new_tag, requested_at)
     last = now.last_capture
     if now.tag_id is None:
         if last is not None and (last.result or last.failure):

@@ -5,7 +5,7 @@ from datetime import date
 
 from fieldcam._util.text import format_count
 from fieldcam.journal import events
-from fieldcam.session.actions import Outcome
+from fieldcam.session.actions import CommandOutcome
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Alternative
 from fieldcam.session.visit import OpenVisit
@@ -18,7 +18,7 @@ SCAN_DONE = "the last step completed the scan"
 """The reason of an entry that finished a scan automatically. It is undone with that step."""
 
 
-def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outcome:
+def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> CommandOutcome:
     """Finish a scan, and move on if it is the current one.
 
     Fruitlets that are still missing count as not seen. Keeping a photo that is not analyzed, or the
@@ -58,7 +58,7 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Outco
     if is_today:
         visit.advance(tag_id)
     message = _describe_finish(visit.now.season, tag_id, day, had_views=bool(usable_views))
-    return Outcome(message, finished=tag_id if is_today else None)
+    return CommandOutcome(message, finished=tag_id if is_today else None)
 
 
 def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bool) -> str:

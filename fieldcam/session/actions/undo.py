@@ -6,7 +6,7 @@ from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.events import UndoScope
 from fieldcam.journal.season import PHOTO_UNDONE, Capture
-from fieldcam.session.actions import Outcome
+from fieldcam.session.actions import CommandOutcome
 from fieldcam.session.actions.scans import SCAN_DONE
 from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.visit import OpenVisit
@@ -14,7 +14,7 @@ from fieldcam.store.store import Store
 from fieldcam.types import Action, cluster_name
 
 
-def undo_last(visit: OpenVisit) -> Outcome:
+def undo_last(visit: OpenVisit) -> CommandOutcome:
     """Undo the latest step since the visit began, and move to its cluster.
 
     A step is a command, or a photo of the current open scan. Such a photo is rejected, and never
@@ -38,9 +38,9 @@ def undo_last(visit: OpenVisit) -> Outcome:
     elif not label:
         raise CommandRefusedError("There is nothing to undo.")
     if tag_id is None:
-        return Outcome(f"Undone: {label}.")
+        return CommandOutcome(f"Undone: {label}.")
     visit.move_to(tag_id)
-    return Outcome(f"Undone: {label} on {cluster_name(tag_id)}.", reopened=tag_id)
+    return CommandOutcome(f"Undone: {label} on {cluster_name(tag_id)}.", reopened=tag_id)
 
 
 def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:

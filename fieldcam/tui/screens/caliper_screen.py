@@ -13,7 +13,7 @@ from fieldcam.dataset.history import load_sheet_and_photo
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.actions import calipers, navigation
-from fieldcam.session.caliper_sheet import CaliperSheet, SheetRow
+from fieldcam.session.caliper_sheet import CaliperRow, CaliperSheet
 from fieldcam.session.interface import Walk
 from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Tone
@@ -198,7 +198,7 @@ class CaliperScreen(RoutePage):
         self._picked = None
 
     @property
-    def _selected(self) -> SheetRow | None:
+    def _selected(self) -> CaliperRow | None:
         """The row that the next entry goes to, or None while the cluster's sheet is loading."""
         sheet = self._sheet
         if sheet is None or self.state is None or sheet.tag_id != self.state.tag_id:

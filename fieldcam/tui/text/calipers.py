@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.caliper_sheet import SheetRow
+from fieldcam.session.caliper_sheet import CaliperRow
 from fieldcam.session.state import WalkState
 from fieldcam.session.visit import format_unfinished
 from fieldcam.tui.appearance import Tone
@@ -16,7 +16,7 @@ KEYS_WITHOUT_CAMERA = "G shows the advice. Esc returns to the start."
 ABSENCES = {Presence.FALLEN: "fallen", Presence.NOT_SEEN: "not found"}
 
 
-def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool) -> Band:
+def build_caliper_band(state: WalkState, row: CaliperRow | None, has_camera: bool) -> Band:
     """Return the band that names the tag and says what to enter next."""
     if state.tag_id is None and not state.learning:
         done = build_end_band(state)
@@ -36,7 +36,7 @@ def build_caliper_band(state: WalkState, row: SheetRow | None, has_camera: bool)
     return Band(Tone.BUSY, f"● TAG {state.tag_id}", sentence)
 
 
-def format_sheet_row(row: SheetRow) -> list[Cell]:
+def format_sheet_row(row: CaliperRow) -> list[Cell]:
     """Return a fruitlet's cells under `HEADINGS`."""
     before = ""
     when = "" if row.is_known else "new"

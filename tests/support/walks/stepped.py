@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 from fieldcam.errors import CameraUnpluggedError, FlashError
 from fieldcam.session import messages
-from fieldcam.session.shutter import Shot, Shutter
+from fieldcam.session.shutter import PhotoRequest, Shutter
 from fieldcam.session.state import WalkState
 from fieldcam.types import Preview, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
@@ -25,10 +25,10 @@ class SteppedShutter(Shutter):
     """The real shutter without its thread. It holds each request until it is told to answer."""
 
     def _run(self) -> None:
-        self.shots: deque[Shot] = deque()
+        self.shots: deque[PhotoRequest] = deque()
         self.previews_due = 0
 
-    def fire(self, shot: Shot) -> None:
+    def fire(self, shot: PhotoRequest) -> None:
         self.shots.append(shot)
 
     def request_preview(self, interval_s: float) -> None:
