@@ -234,7 +234,7 @@ def apply_recalibration(
         )
     season = candidates[0].season
     before = season.captures
-    after = [_switch(season, before[each.capture.id], each) for each in candidates]
+    after = [_foresee_capture(season, each) for each in candidates]
     unmeasured = tuple(
         each for each in after if not _measure_outlines(store, season, each, measure)
     )
@@ -259,17 +259,20 @@ def apply_recalibration(
     return CalibrationChange(len(changed), unmeasured, unmatched, finished)
 
 
-def _switch(season: StoredSeason, before: Capture, candidate: Candidate) -> Capture:
-    """Return a capture with its new result, and with the complete event that corrects it."""
-    after = replace(candidate.capture, result=candidate.made)
-    if after.correction is None or after.correction == before.correction:
-        return after
-    correction = msgspec.structs.replace(
-        after.correction,
-        result=after.result.file.name if after.result else None,
-        warp=_fit_warp(season, before, after),
-    )
-    return replace(after, correction=correction)
+def _foresee_capture(season: StoredSeason, candidate: Candidate) -> Capture:
+    """Return a capture as it will be once its calibration is corrected. Nothing is stored.
+
+    The plan's `Recalibrated` event lacks the result and the warp, which only the analysis gives.
+    """
+    stored = season.captures[candidate.capture.id]
+    foreseen = replace(candidate.capture, result=candidate.made)
+    planned = foreseen.correction
+    if planned is None or planned == stored.correction:
+        return foreseen  # It has that calibration already.
+    result_name = candidate.made.file.name if candidate.made else None
+    warp = _fit_warp(season, stored, foreseen)
+    complete = msgspec.structs.replace(planned, result=result_name, warp=warp)
+    return replace(foreseen, correction=complete)
 
 
 def _fit_warp(season: StoredSeason, before: Capture, after: Capture) -> PixelWarp:

@@ -365,6 +365,10 @@ class WalkScreen(RoutePage):
         self._last_press = (action, monotonic())
         return last == action and monotonic() - at_s < REPEAT_S
 
+    def _forget_press(self) -> None:
+        """Let the next answer count at once, because it is about a new selection."""
+        self._last_press = "", -math.inf
+
     def action_other_target(self) -> None:
         """Make another cluster in the photo the target."""
         self.walk.do(captures.switch_target)
@@ -385,7 +389,7 @@ class WalkScreen(RoutePage):
     def action_choose(self, by: int) -> None:
         """Select the previous or next fruitlet."""
         self.query_one(ScanPanel).table.choose(by)
-        self._is_repeat("choose")  # The next answer is about the new selection.
+        self._forget_press()
         self._redraw()
 
     def action_back(self) -> None:
@@ -412,7 +416,7 @@ class WalkScreen(RoutePage):
     def _pick(self, number: int | None) -> None:
         table = self.query_one(ScanPanel).table
         table.pick(None if table.picked_number == number else number)
-        self._is_repeat("choose")
+        self._forget_press()
         self._redraw()
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:

@@ -146,17 +146,30 @@ def format_coverage(coverage: Coverage, rows: int) -> Content:
 
 def format_range(cue: Cue | None) -> Content:
     """Return a bar of the working range with a dot at the tag's distance, if it is known."""
-    camera, tag = (cue.seen.calibration, cue.seen.aimed) if cue else (None, None)
-    if not camera or not tag or tag.range_mm is None:
+    if cue is None:
+        return Content()
+    camera = cue.seen.calibration
+    tag = cue.seen.aimed
+    if camera is None or tag is None or tag.range_mm is None:
         return Content()
     working = camera.working_range
-    lowest, highest = map(working.interpolate_mm, (-RANGE_MARGIN, 1 + RANGE_MARGIN))
-    step_mm = (highest - lowest) / RANGE_CELLS
-    is_good = (lowest + (k + 0.5) * step_mm in working for k in range(RANGE_CELLS))
-    bar = [("━", "$success") if each else ("─", "$line") for each in is_good]
-    bar[min(max(int((tag.range_mm - lowest) / step_mm), 0), RANGE_CELLS - 1)] = "●", "$foreground"
-    ends = ("near ", "$secondary"), (" far ", "$secondary")
-    return Content.assemble(ends[0], *bar, ends[1], (f"{tag.range_mm / 10:.0f} cm", "bold"))
+    nearest_mm = working.interpolate_mm(-RANGE_MARGIN)
+    farthest_mm = working.interpolate_mm(1 + RANGE_MARGIN)
+    cell_mm = (farthest_mm - nearest_mm) / RANGE_CELLS
+    tag_cell = int((tag.range_mm - nearest_mm) / cell_mm)
+    dot_cell = min(max(tag_cell, 0), RANGE_CELLS - 1)
+
+    bar = []
+    for cell in range(RANGE_CELLS):
+        middle_mm = nearest_mm + (cell + 0.5) * cell_mm
+        if cell == dot_cell:
+            bar.append(("●", "$foreground"))
+        elif middle_mm in working:
+            bar.append(("━", "$success"))
+        else:
+            bar.append(("─", "$line"))
+    distance = f"{tag.range_mm / 10:.0f} cm", "bold"
+    return Content.assemble(("near ", "$secondary"), *bar, (" far ", "$secondary"), distance)
 
 
 class ScanPanel(Horizontal):
