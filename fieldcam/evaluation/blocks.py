@@ -2,7 +2,7 @@
 
 from collections import Counter
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date
 from pathlib import Path
 
@@ -18,6 +18,7 @@ from fieldcam.evaluation.notes import (
     explain_withheld_sizes,
     format_year_hint,
 )
+from fieldcam.evaluation.tracks import ListScore, RateScore, score_tracks
 from fieldcam.growth.assumptions import Assumptions, Question
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
@@ -42,7 +43,7 @@ class CaliperComparison:
     """The caliper sizes, with blank cells interpreted and suspected typos excluded."""
     pairs: tuple[SizePair, ...]
     unnamed: int
-    """The number of target fruitlets that have no name in their capture."""
+    """The number of the targets' detections that have no name."""
     simulated: bool = False
     notes: tuple[str, ...] = ()
     """The assumptions and warnings about the caliper sizes."""
@@ -50,6 +51,8 @@ class CaliperComparison:
     """A note for each statistic that is withheld for lack of data."""
     photo_days: tuple[date, ...] = ()
     """The visits that have accepted photos."""
+    lists: Mapping[date, ListScore] = field(default_factory=dict)
+    rates: RateScore = field(default_factory=RateScore)
 
 
 def read_caliper_table(
@@ -99,7 +102,8 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
 
     by_camera: list[FruitletRecord] = []
     unnamed = 0
-    for cluster in iter_named_clusters(season):
+    clusters = list(iter_named_clusters(season))
+    for cluster in clusters:
         fruit = get_caliper_fruit(calipers, cluster.tag_id)
         by_camera += build_ground_truth_records(cluster, fruit)
         unnamed += cluster.unnamed
@@ -120,6 +124,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
         *format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos)),
         _describe_entered_sizes(season, calipers),
     )
+    lists, rates = score_tracks(clusters, calipers)
     return CaliperComparison(
         name,
         calipers,
@@ -132,6 +137,8 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
             *explain_unmatched_days(calipers.visits, days),
         ),
         photo_days=tuple(days),
+        lists=lists,
+        rates=rates,
     )
 
 

@@ -1,6 +1,7 @@
 """The JSON and CSV output of `fieldcam evaluate`."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict
 
 from fieldcam.evaluation.agreement import (
     SizePair,
@@ -11,6 +12,7 @@ from fieldcam.evaluation.agreement import (
     score_sizes,
 )
 from fieldcam.evaluation.blocks import CaliperComparison
+from fieldcam.evaluation.tracks import RateScore
 from fieldcam.io.output import Json, format_csv, round_all, round_optional
 
 SCHEMA_VERSION = 3
@@ -29,6 +31,8 @@ def comparison_document(found: CaliperComparison) -> Json:
     }
     sizes[ALL_DAYS] = score_document(score_sizes(found.pairs))
     results = {"name": STORED_RESULTS, "sizes": sizes} | pairs_document(found.pairs, found.unnamed)
+    results["lists"] = {day.isoformat(): asdict(each) for day, each in found.lists.items()}
+    results["rates"] = _describe_rates(found.rates)
     return {
         "schema": SCHEMA_VERSION,
         "block": found.block,
@@ -37,6 +41,18 @@ def comparison_document(found: CaliperComparison) -> Json:
         "refused": list(found.withheld),
         # A list, so that scripts find each figure where the paper's fuller document has it.
         "result_sets": [results],
+    }
+
+
+def _describe_rates(score: RateScore) -> Json:
+    bias = score.agreement.reportable_bias_mm if score.agreement else None
+    limits = score.agreement.limits_mm if score.agreement else None
+    return {
+        "by_calipers": score.by_calipers,
+        "by_camera": score.by_camera,
+        "wrong": score.wrong,
+        "bias_mm_per_day": round_optional(bias, 4),
+        "limits95_mm_per_day": None if limits is None else round_all(limits, 4),
     }
 
 
@@ -64,7 +80,11 @@ def pairs_document(pairs: Sequence[SizePair], unnamed: int) -> Json:
 def comparison_csv(found: CaliperComparison) -> str:
     """Return the statistics of `comparison_document` as CSV."""
     (results,) = comparison_document(found)["result_sets"]
-    return format_measures(found.block, flatten_sizes(results))
+    rows = list(flatten_sizes(results))
+    for day, counts in results["lists"].items():
+        rows += flatten_measures(results["name"], day, "", {"list": counts})
+    rows += flatten_measures(results["name"], ALL_DAYS, "", {"rates": results["rates"]})
+    return format_measures(found.block, rows)
 
 
 def format_measures(block: str, rows: Iterable[CsvRow]) -> str:

@@ -17,6 +17,7 @@ from fieldcam.evaluation.agreement import (
 )
 from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.evaluation.plots import plot_bland_altman
+from fieldcam.evaluation.text import format_rates, list_list_rows
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 
 NO_VALUE = "\N{EN DASH}"
@@ -48,6 +49,10 @@ def render_comparison_page(found: CaliperComparison) -> str:
     ]
     if overall.agreement is not None:
         parts.append(section("Agreement", render_bland_altman(found.block, found.pairs)))
+    heading, *visits = list_list_rows(found)
+    lists = table([each.capitalize() for each in heading], visits, "<>>>>>")
+    rates = (element("p", each) for each in format_rates(found.rates))
+    parts.append(section("Lists and growth rates", lists, *rates))
     parts.append(
         section("Measured by only one method", *list_unmatched(found.pairs, found.unnamed))
     )

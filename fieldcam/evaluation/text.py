@@ -1,9 +1,11 @@
 """The text output of `fieldcam evaluate`."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import astuple
 
 from fieldcam._util.text import format_count, format_interval, format_optional, format_table
 from fieldcam.evaluation.agreement import (
+    MIN_CASES,
     SizePair,
     SizingScore,
     group_by_day,
@@ -12,6 +14,7 @@ from fieldcam.evaluation.agreement import (
     score_sizes,
 )
 from fieldcam.evaluation.blocks import CaliperComparison
+from fieldcam.evaluation.tracks import RateScore
 
 
 def format_comparison(found: CaliperComparison) -> Iterator[str]:
@@ -29,9 +32,40 @@ def format_comparison(found: CaliperComparison) -> Iterator[str]:
     yield ""
     yield from format_table(rows, "<>>>>>")
     yield ""
+    yield from format_table(list_list_rows(found), "<>>>>>")
+    yield ""
+    yield from format_rates(found.rates)
     yield from format_unmatched(found.pairs, found.unnamed)
     yield from found.withheld
     yield from found.notes
+
+
+def list_list_rows(found: CaliperComparison) -> list[tuple[str, ...]]:
+    """Return a table of the fruitlets that the camera missed or added, with its heading."""
+    rows: list[tuple[str, ...]] = [
+        ("visit", "clusters", "fruitlets", "missed", "added", "unchecked clusters")
+    ]
+    for day, score in found.lists.items():
+        rows.append((str(day), *map(str, astuple(score))))
+    return rows
+
+
+def format_rates(score: RateScore) -> Iterator[str]:
+    """Yield the sentences about the growth rates, or none if the calipers give no rate."""
+    if not score.by_calipers:
+        return
+    yield (
+        f"Growth rates: {score.by_calipers} by calipers and {score.by_camera} by the camera,"
+        f" {score.wrong} of those of the wrong fruit."
+    )
+    agreement = score.agreement
+    if agreement is None or agreement.reportable_bias_mm is None:
+        yield f"Their bias needs {MIN_CASES} rates in common."
+    elif agreement.limits_mm is None:
+        yield f"Their bias is {agreement.bias_mm:+.3f} mm/day."
+    else:
+        limits = format_interval(agreement.limits_mm, "+.2f")
+        yield f"Their bias is {agreement.bias_mm:+.3f} mm/day, with 95% limits of {limits}."
 
 
 def format_heading(block: str, simulated: bool) -> Iterator[str]:
