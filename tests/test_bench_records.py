@@ -13,6 +13,6 @@ def test_figure_passes_up_to_a_third_above_its_record(name: str) -> None:
 
 def test_slower_computer_may_take_longer_but_not_more_memory() -> None:
     twice = {name: 2 * each.value for name, each in RECORDS.items()}
-    time, memory = "one pair", "peak memory of all processes"
+    time, memory = "last view to verdict", "peak memory of all processes"
     assert report({time: twice[time]}, 2 * RECORDED_PACE_S)
     assert not report({memory: twice[memory]}, 2 * RECORDED_PACE_S)

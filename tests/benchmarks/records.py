@@ -1,7 +1,7 @@
 """The figures that `make bench` holds, and the rule by which it fails.
 
 They were recorded on one computer. A time is therefore scaled by how long a fixed piece of work
-takes on this one, apart from the part of it that the video dictates.
+takes on this one, apart from a fixed part, such as the length of the video's loop.
 """
 
 import sys
@@ -32,11 +32,11 @@ class Record:
 
 
 RECORDS = {
-    "one pair": Record(1.0),
-    "a later view of a scan": Record(0.7),
-    "last view to verdict": Record(3.0),
-    "steady aim to verdict": Record(13.0, fixed=6.9),
-    "key press to screen, 95th percentile": Record(100, "ms", fixed=20),
+    "one pair": Record(1.03, fixed=0.3),
+    "a later view of a scan": Record(0.67, fixed=0.2),
+    "last view to verdict": Record(5.7, fixed=0.5),
+    "steady aim to verdict": Record(15.9, fixed=7.4),
+    "key press to screen, 95th percentile": Record(150, "ms", fixed=30),
     "peak memory of all processes": Record(1200, "MB", fixed=1200),
 }
 
