@@ -22,11 +22,9 @@ Image = cv2.typing.MatLike
 FRUIT_PX = 14
 """Frames in which a typical fruit is wider are reduced, because that is faster and no worse."""
 DISC_RADIUS = 0.55
-"""In widths of the fruit, as are the next three. A smooth fruit has only its rim to match."""
+"""In widths of the fruit, as are the next two. A smooth fruit has nothing to match but its rim."""
 REACH = 0.75
 """How far from its predicted place a disc is searched for."""
-COARSE_STEP = 0.15
-"""The spacing of the places that are compared first."""
 MAX_LANDING_GAP = 0.35
 """How near to an outline's center a disc must arrive."""
 MAX_WIDTH_RATIO = 1.35
@@ -34,6 +32,7 @@ MAX_DIFFERENCE = 30
 """No pixel counts as more different, out of 255, so that a bright background cannot drag a disc."""
 LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
 """A disc is lost if its pixels differ by more on average."""
+CACHE_BYTES = 100_000
 MEMORY = 0.7
 """The weight of the earlier frames in a template. The fruit stays in it, and the rest fades."""
 
@@ -80,9 +79,7 @@ def _find_links(
     full_px = views[0].size_px
     scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
     size_px = round(scale * full_px[0]), round(scale * full_px[1])
-    # Averaging takes ten times as long, and is needed only where interpolation would skip pixels.
-    method = cv2.INTER_AREA if 2 * size_px[0] < loop[0].shape[1] else cv2.INTER_LINEAR
-    frames = [cv2.resize(each, size_px, interpolation=method) for each in loop]
+    frames = [cv2.resize(each, size_px, interpolation=cv2.INTER_AREA) for each in loop]
 
     outlined: list[dict[OutlineRef, _Disc]] = [{} for _ in frames]
     for index, view in enumerate(views):
@@ -136,32 +133,30 @@ def _find_disc(before: Image, after: Image, disc: _Disc, shift_px: F64) -> _Disc
     if disc.template is not None:
         template = cv2.addWeighted(disc.template, MEMORY, template, 1 - MEMORY, 0)
     window = cv2.getRectSubPix(after, (side + 2 * reach, side + 2 * reach), expected_px.tolist())
-    # Every few places are compared first, and then all of those around the best one.
-    step = max(round(COARSE_STEP * disc.width_px), 1)
-    _, _, best, _ = cv2.minMaxLoc(_compare_discs(window, template, step))
-    x0, y0 = (max(step * (each - 1) - 1, 0) for each in best)
-    span = side + 2 * step + 2
-    differences = _compare_discs(window[y0 : y0 + span, x0 : x0 + span], template, 1)
+    differences = _compare_discs(window, template)
     least, _, (x, y), _ = cv2.minMaxLoc(differences)
-    rows, columns = differences.shape
-    is_at_edge = not (0 < x < columns - 1 and 0 < y < rows - 1)
+    is_at_edge = not (0 < x < 2 * reach and 0 < y < 2 * reach)
     if is_at_edge or least > LOST_DIFFERENCE:
         return None
     # The differences rise like a V around their minimum, which places it between the pixels.
     low, _, high = np.array([differences[y, x - 1 : x + 2], differences[y - 1 : y + 2, x]]).T
     fraction = (low - high) / (2 * (np.maximum(low, high) - least)).clip(min=1e-6)
-    offset_px = np.array([x0 + x, y0 + y]) - reach + fraction
-    return _Disc(expected_px + offset_px, disc.width_px, template)
+    return _Disc(expected_px + np.array([x, y]) - reach + fraction, disc.width_px, template)
 
 
-def _compare_discs(window: Image, template: Image, step: int) -> F64:
-    """Return the mean difference of a square template's disc from every `step`-th place."""
+def _compare_discs(window: Image, template: Image) -> F64:
+    """Return the mean difference of a square template's disc from each place in a square window."""
     side = len(template)
-    places = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))
-    places = places[::step, :: 3 * step]
-    patches = places.reshape(-1, template.size)
-    differences = cv2.absdiff(patches, np.tile(template.ravel(), (len(patches), 1)))
+    places = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
     is_in_disc = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
-    capped = np.minimum(differences, MAX_DIFFERENCE * is_in_disc)
-    sums = cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S)
-    return np.asarray(sums / np.count_nonzero(is_in_disc)).reshape(places.shape[:2])
+    # A few rows of places at a time fit the processor's cache. Skipping any place loses links.
+    rows = min(max(CACHE_BYTES // places[0].size, 1), len(places))
+    templates = np.tile(template.ravel(), (rows * places.shape[1], 1))
+    caps = np.tile(MAX_DIFFERENCE * is_in_disc, (len(templates), 1))
+    sums = []
+    for first in range(0, len(places), rows):
+        patches = places[first : first + rows].reshape(-1, template.size)
+        differences = cv2.absdiff(patches, templates[: len(patches)])
+        capped = cv2.min(differences, caps[: len(patches)])
+        sums.append(cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S))
+    return np.asarray(np.vstack(sums) / np.count_nonzero(is_in_disc)).reshape(places.shape[:2])
