@@ -112,7 +112,7 @@ def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> 
     for what, only in sides:
         yield element("p", f"{affix}{format_count(len(only), 'size')} {what}.")
         yield bullet_list(_by_day(only))
-    yield element("p", f"{affix}{format_count(unnamed, 'unnamed fruitlet')} in the photos.")
+    yield element("p", f"{affix}{format_count(unnamed, 'unnamed outline')} in the photos.")
 
 
 def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:

@@ -82,9 +82,9 @@ def format_agreement(score: SizingScore) -> tuple[str, str]:
 
 
 def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
-    """Yield the counts of sizes that only one instrument measured, and of unnamed fruitlets."""
+    """Yield the counts of sizes that only one instrument measured, and of unnamed outlines."""
     by_calipers = format_count(len(only_by_calipers(pairs)), "size")
     by_camera = format_count(len(only_by_camera(pairs)), "size")
     yield f"Measured by caliper but not in any photo from that day: {by_calipers}."
     yield f"Measured by camera but not by caliper: {by_camera}."
-    yield f"The photos show {format_count(unnamed, 'fruitlet')} without a name."
+    yield f"The photos show {format_count(unnamed, 'outline')} without a name."
