@@ -42,6 +42,7 @@ nav:
       - how-to/walk-a-block.md
       - how-to/film-a-row.md
       - how-to/use-calipers.md
+      - how-to/run-a-trial.md
       - how-to/sync.md
       - how-to/back-up-and-recover.md
       - how-to/run-an-office.md
@@ -59,6 +60,7 @@ nav:
       - reference/file-formats.md
       - reference/configuration.md
       - reference/data-sets.md
+      - reference/glossary.md
   - Explanation:
       - explanation/method.md
       - explanation/paper.md
