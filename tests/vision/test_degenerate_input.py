@@ -61,7 +61,9 @@ def test_tag_without_a_pose_is_searched_for_everywhere() -> None:
     whole, blank = Region.whole(*CAMERA.size_px), np.zeros((60, 80), np.uint8)
     assert get_tag_region(POSELESS_TAG, CAMERA, *CAMERA.size_px) == whole
     assert predict_right_region(POSELESS_TAG, CAMERA, whole) is None
-    assert find_in_right(lambda *_: (POSELESS_TAG,), blank, POSELESS_TAG, CAMERA) == POSELESS_TAG
+    assert (
+        find_in_right(lambda *_, **__: (POSELESS_TAG,), blank, POSELESS_TAG, CAMERA) == POSELESS_TAG
+    )
 
 
 def test_tiny_image_has_no_tag_of_another_family() -> None:
