@@ -157,7 +157,8 @@ def test_report_works_without_image_files(capsys: Capture, field: Path, tmp_path
     page = tmp_path / "north.html"
     code, _, _ = run(capsys, "growth", "--data", field, "--report", page)
     assert code == ExitCode.OK
-    assert "data:image" not in page.read_text()
+    # A strip without photos still shows the sizes.
+    assert page.read_text().count("data:image/jpeg;base64,") == 2
 
 
 def test_a_caliper_table_has_a_page_too(capsys: Capture, tmp_path: Path) -> None:

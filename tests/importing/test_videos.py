@@ -107,11 +107,12 @@ def test_interrupted_import_continues(tmp_path: Path) -> None:
         season = store.choose_season("North")
     scan = season.get_scan(8, DAY)
     assert scan.list_pass(scan.captures[0]) == list(scan.captures)
-    # The stored frame is the decoded one, pixel for pixel.
+    # The stored frame is the one of its time, to within a gray level.
     saved = season.locate_files(scan.captures[0])
     taken_at = saved.exposure.taken_at
-    (frame,) = read_frames(DEMO, round(8 * (taken_at - NOON).total_seconds()), 1)
-    assert np.array_equal(np.asarray(cv2.imread(str(saved.left))), frame)
+    frame, following = read_frames(DEMO, round(8 * (taken_at - NOON).total_seconds()), 2)
+    stored = np.asarray(cv2.imread(str(saved.left)), np.float32)
+    assert np.abs(stored - frame).mean() < 1 < np.abs(stored - following).mean()
 
 
 def test_cluster_can_be_filmed_again_after_a_false_start(tmp_path: Path) -> None:
