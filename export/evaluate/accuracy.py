@@ -225,20 +225,18 @@ def iter_sections(models: Models, real: Path, runs: Path, clusters: int) -> Iter
     """
     pipeline = Pipeline.from_models(models)
     hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in models.hashes.items())
-    yield from (
-        INTRODUCTION,
-        f"Measured with fieldcam {__version__}. Networks: {hashes}.\n",
-        FRAMES,
-    )
+    # Each section names its version, because those of `scans.md` are measured by other commands.
+    version = f"Measured with fieldcam {__version__}.\n"
+    yield from (INTRODUCTION, f"Networks: {hashes}.\n", FRAMES, version)
     held_out = frames.measure_held_out(runs, real / "fruitlets")
     bundled = list(frames.measure_frames(models, real / "fruitlets"))
     yield frames.format_frame_table(held_out | {"bundled": bundled})
-    yield from ("## Other real fruit\n", TOMATOES)
+    yield from ("## Other real fruit\n", version, TOMATOES)
     with_clicks = models.segmentation.backbone_sha256 is not None
     yield evaluate_widths(pipeline, real / "tomato_green", with_clicks)
     yield from (APPLES, evaluate_boxes(models, real / "apples_green"))
     yield Path(__file__).with_name("scans.md").read_text(encoding="utf-8")
-    yield RENDERED
+    yield from (RENDERED, version)
     yield evaluate_rendered(pipeline, {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION})
     yield UNFAMILIAR
     folders = out_of_distribution.iter_variant_folders(clusters)
