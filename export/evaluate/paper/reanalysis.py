@@ -10,7 +10,7 @@ from fieldcam.evaluation.clusters import (
 from fieldcam.journal.lists import align_corrections, apply_corrections
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
-from fieldcam.types import DetectionRef, Settings
+from fieldcam.types import AnalysisResult, DetectionRef, Settings
 from fieldcam.types.results import find_detection
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.worker.analyzer import CaptureAnalyzer
@@ -51,5 +51,7 @@ def _reanalyze(
         result = analyzer.analyze(season.locate_files(capture), view.result.expectation)
     except (StorageError, ImageReadError):
         return None
+    if not isinstance(result, AnalysisResult):  # A phone's pass has no stereo to exchange.
+        return view
     stated = align_corrections(capture.facts.statements, capture.correction)
     return apply_corrections(replace(view, result=result), stated)
