@@ -32,10 +32,11 @@ _COMMAND_PATTERN = re.compile(r"(?:(?<=^ExecStart=)|(?<=^    ))fieldcam(?=\s)", 
 """Matches the program name at the start of a command or continuation line."""
 _CHECKSUM_HEADER = "# Put here by `fieldcam systemd install`; sha256 of the rest: "
 STICK = "media-fieldcam-stick.mount"
+BACKUP = "fieldcam-stick.service"
 _SAFE_TO_REMOVE = "It is safe to remove the USB drive."
 _UNIT_LABELS = {
     "fieldcam-sync.service": "Syncing photos to the office",
-    "fieldcam-stick.service": "Copying to the USB drive",
+    BACKUP: "Copying to the USB drive",
     "fieldcam-verify.service": "Verifying the stored photos",
     "fieldcam-console.service": "The app",
     "fieldcam-kiosk.service": "The app",
@@ -223,6 +224,8 @@ def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> 
     reason = _explain_result(
         monitor.get("MONITOR_SERVICE_RESULT", ""), monitor.get("MONITOR_EXIT_STATUS", "")
     )
+    if unit == BACKUP and reason == ExitCode.STORAGE.meaning:
+        reason = "The drive may be full."
     what = f"{_UNIT_LABELS.get(unit, unit)} failed on {at:%d %b at %H:%M}."
     return f"{what} {reason} Run `journalctl -u {unit}` for details."
 
