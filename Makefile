@@ -52,7 +52,7 @@ fuzz: $(VENV)/.test-ready ## Feed random input to the file readers
 
 measure-coverage: $(VENV)/.audit-ready ## Measure the tests' branch coverage
 	$(BIN)/coverage erase
-	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or windows)' $(PYTEST_ARGS)
+	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or laptop or windows)' $(PYTEST_ARGS)
 	$(BIN)/coverage combine --quiet
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.branches
 
