@@ -32,9 +32,14 @@ test: lint ## Lint the code, then run the fast tests
 lint: $(VENV)/.test-ready ## Check style, spelling, types and imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(BIN)/rumdl check .
 	$(BIN)/codespell
 	$(BIN)/mypy --num-workers 2
 	$(BIN)/lint-imports
+
+format: $(VENV)/.test-ready ## Format the code and wrap the Markdown
+	$(BIN)/ruff format .
+	$(BIN)/rumdl fmt .
 
 test-integration: $(VENV)/.test-ready ## Run the slower tests
 	$(PYTEST) -m 'integration and not workflow and not slow' $(PYTEST_ARGS)
@@ -88,8 +93,9 @@ train-held-out: $(VENV)/.export-ready ## Train two detectors that never see thos
 			--out export/.cache/runs/no-frames-$$seed $(TRAIN_ARGS) || exit; \
 	done
 
-measure-accuracy: $(VENV)/.render-ready ## Rewrite the accuracy page from the photos in REAL=DIR
+measure-accuracy: $(VENV)/.test-ready ## Rewrite the accuracy page from the photos in REAL=DIR
 	$(BIN)/python -m export evaluate-accuracy $(REAL) --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
+	$(BIN)/rumdl fmt --silent docs/explanation/accuracy.md
 
 compare-cameras: $(VENV)/.render-ready ## Compare the supported cameras on rendered pairs
 	$(BIN)/python -m export evaluate-cameras
