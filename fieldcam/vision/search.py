@@ -123,11 +123,16 @@ class AnalysisTask:
         """Return whether the cluster is sought where the operator aims, for lack of its tag."""
         return tag is None and self.expectation.tag_id is not None
 
-    def hint_at_tag(self) -> TagHint:
-        """Return which tag is sought, and where. In a later view of a scan, it is near the aim."""
+    def hint_at_tag(self) -> TagHint | None:
+        """Return which tag is sought and where, or None if every tag in the image matters.
+
+        Until a view has located the cluster, any other tag may be the right one. Only a view that
+        the live view followed is known to have its tag near the aim.
+        """
         expected = self.expectation
-        if not expected.is_followed and expected.cluster_mm is None:
-            return TagHint(expected.tag_id)
+        if not expected.is_followed:
+            is_known = expected.tag_id is not None and expected.cluster_mm is not None
+            return TagHint(expected.tag_id) if is_known else None
         width, height = self.pair.size_px
         reach_px = (AIM_MM + self.settings.tag_size_mm) * self.estimate_px_per_mm(None)
         return TagHint(expected.tag_id, Region.around([(width / 2, height / 2)], reach_px))
