@@ -4,6 +4,7 @@ Run it as root with `make test-marked MARK=laptop`, which takes about two hours 
 tests the last commit, and leaves its screenshots in `build/laptop`.
 """
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -101,9 +102,10 @@ def save_until_cut(
     lines = [laptop.read_line() for _ in range(rng.randint(3, 8))]
     sleep(rng.uniform(0.0, 0.5))
     laptop.cut_power()
-    stored, *acknowledged = [*lines, *iter(laptop.read_line, None)]
-    assert stored is not None and all(each and each.isalnum() for each in acknowledged), lines
-    return set(stored.split()), {each for each in acknowledged if each}
+    lines += iter(laptop.read_line, None)
+    stored, *acknowledged = map(str, lines)
+    assert all(re.fullmatch("[0-9a-f]{32}", each) for each in acknowledged), lines
+    return set(stored.split()), set(acknowledged)
 
 
 def test_power_cuts_lose_no_acknowledged_capture(kiosk_disk: Path, tmp_path: Path) -> None:
