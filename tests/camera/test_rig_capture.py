@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 from queue import SimpleQueue
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -165,8 +166,13 @@ def test_follower_that_misses_a_trigger_is_named_and_resyncs(bench: Bench) -> No
 def test_late_frame_is_not_used_for_the_next_capture(bench: Bench) -> None:
     with bench.opened() as rig:
         rig.capture(DEADLINE_S)
-        with pytest.raises(CaptureTimeoutError):
-            rig.capture(0.005)
+        before = bench.emulated.head.ordinal
+        # A short deadline would still be met if a busy machine delayed the reader.
+        late = CaptureTimeoutError("The frame is late.")
+        giving_up = patch.object(rig_cameras.RigCamera, "receive", side_effect=late)
+        with giving_up, pytest.raises(CaptureTimeoutError):
+            rig.capture(DEADLINE_S)
+        assert bench.emulated.head.ordinal == before + 1
         for _ in range(3):
             before = bench.emulated.head.ordinal
             pair = rig.capture(DEADLINE_S)
