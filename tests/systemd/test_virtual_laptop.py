@@ -1,6 +1,6 @@
 """The kiosk on a booted Debian: its screen, its keys, a USB drive and a battery that dies.
 
-Run it as root with `make test-marked MARK=laptop`, which takes about two hours of one core. It
+Run it as root with `make test-marked MARK=laptop`, which takes over two hours of one core. It
 tests the last commit, and leaves its screenshots in `build/laptop`.
 """
 
