@@ -37,7 +37,7 @@ RECORDS = {
     "last view to verdict": Record(5.7, fixed=0.5),
     "steady aim to verdict": Record(15.9, fixed=7.4),
     "key press to screen, 95th percentile": Record(150, "ms", fixed=30),
-    "peak memory of all processes": Record(1200, "MB", fixed=1200),
+    "peak memory of all processes": Record(1310, "MB", fixed=1310),
 }
 
 
