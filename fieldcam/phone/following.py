@@ -33,6 +33,7 @@ MAX_DIFFERENCE = 30
 LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
 """A disc is lost if its pixels differ by more on average."""
 CACHE_BYTES = 100_000
+"""The size of the patches compared in one step, chosen to fit the processor's cache."""
 MEMORY = 0.7
 """The weight of the earlier frames in a template. The fruit stays in it, and the rest fades."""
 

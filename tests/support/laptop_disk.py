@@ -42,7 +42,7 @@ printf '%s\\n' virtio_pci virtio_blk ext4 >/etc/initramfs-tools/modules
 update-initramfs -u
 systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_reap keyboard-setup networking
 """
-"""Nobody answers questions, and a boot does less. With eatmydata, a test switches off fsync."""
+"""Makes apt ask no questions, shortens the boot, and adds eatmydata to switch off fsync."""
 
 
 def find_unsupported_reason() -> str:
@@ -82,7 +82,7 @@ def _install_debian() -> None:
         "etc/fstab": "/dev/vda / ext4 errors=remount-ro 0 1\n",
         "etc/hostname": "laptop\n",
         "etc/apt/apt.conf.d/90unattended": 'APT::Get::Assume-Yes "true";\n',
-        # pip trusts what this machine trusts, in case that it is behind a proxy.
+        # pip trusts what this machine trusts, in case it is behind a proxy.
         "etc/host.crt": Path(_CERTIFICATES).read_text(),
         "etc/pip.conf": "[global]\ncert = /etc/host.crt\nno-cache-dir = true\n",
     }

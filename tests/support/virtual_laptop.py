@@ -1,8 +1,7 @@
 """A laptop in QEMU, with a screen, a keyboard, a USB port and a battery that can die.
 
 The screen is read by OCR, as a person would see it. Commands go to systemd's debug shell on a
-serial port, which a kernel option switches on, so the disk holds nothing but what the guide
-installs.
+serial port. A kernel option switches it on, so the disk needs no login.
 """
 
 import json
@@ -34,7 +33,7 @@ class VirtualLaptop:
     """A running laptop. Leaving its `with` block cuts the power, which loses the page cache."""
 
     def __init__(self, disk: Path) -> None:
-        """Power on from a disk of `copy_disk`, and wait for the shell."""
+        """Power on from a disk of `copy_disk`. Entering the `with` block waits for the shell."""
         self._monitor, monitor_end = socket.socketpair()
         self._serial, serial_end = socket.socketpair()
         command = [

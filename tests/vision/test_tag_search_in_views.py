@@ -1,4 +1,4 @@
-"""The quick search for a tag loses none that matters, in frames where its coarse step fails."""
+"""The cluster's tag is found even in frames where the coarse search misses it."""
 
 import numpy as np
 import pytest
