@@ -9,14 +9,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 from support.phone_loops import DIAMETERS_MM, LOOP, analyze, film
-from support.walks.stored import FIRST_DAY, START, StoredWalk, small_store
+from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.dataset.backlog import list_backlog
 from fieldcam.errors import InvalidResultError
 from fieldcam.journal import events
 from fieldcam.journal.season import group_by_analysis
-from fieldcam.store.captures import save_file
-from fieldcam.types import TAG_SIZE_MM, Action, Exposure, PixelFormat, Setting
+from fieldcam.types import TAG_SIZE_MM, Setting
 from fieldcam.types.passes import PassResult
 from fieldcam.types.serialization import dump_json, parse_result
 
@@ -36,28 +35,13 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
         yield StoredWalk(store)
 
 
-def add_pass(walk: StoredWalk, pass_id: int = 1) -> list[str]:
-    """Store twelve accepted views without a result, and return their IDs."""
-    keys = []
-    frame = events.VideoFrame("0" * 64, attitude_deg=(0, 0, 0))
-    exposure = Exposure(PixelFormat.RGB8_PHONE, START)
-    for view in range(1, 13):
-        image = save_file(walk.store.objects, bytes([pass_id, view]), ".jpg")
-        taken = events.Captured(
-            walk.visit(), image, image, exposure, TAG_ID, view, pass_id=pass_id, frame=frame
-        )
-        keys.append(walk.store.add_capture(taken).key)
-    walk.store.append(*(events.Decided(key, Action.ACCEPT) for key in keys))
-    return keys
-
-
 def list_sizes_mm(walk: StoredWalk) -> list[float]:
     listed = walk.season.load_list(TAG_ID, FIRST_DAY)
     return sorted(each.diameter_mm or 0 for each in listed.fruitlets)
 
 
 def test_one_result_serves_all_views_of_its_pass(walk: StoredWalk, whole: PassResult) -> None:
-    keys = add_pass(walk)
+    keys = walk.add_phone_pass(TAG_ID)
     assert len(group_by_analysis(each for _, each in list_backlog(walk.store))) == 1
     walk.store.save_result(keys[3], parse_result(dump_json(whole)), 1.0)
     results = [each.result for each in walk.season.captures.values() if each.result]
@@ -72,7 +56,9 @@ def test_second_pass_adds_one_size_to_each_fruit(walk: StoredWalk, whole: PassRe
     larger_mm = [each + 0.1 for each in DIAMETERS_MM]
     again = analyze(film(LOOP + 0.2, diameters_mm=larger_mm))
     for pass_id, each in enumerate((whole, again), 1):
-        walk.store.save_result(add_pass(walk, pass_id)[0], parse_result(dump_json(each)), 1.0)
+        walk.store.save_result(
+            walk.add_phone_pass(TAG_ID, pass_id)[0], parse_result(dump_json(each)), 1.0
+        )
     assert list_sizes_mm(walk) == pytest.approx(np.add(DIAMETERS_MM, 0.05), abs=0.03)
     rows = walk.season.load_list(TAG_ID, FIRST_DAY).fruitlets
     assert [len(each.refs) for each in rows] == [24] * 4
@@ -84,7 +70,7 @@ def test_track_that_names_no_outline_is_rejected(whole: PassResult) -> None:
 
 
 def test_pass_of_0_6_0_keeps_its_sizes_and_corrections(walk: StoredWalk) -> None:
-    keys = add_pass(walk)
+    keys = walk.add_phone_pass(TAG_ID)
     contents = gzip.decompress(OLD.read_bytes()).splitlines()
     for key, content in zip(keys, contents, strict=True):
         walk.store.save_result(key, parse_result(content), 1.0)

@@ -11,10 +11,18 @@ from typing import Any
 import numpy as np
 
 from fieldcam.journal.entries import EventT, Moment
-from fieldcam.journal.events import Analyzed, BlockCreated, Decided, TagAssigned, TreeListed
+from fieldcam.journal.events import (
+    Analyzed,
+    BlockCreated,
+    Captured,
+    Decided,
+    TagAssigned,
+    TreeListed,
+    VideoFrame,
+)
 from fieldcam.journal.season import Season
 from fieldcam.store import seasons
-from fieldcam.store.captures import read_result_file
+from fieldcam.store.captures import read_result_file, save_file
 from fieldcam.store.folder import DATABASE_NAME, DiskSpace
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader, open_store
@@ -22,6 +30,7 @@ from fieldcam.types import (
     Action,
     DataKind,
     EntryId,
+    Exposure,
     PixelFormat,
     Position,
     RawPair,
@@ -119,6 +128,20 @@ class StoredWalk:
         self.read(capture, tag_id, fruitlets)
         self.store.append(Decided(capture, Action.ACCEPT))
         return capture
+
+    def add_phone_pass(self, tag_id: int, pass_id: int = 1) -> list[EntryId]:
+        """Store twelve accepted views without a result, and return their IDs."""
+        keys = []
+        frame = VideoFrame("0" * 64, attitude_deg=(0, 0, 0))
+        exposure = Exposure(PixelFormat.RGB8_PHONE, START)
+        for view in range(1, 13):
+            image = save_file(self.store.objects, bytes([pass_id, view]), ".jpg")
+            taken = Captured(
+                self.visit(), image, image, exposure, tag_id, view, pass_id=pass_id, frame=frame
+            )
+            keys.append(self.store.add_capture(taken).key)
+        self.store.append(*(Decided(key, Action.ACCEPT) for key in keys))
+        return keys
 
 
 def select(store: StoreReader, sql: str, *parameters: object) -> list[tuple[Any, ...]]:
