@@ -10,7 +10,9 @@ import pytest
 from support.cli import Capture
 from support.evaluated_block import run_evaluate_block
 from support.factories.clusters import made_view, ring
+from support.phone_loops import analyze, film
 from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
+from support.walks.stored import StoredWalk, small_store
 
 from export.evaluate.paper import reanalysis
 from fieldcam.errors import ExitCode, StorageError
@@ -20,6 +22,7 @@ from fieldcam.evaluation.clusters import (
 )
 from fieldcam.store.store import StoreReader, open_read_only
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
+from fieldcam.types.serialization import dump_json, parse_result
 
 SMALLER_MM = 0.3
 Reread = Callable[[SavedCapture], AnalysisResult]
@@ -95,6 +98,15 @@ def test_captures_with_corrupt_files_are_skipped(
 
     monkeypatch.setattr(reanalysis, "CaptureAnalyzer", Blind)
     assert [view for c in reanalyze_block(store) for v in c.visits for view in v.views] == []
+
+
+def test_phone_pass_is_not_analyzed_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(reanalysis, "CaptureAnalyzer")
+    with small_store(tmp_path) as phone:
+        keys = StoredWalk(phone).add_phone_pass(8)
+        phone.save_result(keys[0], parse_result(dump_json(analyze(film()))), 1.0)
+        (cluster,) = reanalyze_block(phone)
+    assert [view.id for view in cluster.visits[0].views] == keys
 
 
 def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:

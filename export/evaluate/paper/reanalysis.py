@@ -4,9 +4,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.evaluation.clusters import (
-    NamedCluster,
-)
+from fieldcam.evaluation.clusters import NamedCluster
 from fieldcam.journal.lists import align_corrections, apply_corrections
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
@@ -46,12 +44,13 @@ def _reanalyze(
 ) -> View | None:
     """Analyze a view again with its corrections, or return None if its images are unreadable."""
     capture = season.captures[view.id]
+    if capture.taken.is_phone:  # It has no stereo to exchange.
+        return view
     analyzer = CaptureAnalyzer(pipeline, view.result.calibration, settings)
     try:
         result = analyzer.analyze(season.locate_files(capture), view.result.expectation)
     except (StorageError, ImageReadError):
         return None
-    if not isinstance(result, AnalysisResult):  # A phone's pass has no stereo to exchange.
-        return view
+    assert isinstance(result, AnalysisResult)
     stated = align_corrections(capture.facts.statements, capture.correction)
     return apply_corrections(replace(view, result=result), stated)
