@@ -221,11 +221,11 @@ def format_unit_message(unit: str, monitor: Mapping[str, str], at: datetime) -> 
     """
     if unit == STICK:
         return _SAFE_TO_REMOVE
-    reason = _explain_result(
-        monitor.get("MONITOR_SERVICE_RESULT", ""), monitor.get("MONITOR_EXIT_STATUS", "")
-    )
-    if unit == BACKUP and reason == ExitCode.STORAGE.meaning:
-        reason = "The drive may be full."
+    result = monitor.get("MONITOR_SERVICE_RESULT", "")
+    status = monitor.get("MONITOR_EXIT_STATUS", "")
+    reason = _explain_result(result, status)
+    if unit == BACKUP and status == str(ExitCode.STORAGE.value):
+        reason = "The drive may be full, or a file corrupted."
     what = f"{_UNIT_LABELS.get(unit, unit)} failed on {at:%d %b at %H:%M}."
     return f"{what} {reason} Run `journalctl -u {unit}` for details."
 

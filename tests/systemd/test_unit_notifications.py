@@ -31,7 +31,7 @@ AT = datetime(2026, 5, 21, 21, 4)
         ("fieldcam-kiosk.service", "watchdog", "ABRT", "stopped responding"),
         ("fieldcam-kiosk.service", "signal", "SEGV", "signal SEGV"),
         ("other.service", "", "", "other.service failed on 21 May at 21:04"),
-        ("fieldcam-stick.service", "exit-code", "4", "The drive may be full"),
+        ("fieldcam-stick.service", "exit-code", "4", "may be full, or a file corrupted"),
         (STICK, "", "", "It is safe to remove the USB drive"),
     ],
 )
