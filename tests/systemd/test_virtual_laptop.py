@@ -57,7 +57,7 @@ def check_screen_and_key(disk: Path, name: str) -> None:
         wait_for_app(laptop, name)
         laptop.wait_for_text("Walk with a stereo camera", FOLDER / f"{name}.png")
         laptop.press("n")
-        laptop.wait_for_text("Which block", FOLDER / f"{name}-after-key.png")
+        laptop.wait_for_text("A block is one variety", FOLDER / f"{name}-after-key.png")
 
 
 def test_kiosk_starts_at_boot_and_takes_a_key(kiosk_disk: Path, tmp_path: Path) -> None:
