@@ -12,7 +12,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {events.Counted, events.Unphotographed}
+UNRELEASED: set[type[events.Event]] = set()
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -34,6 +34,18 @@ def test_log_still_gives_its_season(path: Path) -> None:
     assert [each.product for each in season.sprays] == ["NAA"]
     (sighting,) = season.get_scan(12, date(2026, 5, 26)).caliper_sheet.values()
     assert (sighting.presence, sighting.diameter_mm) == (Presence.SIZED, 14.0)
+
+
+def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
+    entries = read_log(LOGS[0].with_name("0.7.0.jsonl"))
+    blocks = (each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
+    north, south = (fold(entries, block) for block in blocks)
+    count = north.get_scan(11, date(2026, 5, 21)).count
+    assert count is not None and (count.fruitlets, count.listed) == (5, 4)
+    views = list(south.captures.values())
+    assert [each.result.pass_view for each in views if each.result] == list(range(12))
+    assert [each.is_kept for each in views] == [True] + [False] * 11
+    assert {south.get_tag_size_mm(each) for each in views} == {27.5}
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
