@@ -109,6 +109,23 @@ def test_changing_a_confirmed_number_needs_confirmation(
     assert get_sizes(first) == sizes
 
 
+@pytest.mark.parametrize(("row", "number"), [(2, 1), (1, 9)])
+def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
+    made: StoredWalk, row: int, number: int
+) -> None:
+    first = add_views(made, 0, ring())
+    apply(first, on(1, enter_size, 1, None))
+    finish(first)
+    second = add_views(made, 4, later(ring()), 0)
+    apply(second, on(3, enter_size, 8, None))  # Nobody has confirmed that one.
+    before = get_sizes(first)
+    with pytest.raises(ConfirmationRequiredError):
+        apply(second, on(row, enter_size, number, None))
+    assert get_sizes(first) == before
+    apply(second, on(row, enter_size, number, None), confirmed=True)
+    assert get_sizes(first)[number] == before[row]
+
+
 @pytest.mark.parametrize(("off_mm", "is_suspect"), [(2.9, False), (-2.9, False), (50.0, True)])
 def test_size_far_from_camera_size_is_confirmed_once(
     first: OpenVisit, off_mm: float, is_suspect: bool

@@ -4,7 +4,7 @@ Each names its fruitlet with a `Pick`, and stores the numbers that the operator 
 key that is pressed twice therefore changes nothing more.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import date
 from itertools import takewhile
@@ -347,15 +347,21 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
         raise CommandRefusedError("Type the fruitlet's diameter.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
-    listed = season.load_list(tag_id, day)
-    question = " ".join(_iter_size_warnings(listed, row, number, diameter_mm))
-    visit.confirm(question)  # An empty question needs no confirmation.
 
     # The row takes `number`, and any fruitlet that had that number takes the row's.
     scans = season.get_cluster(tag_id).scans.values()
     was_calipered_before = any(number in each.caliper_sheet for each in scans if each.day < day)
     swap = {number: row.number, row.number: number}
     since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
+
+    warnings = list(_iter_size_warnings(season.load_list(tag_id, day), row, number, diameter_mm))
+    if number != row.number and _is_confirmed_earlier(season, tag_id, swap, since, day):
+        warnings.append(
+            "This also changes a number that was confirmed on an earlier visit."
+            " If only the match is wrong, type the number without C. Renumber all visits?"
+        )
+    visit.confirm(" ".join(warnings))  # An empty question needs no confirmation.
+
     # The form offers the row's own number, so a size under that number compares no visits.
     is_only_size = diameter_mm is not None and number == row.number
     scope = NumberScope.VISIT if is_only_size else NumberScope.LINK
@@ -374,6 +380,17 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     visit.store.append(size, *stated)
     finish_if_done(visit)
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
+
+
+def _is_confirmed_earlier(
+    season: StoredSeason, tag_id: int, numbers: Container[int], since: date, day: date
+) -> bool:
+    """Return whether one of the numbers is confirmed in a photo from `since` to before `day`."""
+    for other_day, listed in season.load_lists(tag_id).by_day.items():
+        confirmed = (each for each in listed.fruitlets if each.refs and each.is_confirmed)
+        if since <= other_day < day and any(each.number in numbers for each in confirmed):
+            return True
+    return False
 
 
 def _iter_size_warnings(
