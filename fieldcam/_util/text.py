@@ -51,7 +51,7 @@ def format_interval(interval: tuple[float, float], spec: str = ".0f") -> str:
 
 def format_signed(value: float, digits: int = 2) -> str:
     """Format a signed number with a typographic minus, for HTML rather than terminals."""
-    return f"{value:+.{digits}f}".replace("-", "\N{MINUS SIGN}")
+    return f"{value:+z.{digits}f}".replace("-", "\N{MINUS SIGN}")
 
 
 def format_sd(sd_mm: float | None) -> str:

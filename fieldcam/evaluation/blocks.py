@@ -18,7 +18,7 @@ from fieldcam.evaluation.notes import (
     explain_withheld_sizes,
     format_year_hint,
 )
-from fieldcam.evaluation.tracks import ListScore, RateScore, score_tracks
+from fieldcam.evaluation.tracks import RateScore, TrackScore, score_tracks
 from fieldcam.growth.assumptions import Assumptions, Question
 from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
@@ -51,8 +51,7 @@ class CaliperComparison:
     """A note for each statistic that is withheld for lack of data."""
     photo_days: tuple[date, ...] = ()
     """The visits that have accepted photos."""
-    lists: Mapping[date, ListScore] = field(default_factory=dict)
-    rates: RateScore = field(default_factory=RateScore)
+    tracks: TrackScore = field(default_factory=lambda: TrackScore({}, RateScore(), {}))
 
 
 def read_caliper_table(
@@ -96,7 +95,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     table = table or _load_entered_table(season)
     name = season.block.label
     calipers, choices = fill_blanks(table.observed, table.assumptions)
-    calipers = _number_named_fruitlets(calipers)
+    calipers, renumbered = _number_named_fruitlets(calipers)
     typos = find_season_typos(calipers)
     calipers = replace(exclude_sizes(calipers, (each.size for each in typos)), name=name)
 
@@ -114,17 +113,18 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
             f"No fruit in block {name} has the same tag, number and date in the photos"
             " and in the caliper table.",
             format_year_hint(set(calipers.visits), set(days))
+            or " ".join(explain_unmatched_days(calipers.visits, days))
             or "On the Cluster screen, give the fruitlets the numbers used in the table.",
         )
 
     notes = (
         *format_warnings(check_dates(calipers.visits, date.today())),
         *table.notes,
+        renumbered,
         *(f"{format_choice(each)}." for each in choices),
         *format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos)),
         _describe_entered_sizes(season, calipers),
     )
-    lists, rates = score_tracks(clusters, calipers)
     return CaliperComparison(
         name,
         calipers,
@@ -137,23 +137,32 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
             *explain_unmatched_days(calipers.visits, days),
         ),
         photo_days=tuple(days),
-        lists=lists,
-        rates=rates,
+        tracks=score_tracks(clusters, calipers),
     )
 
 
-def _number_named_fruitlets(calipers: BlockRecord) -> BlockRecord:
-    """Replace the names that a table gives in a cluster (king, L1, L2) by numbers, in order."""
+def _number_named_fruitlets(calipers: BlockRecord) -> tuple[BlockRecord, str]:
+    """Replace the names that a table gives in a cluster (king, L1, L2) by numbers, in order.
+
+    The note, which is usually empty, names the clusters in which that changes a number.
+    """
     named = {
         each.tag_id for each in calipers.fruitlets if parse_fruit_number(each.fruitlet) is None
     }
     counts = Counter[int]()
     fruitlets = []
+    changed = set()
     for each in calipers.fruitlets:
         counts[each.tag_id] += 1
         number = str(counts[each.tag_id]) if each.tag_id in named else each.fruitlet
+        if parse_fruit_number(each.fruitlet) not in (None, parse_fruit_number(number)):
+            changed.add(each.tag_id)
         fruitlets.append(replace(each, fruitlet=number))
-    return replace(calipers, fruitlets=tuple(fruitlets))
+    note = (
+        f"The table mixes names and numbers at these tags: {', '.join(map(str, sorted(changed)))}."
+        " Their fruitlets are numbered by their order instead."
+    )
+    return replace(calipers, fruitlets=tuple(fruitlets)), note if changed else ""
 
 
 def _load_entered_table(season: Season) -> CaliperTable:

@@ -31,8 +31,9 @@ def comparison_document(found: CaliperComparison) -> Json:
     }
     sizes[ALL_DAYS] = score_document(score_sizes(found.pairs))
     results = {"name": STORED_RESULTS, "sizes": sizes} | pairs_document(found.pairs, found.unnamed)
-    results["lists"] = {day.isoformat(): asdict(each) for day, each in found.lists.items()}
-    results["rates"] = _describe_rates(found.rates)
+    results["lists"] = {day.isoformat(): asdict(each) for day, each in found.tracks.lists.items()}
+    results["rates"] = _describe_rates(found.tracks.rates)
+    results["tags"] = dict(found.tracks.tag_ids)
     return {
         "schema": SCHEMA_VERSION,
         "block": found.block,

@@ -17,7 +17,7 @@ from fieldcam.evaluation.agreement import (
 )
 from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.evaluation.plots import plot_bland_altman
-from fieldcam.evaluation.text import format_rates, list_list_rows
+from fieldcam.evaluation.text import format_faults, format_rates, list_list_rows
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 
 NO_VALUE = "\N{EN DASH}"
@@ -51,8 +51,8 @@ def render_comparison_page(found: CaliperComparison) -> str:
         parts.append(section("Agreement", render_bland_altman(found.block, found.pairs)))
     heading, *visits = list_list_rows(found)
     lists = table([each.capitalize() for each in heading], visits, "<>>>>>")
-    rates = (element("p", each) for each in format_rates(found.rates))
-    parts.append(section("Lists and growth rates", lists, *rates))
+    sentences = *format_rates(found.tracks.rates), *format_faults(found)
+    parts.append(section("Lists and growth rates", lists, *(element("p", e) for e in sentences)))
     parts.append(
         section("Measured by only one method", *list_unmatched(found.pairs, found.unnamed))
     )
@@ -100,7 +100,7 @@ def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> 
     """
     sides = (
         (
-            "measured with calipers but not in any photo from that day",
+            "measured with calipers but not named in any photo from that day",
             only_by_calipers(pairs),
         ),
         (

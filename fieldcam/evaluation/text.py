@@ -6,6 +6,8 @@ from dataclasses import astuple
 from fieldcam._util.text import format_count, format_interval, format_optional, format_table
 from fieldcam.evaluation.agreement import (
     MIN_CASES,
+    MIN_PAIRS_FOR_LIMITS,
+    OUTLIER_Z,
     SizePair,
     SizingScore,
     group_by_day,
@@ -15,6 +17,13 @@ from fieldcam.evaluation.agreement import (
 )
 from fieldcam.evaluation.blocks import CaliperComparison
 from fieldcam.evaluation.tracks import RateScore
+
+_FAULT_LABELS = {
+    "missed": "Tags with a missed fruitlet",
+    "added": "Tags with an added row, or one that you have not numbered",
+    "unchecked": "Tags that are unchecked, because no row has your number",
+    "wrong": "Tags with a rate of the wrong fruit",
+}
 
 
 def format_comparison(found: CaliperComparison) -> Iterator[str]:
@@ -34,7 +43,8 @@ def format_comparison(found: CaliperComparison) -> Iterator[str]:
     yield ""
     yield from format_table(list_list_rows(found), "<>>>>>")
     yield ""
-    yield from format_rates(found.rates)
+    yield from format_rates(found.tracks.rates)
+    yield from format_faults(found)
     yield from format_unmatched(found.pairs, found.unnamed)
     yield from found.withheld
     yield from found.notes
@@ -45,14 +55,15 @@ def list_list_rows(found: CaliperComparison) -> list[tuple[str, ...]]:
     rows: list[tuple[str, ...]] = [
         ("visit", "clusters", "fruitlets", "missed", "added", "unchecked clusters")
     ]
-    for day, score in found.lists.items():
+    for day, score in found.tracks.lists.items():
         rows.append((str(day), *map(str, astuple(score))))
     return rows
 
 
 def format_rates(score: RateScore) -> Iterator[str]:
-    """Yield the sentences about the growth rates, or none if the calipers give no rate."""
+    """Yield the sentences about the growth rates."""
     if not score.by_calipers:
+        yield "Growth rates need two visits that have both numbered photos and caliper sizes."
         return
     yield (
         f"Growth rates: {score.by_calipers} by calipers and {score.by_camera} by the camera,"
@@ -62,10 +73,25 @@ def format_rates(score: RateScore) -> Iterator[str]:
     if agreement is None or agreement.reportable_bias_mm is None:
         yield f"Their bias needs {MIN_CASES} rates in common."
     elif agreement.limits_mm is None:
-        yield f"Their bias is {agreement.bias_mm:+.3f} mm/day."
+        yield f"Their bias is {agreement.bias_mm:+z.3f} mm/day."
+        yield f"Their 95% limits need {MIN_PAIRS_FOR_LIMITS} rates in common."
     else:
         limits = format_interval(agreement.limits_mm, "+.2f")
-        yield f"Their bias is {agreement.bias_mm:+.3f} mm/day, with 95% limits of {limits}."
+        yield f"Their bias is {agreement.bias_mm:+z.3f} mm/day, with 95% limits of {limits}."
+
+
+def format_faults(found: CaliperComparison) -> Iterator[str]:
+    """Yield the sentences that name the clusters with mistakes, and the sizes that are left out."""
+    for fault, tag_ids in found.tracks.tag_ids.items():
+        if tag_ids:
+            yield f"{_FAULT_LABELS[fault]}: {', '.join(map(str, tag_ids))}."
+    for pair in found.pairs:
+        if pair.outlier and pair.calipers_mm is not None:
+            yield (
+                f"Outlier, {OUTLIER_Z:g} sd or more from the mean size of {pair.day}:"
+                f" tag {pair.tag_id}, fruit {pair.fruit}, {pair.camera_mm:.2f} mm by the camera"
+                f" and {pair.calipers_mm:.2f} mm by calipers."
+            )
 
 
 def format_heading(block: str, simulated: bool) -> Iterator[str]:
@@ -78,13 +104,13 @@ def format_heading(block: str, simulated: bool) -> Iterator[str]:
 def format_agreement(score: SizingScore) -> tuple[str, str]:
     """Format the bias and the limits of agreement as table cells."""
     limits = "-" if score.limits_mm is None else format_interval(score.limits_mm, "+.2f")
-    return format_optional(score.bias_mm, "+.2f"), limits
+    return format_optional(score.bias_mm, "+z.2f"), limits
 
 
 def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
     """Yield the counts of sizes that only one instrument measured, and of unnamed outlines."""
     by_calipers = format_count(len(only_by_calipers(pairs)), "size")
     by_camera = format_count(len(only_by_camera(pairs)), "size")
-    yield f"Measured by caliper but not in any photo from that day: {by_calipers}."
+    yield f"Measured by caliper but not named in any photo from that day: {by_calipers}."
     yield f"Measured by camera but not by caliper: {by_camera}."
     yield f"The photos show {format_count(unnamed, 'outline')} without a name."

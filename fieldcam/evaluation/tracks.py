@@ -3,8 +3,8 @@
 The tracker runs again without the operator's numbers, which only say what each row really is.
 """
 
-from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from itertools import pairwise
@@ -16,6 +16,7 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import BlockRecord, FruitletRecord, Presence
 from fieldcam.types.scans import ListedFruitlet
 
+FAULTS = ("missed", "added", "unchecked", "wrong")
 _Rows = dict[int, tuple[ListedFruitlet, str | None]]
 """By number, each row that a visit's views show, with its name in the caliper table."""
 
@@ -46,9 +47,17 @@ class RateScore:
     """In mm/day. A wrong rate is compared with that of the fruitlet on its later visit."""
 
 
-def score_tracks(
-    clusters: Iterable[NamedCluster], calipers: BlockRecord
-) -> tuple[dict[date, ListScore], RateScore]:
+@dataclass(frozen=True, slots=True)
+class TrackScore:
+    """The scores of a block's lists and rates, and the clusters to look at."""
+
+    lists: Mapping[date, ListScore]
+    rates: RateScore
+    tag_ids: Mapping[str, Sequence[int]]
+    """The tags that add to each of the counts in `FAULTS`, on any visit."""
+
+
+def score_tracks(clusters: Iterable[NamedCluster], calipers: BlockRecord) -> TrackScore:
     """Score the lists of each visit that has both photos and calipers, and the growth rates.
 
     A calipered cluster that has no scan on such a visit counts as missed entirely.
@@ -57,8 +66,8 @@ def score_tracks(
     photographed = {scan.day for each in by_tag.values() for scan in each.visits}
     days = sorted(photographed.intersection(calipers.visits))
     counts = {day: Counter[str]() for day in days}
-    totals = Counter[str]()
     rate_pairs: list[tuple[float, float]] = []
+    by_cluster = defaultdict[int, Counter[str]](Counter)
     for tag_id in sorted({each.tag_id for each in calipers.fruitlets}):
         fruit = get_caliper_fruit(calipers, tag_id)
         rows = dict(_name_rows(by_tag[tag_id])) if tag_id in by_tag else {}
@@ -66,20 +75,26 @@ def score_tracks(
         for day in (each for each in days if any(each in e.sightings for e in fruit.values())):
             shown = rows.get(day, {})
             if shown and not any(name for _, name in shown.values()):
-                counts[day]["unchecked"] += 1
+                found = {"unchecked": 1}
             else:
                 checked[day] = shown
-                counts[day].update(_count_rows(shown, fruit, day))
+                found = _count_rows(shown, fruit, day)
+            counts[day].update(found)
+            by_cluster[tag_id].update(found)
         for start, end in pairwise(checked):
             true_rates = _compute_rates(fruit, start, end)
-            totals["by_calipers"] += len(true_rates)
+            by_cluster[tag_id].update(by_calipers=len(true_rates))
             for rate, name, is_wrong in _list_rates(checked[start], checked[end]):
-                totals.update(by_camera=1, wrong=int(is_wrong))
+                by_cluster[tag_id].update(by_camera=1, wrong=int(is_wrong))
                 if name in true_rates:
                     rate_pairs.append((rate, true_rates[name]))
+    totals = sum(by_cluster.values(), Counter[str]())
     agreement = compute_agreement([a for a, _ in rate_pairs], [b for _, b in rate_pairs])
-    lists = {day: ListScore(**each) for day, each in counts.items()}
-    return lists, RateScore(totals["by_calipers"], totals["by_camera"], totals["wrong"], agreement)
+    return TrackScore(
+        {day: ListScore(**each) for day, each in counts.items()},
+        RateScore(totals["by_calipers"], totals["by_camera"], totals["wrong"], agreement),
+        {fault: [tag for tag, each in by_cluster.items() if each[fault]] for fault in FAULTS},
+    )
 
 
 def _name_rows(cluster: NamedCluster) -> Iterator[tuple[date, _Rows]]:
@@ -95,7 +110,7 @@ def _name_rows(cluster: NamedCluster) -> Iterator[tuple[date, _Rows]]:
 def _count_rows(rows: _Rows, fruit: Mapping[str, FruitletRecord], day: date) -> dict[str, int]:
     sightings = {name: each.sightings[day] for name, each in fruit.items() if day in each.sightings}
     on_tree = {k for k, e in sightings.items() if e.presence in (Presence.SIZED, Presence.SEEN)}
-    # A fruitlet that the calipers overlooked is no mistake of the camera's.
+    # A fruitlet that the table lists without a size is no mistake of the camera's.
     possible = {k for k, e in sightings.items() if e.presence is not Presence.FALLEN}
     names = {name for _, name in rows.values()}
     return {

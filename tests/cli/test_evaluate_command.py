@@ -79,6 +79,26 @@ def test_typed_sizes_that_differ_from_table_are_reported(
     )
 
 
+def test_numbers_that_a_name_displaces_are_reported(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
+    table = caliper_table(tmp_path / "calipers.csv")
+    table.write_text(table.read_text().replace(",11,2,", ",11,K,").replace(",11,1,", ",11,2,"))
+    command = "evaluate", "--data", field, "--block", "North", "--calipers", table, "--json"
+    _, out, _ = run(capsys, *command)
+    (note,) = json.loads(out)["notes"]
+    assert "tags: 11." in note
+
+
+def test_calipered_tag_without_a_scan_is_named(
+    capsys: Capture, field: Path, tmp_path: Path
+) -> None:
+    table = caliper_table(tmp_path / "calipers.csv")
+    table.write_text(f"{table.read_text()}{DAYS[0]},77,1,8.0\n{DAYS[1]},77,1,10.0\n")
+    _, out, _ = run(capsys, "evaluate", "--data", field, "--block", "North", "--calipers", table)
+    assert "missed fruitlet: 77." in out
+
+
 @pytest.mark.parametrize(
     ("change", "says"),
     [
@@ -86,6 +106,7 @@ def test_typed_sizes_that_differ_from_table_are_reported(
         ({"--calipers": "missing.csv"}, "missing.csv"),
         ({"--calipers": "nameless.csv"}, "never by size"),
         ({"--calipers": "others.csv"}, "same tag, number and date"),
+        ({"--calipers": "late.csv"}, "from 2026-05-22 are not compared"),
         ({"--report": "page.txt"}, "must end in .html"),
         ({"--csv": "nowhere/figures.csv"}, "nowhere"),
     ],
@@ -103,6 +124,7 @@ def test_invalid_input_gives_one_line_error(
     caliper_table(tmp_path / "calipers.csv")
     caliper_table(tmp_path / "nameless.csv", fruit="")
     caliper_table(tmp_path / "others.csv", days=("2026-06-01", "2026-06-05"))
+    caliper_table(tmp_path / "late.csv", days=("2026-05-22", "2026-05-26"))
     options = {"--data": str(field), "--block": "North", "--calipers": "calipers.csv"} | change
     code, out, err = run(capsys, "evaluate", *(part for each in options.items() for part in each))
     assert_one_line_error(code, out, re.sub(r"\d of 2 clusters\n", "", err), ExitCode.BAD_INPUT)

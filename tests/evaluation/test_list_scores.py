@@ -17,28 +17,30 @@ CLUSTER = named_cluster(17, {0: [BEFORE], 4: [AFTER]})
 
 
 def test_rates_are_the_trackers_own() -> None:
-    lists, rates = score_tracks([CLUSTER], caliper_block(FRUIT))
-    assert lists == dict.fromkeys((day(0), day(4)), ListScore(1, 4))
-    assert (rates.by_calipers, rates.by_camera, rates.wrong) == (4, 4, 0)
-    assert rates.agreement and rates.agreement.bias_mm == pytest.approx(-0.1)
+    score = score_tracks([CLUSTER], caliper_block(FRUIT))
+    assert score.lists == dict.fromkeys((day(0), day(4)), ListScore(1, 4))
+    assert (score.rates.by_calipers, score.rates.by_camera, score.rates.wrong) == (4, 4, 0)
+    assert score.rates.agreement and score.rates.agreement.bias_mm == pytest.approx(-0.1)
 
 
 def test_link_that_the_operator_overruled_is_a_wrong_rate() -> None:
     swapped = named_cluster(17, {4: [AFTER]}, names="bacd").names
     cluster = replace(CLUSTER, names={**CLUSTER.names, **swapped})
-    _, rates = score_tracks([cluster], caliper_block(FRUIT))
-    assert (rates.by_camera, rates.wrong) == (4, 2)
+    score = score_tracks([cluster], caliper_block(FRUIT))
+    assert (score.rates.by_camera, score.rates.wrong) == (4, 2)
+    assert score.tag_ids["wrong"] == [17]
 
 
 def test_hidden_fruitlet_is_missed_and_a_row_without_a_name_is_added() -> None:
     cluster = named_cluster(17, {0: [[*BEFORE[:3], NAN, 8.0]]}, names="abcd?")
-    lists, _ = score_tracks([cluster], caliper_block(FRUIT))
-    assert lists == {day(0): ListScore(1, 4, missed=1, added=1)}
+    score = score_tracks([cluster], caliper_block(FRUIT))
+    assert score.lists == {day(0): ListScore(1, 4, missed=1, added=1)}
 
 
 def test_cluster_without_a_scan_is_missed_and_one_without_names_is_unchecked() -> None:
     others = [caliper_fruit(tag_id, "a", {0: 8.0, 4: 9.0}) for tag_id in (18, 19)]
     unchecked = named_cluster(19, {0: [[8.0]], 4: [[9.0]]}, names="?")
-    lists, rates = score_tracks([CLUSTER, unchecked], caliper_block([*FRUIT, *others]))
-    assert lists[day(4)] == ListScore(2, 5, missed=1, unchecked=1)
-    assert (rates.by_calipers, rates.by_camera) == (5, 4)
+    score = score_tracks([CLUSTER, unchecked], caliper_block([*FRUIT, *others]))
+    assert score.lists[day(4)] == ListScore(2, 5, missed=1, unchecked=1)
+    assert (score.rates.by_calipers, score.rates.by_camera) == (5, 4)
+    assert score.tag_ids == {"missed": [18], "added": [], "unchecked": [19], "wrong": []}
