@@ -4,6 +4,7 @@ A stereo camera's views are chosen by the walk's own state machine, as if the vi
 phone's are chosen in `worker/clips.py`, from all of a video's frames at once.
 """
 
+import gc
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
@@ -89,6 +90,9 @@ class Decoder:
 
 def _call(function: str, path: Path, arguments: tuple[object, ...]) -> Iterator[object]:
     system.limit_resources(MEMORY_BYTES)
+    # PyAV's objects refer to each other, so only the collector frees the last video's 200 MB of
+    # frames. It counts objects and not bytes, and may not run before the limit is reached.
+    gc.collect()
     yield from getattr(import_module("fieldcam.worker.clips"), function)(path, *arguments)
 
 
