@@ -19,7 +19,7 @@ from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
-from fieldcam.importing.requests import ImportRequest
+from fieldcam.importing.requests import ImportRequest, Outcome
 from fieldcam.importing.run import run_import
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
@@ -108,3 +108,6 @@ def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = F
     block = plan_phone_block(seed)
     passed = [load_cluster(season, block, index) for index in range(clusters)]
     print(*format_report(passed), "", *(each.label for each in report.retakes), sep="\n")
+    for each in report.files:
+        if each.outcome not in (Outcome.MEASURED, Outcome.KNOWN):
+            print(f"{each.name} is {each.outcome.value}. {each.reason}")
