@@ -358,7 +358,7 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     if number != row.number and _is_confirmed_earlier(season, tag_id, swap, since, day):
         warnings.append(
             "This also changes a number that was confirmed on an earlier visit."
-            " If only the match is wrong, type the number without C. Renumber all visits?"
+            " If only the match is wrong, change the match instead. Renumber all visits?"
         )
     visit.confirm(" ".join(warnings))  # An empty question needs no confirmation.
 
