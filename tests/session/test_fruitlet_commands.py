@@ -126,6 +126,17 @@ def test_changing_an_earlier_visits_confirmed_number_needs_confirmation(
     assert get_sizes(first)[number] == before[row]
 
 
+def test_changing_a_later_visits_confirmed_number_needs_confirmation(made: StoredWalk) -> None:
+    first = finish(add_views(made, 0, ring()))
+    second = add_views(made, 4, later(ring()), 0)
+    apply(second, on(1, enter_size, 1, None))
+    finish(second)
+    before = get_sizes(second)
+    with pytest.raises(ConfirmationRequiredError):
+        apply(first, on(2, enter_size, 1, None, tag_id=TAG_ID))
+    assert get_sizes(second) == before
+
+
 @pytest.mark.parametrize(("off_mm", "is_suspect"), [(2.9, False), (-2.9, False), (50.0, True)])
 def test_size_far_from_camera_size_is_confirmed_once(
     first: OpenVisit, off_mm: float, is_suspect: bool

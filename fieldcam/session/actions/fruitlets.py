@@ -355,10 +355,10 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
 
     warnings = list(_iter_size_warnings(season.load_list(tag_id, day), row, number, diameter_mm))
-    if number != row.number and _is_confirmed_earlier(season, tag_id, swap, since, day):
+    if number != row.number and _is_confirmed_elsewhere(season, tag_id, swap, since, day):
         warnings.append(
-            "This also changes a number that was confirmed on an earlier visit."
-            " If only the match is wrong, change the match instead. Renumber all visits?"
+            "This also changes a number that was confirmed on another visit."
+            " If only the match is wrong, change the match instead. Continue?"
         )
     visit.confirm(" ".join(warnings))  # An empty question needs no confirmation.
 
@@ -382,13 +382,15 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
 
 
-def _is_confirmed_earlier(
+def _is_confirmed_elsewhere(
     season: StoredSeason, tag_id: int, numbers: Container[int], since: date, day: date
 ) -> bool:
-    """Return whether one of the numbers is confirmed in a photo from `since` to before `day`."""
+    """Return whether one of the numbers is confirmed in a photo since `since`, except on `day`."""
     for other_day, listed in season.load_lists(tag_id).by_day.items():
+        if other_day < since or other_day == day:
+            continue
         confirmed = (each for each in listed.fruitlets if each.refs and each.is_confirmed)
-        if since <= other_day < day and any(each.number in numbers for each in confirmed):
+        if any(each.number in numbers for each in confirmed):
             return True
     return False
 
