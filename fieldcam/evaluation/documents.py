@@ -33,7 +33,7 @@ def comparison_document(found: CaliperComparison) -> Json:
     results = {"name": STORED_RESULTS, "sizes": sizes} | pairs_document(found.pairs, found.unnamed)
     results["lists"] = {day.isoformat(): asdict(each) for day, each in found.tracks.lists.items()}
     results["rates"] = _describe_rates(found.tracks.rates)
-    results["tags"] = dict(found.tracks.tag_ids)
+    results["tags"] = {fault.value: tags for fault, tags in found.tracks.tag_ids.items()}
     return {
         "schema": SCHEMA_VERSION,
         "block": found.block,

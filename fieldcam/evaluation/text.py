@@ -16,13 +16,13 @@ from fieldcam.evaluation.agreement import (
     score_sizes,
 )
 from fieldcam.evaluation.blocks import CaliperComparison
-from fieldcam.evaluation.tracks import RateScore
+from fieldcam.evaluation.tracks import RateScore, TrackFault
 
 _FAULT_LABELS = {
-    "missed": "Tags with a missed fruitlet",
-    "added": "Tags with an added row, or one that you have not numbered",
-    "unchecked": "Tags that are unchecked, because no row has your number",
-    "wrong": "Tags with a rate of the wrong fruit",
+    TrackFault.MISSED: "Tags with a missed fruitlet",
+    TrackFault.ADDED: "Tags with an added row, or one that you have not numbered",
+    TrackFault.UNCHECKED: "Tags that are unchecked, because no row has your number",
+    TrackFault.WRONG: "Tags with a rate of the wrong fruit",
 }
 
 

@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
+from enum import StrEnum
 from itertools import pairwise
 
 from fieldcam.evaluation.agreement import Agreement, compute_agreement
@@ -16,9 +17,17 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import BlockRecord, FruitletRecord, Presence
 from fieldcam.types.scans import ListedFruitlet
 
-FAULTS = ("missed", "added", "unchecked", "wrong")
 _Rows = dict[int, tuple[ListedFruitlet, str | None]]
 """By number, each row that a visit's views show, with its name in the caliper table."""
+
+
+class TrackFault(StrEnum):
+    """Why a cluster deserves a look. Each value names a count of `ListScore` or `RateScore`."""
+
+    MISSED = "missed"
+    ADDED = "added"
+    UNCHECKED = "unchecked"
+    WRONG = "wrong"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,8 +62,8 @@ class TrackScore:
 
     lists: Mapping[date, ListScore]
     rates: RateScore
-    tag_ids: Mapping[str, Sequence[int]]
-    """The tags that add to each of the counts in `FAULTS`, on any visit."""
+    tag_ids: Mapping[TrackFault, Sequence[int]]
+    """The tags that have each fault, on any visit."""
 
 
 def score_tracks(clusters: Iterable[NamedCluster], calipers: BlockRecord) -> TrackScore:
@@ -93,7 +102,7 @@ def score_tracks(clusters: Iterable[NamedCluster], calipers: BlockRecord) -> Tra
     return TrackScore(
         {day: ListScore(**each) for day, each in counts.items()},
         RateScore(totals["by_calipers"], totals["by_camera"], totals["wrong"], agreement),
-        {fault: [tag for tag, each in by_cluster.items() if each[fault]] for fault in FAULTS},
+        {fault: [tag for tag, each in by_cluster.items() if each[fault]] for fault in TrackFault},
     )
 
 

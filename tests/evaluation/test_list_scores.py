@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.evaluation.tracks import ListScore, score_tracks
+from fieldcam.evaluation.tracks import ListScore, TrackFault, score_tracks
 
 NAN = float("nan")
 BEFORE, AFTER = [11.0, 9.0, 7.5, 6.0], [13.8, 11.0, 8.3, 6.4]
@@ -28,7 +28,7 @@ def test_link_that_the_operator_overruled_is_a_wrong_rate() -> None:
     cluster = replace(CLUSTER, names={**CLUSTER.names, **swapped})
     score = score_tracks([cluster], caliper_block(FRUIT))
     assert (score.rates.by_camera, score.rates.wrong) == (4, 2)
-    assert score.tag_ids["wrong"] == [17]
+    assert score.tag_ids[TrackFault.WRONG] == [17]
 
 
 def test_hidden_fruitlet_is_missed_and_a_row_without_a_name_is_added() -> None:
@@ -43,4 +43,5 @@ def test_cluster_without_a_scan_is_missed_and_one_without_names_is_unchecked() -
     score = score_tracks([CLUSTER, unchecked], caliper_block([*FRUIT, *others]))
     assert score.lists[day(4)] == ListScore(2, 5, missed=1, unchecked=1)
     assert (score.rates.by_calipers, score.rates.by_camera) == (5, 4)
-    assert score.tag_ids == {"missed": [18], "added": [], "unchecked": [19], "wrong": []}
+    found = {fault: tag_ids for fault, tag_ids in score.tag_ids.items() if tag_ids}
+    assert found == {TrackFault.MISSED: [18], TrackFault.UNCHECKED: [19]}
