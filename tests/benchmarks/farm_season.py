@@ -4,7 +4,6 @@ The results are synthetic and the images tiny, because neither is read to open a
 the real command in a terminal, so the first screen includes starting Python.
 """
 
-import math
 import os
 import sys
 from compileall import compile_dir
@@ -23,6 +22,7 @@ from support.walks.stored import forget_caches, raw_pair, small_store
 
 import fieldcam
 from benchmarks.apps import give_right_arrow_to_next_tag
+from benchmarks.records import measure_pace_s, report
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.journal import events
 from fieldcam.session.actions.scans import to_pixel
@@ -33,12 +33,6 @@ from fieldcam.types import Action, EntryId
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
 """The days count back from today, so that the app resumes the last visit."""
 RIGHT = "\x1b[C"
-TARGETS_S = {
-    "first screen": 2.0,
-    "key press to its answer, 95th percentile": 0.05,
-    "key press to the next cluster's photo and list, 95th percentile": math.inf,
-    "forecast of a block": 1.0,
-}
 
 View = tuple[events.Captured, events.Analyzed, list[tuple[events.Pixel, int]]]
 
@@ -92,8 +86,8 @@ def time_until(terminal: Terminal, text: str, started_s: float) -> float:
     return perf_counter() - started_s
 
 
-def measure(data: Path) -> list[float]:
-    """Return the seconds for each of `TARGETS_S`."""
+def measure(data: Path) -> dict[str, float]:
+    """Return the times of opening the season, of walking on and of a forecast."""
     with small_store(data) as store:
         store.append(events.Moved(list(store.choose_season(None).days)[-1], TAGS[0]))
     compile_dir(Path(fieldcam.__file__).parent, quiet=1)  # An installed package has its bytecode.
@@ -116,19 +110,22 @@ def measure(data: Path) -> list[float]:
         started_s = perf_counter()
         forecast_block(store.choose_season(f"Block{BLOCKS - 1}"))
     forecast_s = perf_counter() - started_s
-    return [first_s, *(quantiles(each, n=20)[-1] for each in (answers_s, keys_s)), forecast_s]
+    return {
+        "first screen of a farm's season": first_s,
+        "key press to its answer, 95th percentile": 1000 * quantiles(answers_s, n=20)[-1],
+        "key press to the next cluster, 95th percentile, ms": 1000 * quantiles(keys_s, n=20)[-1],
+        "forecast of a block": forecast_s,
+    }
 
 
 def main() -> None:
-    """Print the times, and fail if one misses its target. A folder argument keeps the season."""
+    """Print the times, and fail if one is over its limit. A folder argument keeps the season."""
     with TemporaryDirectory(prefix="farm-") as folder:
         if not (data := Path(sys.argv[1] if sys.argv[1:] else folder) / "data").exists():
             make_season(data)
-        rows = list(zip(TARGETS_S.items(), measure(data), strict=True))
-    for (name, target_s), took_s in rows:
-        target = f" (target {target_s * 1000:.0f} ms)" * math.isfinite(target_s)
-        sys.stdout.write(f"{name}: {took_s * 1000:.0f} ms{target}\n")
-    sys.exit(any(took_s > target_s for (_, target_s), took_s in rows))
+        pace_s = measure_pace_s()
+        figures = measure(data)
+    sys.exit(not report(figures, max(pace_s, measure_pace_s())))
 
 
 if __name__ == "__main__":

@@ -32,6 +32,9 @@ class Record:
 
 
 RECORDS = {
+    "first screen of a farm's season": Record(2.6),
+    "key press to its answer, 95th percentile": Record(50, "ms"),
+    "forecast of a block": Record(1.0),
     "one pair": Record(1.03, fixed=0.3),
     "a later view of a scan": Record(0.67, fixed=0.2),
     "last view to verdict": Record(5.7, fixed=0.5),
