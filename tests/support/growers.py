@@ -32,9 +32,13 @@ class Grower:
         self._pilot = pilot
         self._shows_photos = shows_photos
 
-    async def see(self, text: str) -> str:
+    async def see(self, text: str, without: str | None = None) -> str:
+        """Wait until the screen shows `text` but not `without`, and return all that it shows."""
         deadline_s = time.monotonic() + 120
-        while text not in (shown := text_of(self._pilot.app)):
+        while True:
+            shown = text_of(self._pilot.app)
+            if text in shown and (without is None or without not in shown):
+                break
             assert time.monotonic() < deadline_s, shown
             await asyncio.sleep(0.05)
         await self._pilot.pause()

@@ -320,6 +320,6 @@ def test_unread_text_is_explained_and_confirmed_once(data: Path, tmp_path: Path)
         await grower.press("What was not understood", "down", "down", "enter")
         await grower.press("Which one?", "enter")
         await grower.press("What does text x mean?", "down", "enter")
-        assert "provisional" not in await grower.see("Too few clusters")
+        await grower.see("Too few clusters", without="provisional")
 
     use(data, SECOND, script)
