@@ -1,5 +1,6 @@
 """A soak test that unplugs the rig at random moments."""
 
+import gc
 import os
 import random
 import resource
@@ -48,6 +49,16 @@ def one_cycle(bench: Bench, rng: random.Random) -> int:
     return pairs
 
 
+def run_cycles(bench: Bench, rng: random.Random, cycles: int) -> int:
+    """Unplug the rig repeatedly and return the number of pairs."""
+    pairs = 0
+    for cycle in range(1, cycles + 1):
+        pairs += one_cycle(bench, rng)
+        if cycle % 10 == 0:
+            gc.collect()  # Garbage that waits for a full collection would look like a leak.
+    return pairs
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("shape", [Shape.TWO_DEVICES, Shape.SIDE_BY_SIDE])
 def test_random_unplugging_leaks_nothing(
@@ -56,10 +67,10 @@ def test_random_unplugging_leaks_nothing(
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     bench, rng = Bench(tmp_path, shape), random.Random(11)
     bench.write(QUICK + 'shutter_line = "Line0"\n')
-    pairs = sum(one_cycle(bench, rng) for _ in range(WARM_CYCLES))
+    pairs = run_cycles(bench, rng, WARM_CYCLES)
     baseline = LeakBaseline()
     memory = pages()
-    pairs += sum(one_cycle(bench, rng) for _ in range(CYCLES - WARM_CYCLES))
+    pairs += run_cycles(bench, rng, CYCLES - WARM_CYCLES)
     grown = pages() - memory
     note(f"{CYCLES} plugs pulled ({shape}): {pairs} pairs, memory grew by {grown >> 10} KiB")
     assert baseline.find_leaks() == []
