@@ -43,5 +43,9 @@ def test_cluster_without_a_scan_is_missed_and_one_without_names_is_unchecked() -
     score = score_tracks([CLUSTER, unchecked], caliper_block([*FRUIT, *others]))
     assert score.lists[day(4)] == ListScore(2, 5, missed=1, unchecked=1)
     assert (score.rates.by_calipers, score.rates.by_camera) == (5, 4)
-    found = {fault: tag_ids for fault, tag_ids in score.tag_ids.items() if tag_ids}
-    assert found == {TrackFault.MISSED: [18], TrackFault.UNCHECKED: [19]}
+    assert score.tag_ids == {
+        TrackFault.MISSED: [18],
+        TrackFault.ADDED: [],
+        TrackFault.UNCHECKED: [19],
+        TrackFault.WRONG: [],
+    }
