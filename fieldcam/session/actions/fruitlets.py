@@ -355,7 +355,7 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
 
     warnings = list(_iter_size_warnings(season.load_list(tag_id, day), row, number, diameter_mm))
-    if number != row.number and _is_confirmed_elsewhere(season, tag_id, swap, since, day):
+    if number != row.number and _is_confirmed_on_other_day(season, tag_id, swap, since, day):
         warnings.append(
             "This also changes a number that was confirmed on another visit."
             " If only the match is wrong, change the match instead. Continue?"
@@ -382,10 +382,10 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
 
 
-def _is_confirmed_elsewhere(
+def _is_confirmed_on_other_day(
     season: StoredSeason, tag_id: int, numbers: Container[int], since: date, day: date
 ) -> bool:
-    """Return whether one of the numbers is confirmed in a photo since `since`, except on `day`."""
+    """Return whether a visit other than `day`, from `since` on, confirms one of the numbers."""
     for other_day, listed in season.load_lists(tag_id).by_day.items():
         if other_day < since or other_day == day:
             continue
