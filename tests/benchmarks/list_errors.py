@@ -37,6 +37,8 @@ from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 FIRST_SEED = 9_700_000
 CLUSTERS = 70
 DAYS = 2, 6
+HEAVY_CROP_RATIO = 1.2
+"""A crop load of this many times the target needs a spray."""
 HEAVY_DROP = 0.7
 """The fraction of the doomed fruitlets that has fallen by the later visit in a heavy drop."""
 
@@ -72,6 +74,8 @@ class Trial:
     """Whether the 90% interval contains the true crop load, or the advice is withheld."""
     advice_change: int
     """1 if only this forecast gets advice, and -1 if only that from the exact sizes does."""
+    is_wrong: bool
+    """Whether it advises a spray below the target, or advises against one far above the target."""
 
 
 def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
@@ -126,7 +130,13 @@ def judge(report: GrowthReport, best: GrowthReport, truth: float) -> Trial:
     is_given = report.recommendation.code is not RecommendationCode.NONE
     was_given = best.recommendation.code is not RecommendationCode.NONE
     is_safe = low <= truth <= high or not is_given
-    return Trial(report.crop.fruit / best.crop.fruit - 1, is_safe, is_given - was_given)
+    target = report.crop.plan.target_fruit
+    assert target is not None
+    if report.recommendation.code.is_thinning:
+        is_wrong = truth < target
+    else:
+        is_wrong = is_given and truth >= HEAVY_CROP_RATIO * target
+    return Trial(report.crop.fruit / best.crop.fruit - 1, is_safe, is_given - was_given, is_wrong)
 
 
 def main() -> None:
@@ -137,19 +147,20 @@ def main() -> None:
     parser.add_argument("--processes", type=int, default=2)
     options = parser.parse_args()
     sys.stdout.write(
-        "| Errors | Counts | Bias | RMS error | Covered or withheld | Advice, points |\n"
-        "| --- | ---: | ---: | ---: | ---: | ---: |\n"
+        "| Errors | Counts | Bias | RMS error | Covered or withheld | Advice, points | Wrong |\n"
+        "| --- | ---: | ---: | ---: | ---: | ---: | ---: |\n"
     )
     seeds = range(options.seed, options.seed + options.blocks)
     with ProcessPoolExecutor(options.processes) as pool:
         for name in options.cases:
             both = zip(*pool.map(partial(run_trials, CASES[name]), seeds), strict=True)
             for counts, trials in zip((0, CLUSTERS_TO_COUNT), both, strict=True):
-                errors, are_safe, changes = np.array([astuple(each) for each in trials]).T
+                errors, are_safe, changes, are_wrong = np.array(list(map(astuple, trials))).T
                 rms = np.sqrt(np.mean(errors**2))
                 sys.stdout.write(
                     f"| {name} | {counts} | {errors.mean():+.1%} | {rms:.1%}"
-                    f" | {are_safe.mean():.0%} | {100 * changes.mean():+.0f} |\n"
+                    f" | {are_safe.mean():.0%} | {100 * changes.mean():+.0f}"
+                    f" | {are_wrong.mean():.1%} |\n"
                 )
             sys.stdout.flush()
 
