@@ -16,12 +16,12 @@ from time import monotonic, sleep
 from PIL import Image, ImageGrab
 from support.tutorial import TUTORIAL, regenerate_tutorial
 
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.demo.app import HOLD_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import VisitReader
 from fieldcam.store.store import open_read_only
 from fieldcam.types import ScanState
 from fieldcam.vision.model_registry import find_models

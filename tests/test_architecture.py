@@ -15,7 +15,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGE = ROOT / "fieldcam"
-UI_PACKAGES = ("tui", "session", "camera", "store", "sync")
+UI_PACKAGES = ("tui", "session", "commands", "capturing", "camera", "store", "sync")
 """The packages that the UI process loads."""
 LOADED_LATER = ("camera.genapi.evaluator", "camera.uvc.stream", "camera.uvc.mjpeg")
 """Modules of those packages that are imported only on demand, or only by a subprocess."""

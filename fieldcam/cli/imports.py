@@ -129,7 +129,7 @@ def import_captures(
 
 def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
     """Return a request with the tags' size, if a phone needs it, and with any doubt answered."""
-    from fieldcam.session.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
+    from fieldcam.commands.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
 
     season = load_block(request.data, block)
     size_mm = request.tag_size_mm
@@ -308,9 +308,9 @@ def import_planned_route(
         replace_trees: Remove trees that are not on the route even if they have a bloom count or
             girth.
     """
+    from fieldcam.commands.blocks import check_season, import_route
+    from fieldcam.commands.errors import SetupConfirmationError
     from fieldcam.journal.events import BlockCreated
-    from fieldcam.session.blocks import check_season, import_route
-    from fieldcam.session.errors import SetupConfirmationError
     from fieldcam.spreadsheets.routes import read_route
     from fieldcam.store.folder import resolve_data_path
     from fieldcam.store.store import open_store

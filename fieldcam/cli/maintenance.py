@@ -142,8 +142,8 @@ def _confirm_recovery(path: Path) -> bool:
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
+    from fieldcam.capturing.analysis import start_analysis
     from fieldcam.dataset.backlog import analyze_backlog, list_backlog
-    from fieldcam.session.walk import start_analysis
     from fieldcam.store.tables import open_with_tables
     from fieldcam.sync.state import list_remotes
     from fieldcam.types.state import WorkerConfig

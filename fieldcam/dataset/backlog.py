@@ -3,11 +3,15 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from fieldcam.capturing.analysis import (
+    AnalysisFailed,
+    AnalysisService,
+    analyze_capture,
+    plan_analysis,
+)
+from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import CalibrationError
 from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.messages import AnalysisFailed
-from fieldcam.session.results import AnalysisService, analyze_capture, plan_analysis
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
 from fieldcam.types import DataKind

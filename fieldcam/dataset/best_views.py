@@ -6,8 +6,8 @@ from datetime import date
 from functools import cache
 from statistics import median
 
+from fieldcam.commands.state import DisplayedCapture
 from fieldcam.report.photos import get_outline
-from fieldcam.session.state import DisplayedCapture
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (

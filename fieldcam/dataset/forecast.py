@@ -9,6 +9,7 @@ from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
+from fieldcam.commands.counts import load_count
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, compute_growth_report
@@ -16,7 +17,6 @@ from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn
 from fieldcam.journal.lists import ClusterLists
 from fieldcam.journal.season import Season
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
-from fieldcam.session.actions.counts import load_count
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record

@@ -8,12 +8,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
 
+from fieldcam.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
+from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.best_views import Comparison, load_comparison
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Correction, Scan, Season
-from fieldcam.session.caliper_sheet import CaliperSheet, load_caliper_sheet
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import (
     ClusterCount,

@@ -20,6 +20,9 @@ from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rectification import CalibratedCamera, Rectifier, load_cached_camera
+from fieldcam.capturing.analysis import plan_analysis
+from fieldcam.commands.scans import record_finish
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.reprocess import (
     STALL_TIMEOUT_S,
     AnalysisConfig,
@@ -41,9 +44,6 @@ from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.fold import fold
 from fieldcam.journal.lists import align_corrections, apply_corrections, list_stale_outlines
 from fieldcam.journal.season import Capture, Visit
-from fieldcam.session.actions.scans import record_finish
-from fieldcam.session.results import plan_analysis
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.captures import load_raw
 from fieldcam.store.folder import CALIBRATION_SUFFIX
 from fieldcam.store.seasons import StoredSeason

@@ -12,12 +12,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from fieldcam._version import __version__
+from fieldcam.capturing.analysis import plan_analysis
+from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
 from fieldcam.journal import events
 from fieldcam.journal.lists import align_corrections
 from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.results import plan_analysis
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.types import DataKind, Settings, Status

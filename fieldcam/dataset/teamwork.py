@@ -6,10 +6,10 @@
 from collections.abc import Iterator
 from itertools import combinations
 
+from fieldcam.commands.undo import filter_undoable, revoke
 from fieldcam.errors import InputError
 from fieldcam.journal import events
 from fieldcam.journal.season import Block, Catalog, Conflict
-from fieldcam.session.actions.undo import filter_undoable, revoke
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId
 

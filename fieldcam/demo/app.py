@@ -16,6 +16,9 @@ from textual.screen import Screen
 
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
+from fieldcam.capturing.machine import PassEnded
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.demo.block import (
     OPERATOR,
     VISITS,
@@ -27,8 +30,6 @@ from fieldcam.demo.headless import finish_visit
 from fieldcam.session import messages
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.recovery import run_startup_check
 from fieldcam.store.store import Store
@@ -134,7 +135,7 @@ class DemoApp(FieldcamApp):
         """Linger after a pass until its verdict has been read, as an operator would."""
         super()._handle_walk_message(event)
         playback = self._run.playback
-        if isinstance(event, messages.PassEnded):
+        if isinstance(event, PassEnded):
             playback.held_until_s = math.inf
         if playback.held_until_s == math.inf and isinstance(event, messages.Changed):
             is_loading = event.state.analysis.state is AnalysisState.STARTING

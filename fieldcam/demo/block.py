@@ -12,11 +12,11 @@ from itertools import count
 from pathlib import Path
 
 from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.capturing.calibration import store_fixed_calibration
+from fieldcam.commands.blocks import import_route
 from fieldcam.demo.truth import load_truth
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
 from fieldcam.journal import events
-from fieldcam.session.blocks import import_route
-from fieldcam.session.calibration import store_fixed_calibration
 from fieldcam.session.walk import WalkConfig
 from fieldcam.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting

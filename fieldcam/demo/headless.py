@@ -12,13 +12,14 @@ from shutil import rmtree
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
+from fieldcam.capturing.analysis import AnalysisFailed
+from fieldcam.commands.scans import walk_on
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit, Standpoint
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
 from fieldcam.session import messages
-from fieldcam.session.actions.scans import walk_on
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit, Standpoint
 from fieldcam.store.store import Store
 from fieldcam.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
@@ -105,7 +106,7 @@ def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
                 case messages.Changed(changed):
                     state = changed
                 case (
-                    messages.AnalysisFailed(error=error)
+                    AnalysisFailed(error=error)
                     | messages.CameraFailed(error)
                     | messages.StorageFailed(error)
                     | messages.TaskFailed(error)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from pathlib import Path
 
+from fieldcam.commands.caliper_sheet import build_caliper_record
 from fieldcam.errors import InputError
 from fieldcam.evaluation.agreement import SizePair, pair_sizes, score_sizes
 from fieldcam.evaluation.clusters import (
@@ -25,7 +26,6 @@ from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.warnings import WarningCode, check_dates, warn_of
 from fieldcam.journal.season import Season
 from fieldcam.report.growth_warnings import format_choice, format_warnings
-from fieldcam.session.caliper_sheet import build_caliper_record
 from fieldcam.spreadsheets.calipers import CaliperTable, read_calipers
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import BlockRecord, FruitletRecord, parse_fruit_number

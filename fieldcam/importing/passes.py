@@ -8,12 +8,12 @@ from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path, PureWindowsPath
 
+from fieldcam.capturing.analysis import MAX_ATTEMPTS, AnalysisService
 from fieldcam.dataset.best_views import Comparison, show_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.requests import Doubt
 from fieldcam.journal.season import Capture
-from fieldcam.session.results import MAX_ATTEMPTS, AnalysisService
 from fieldcam.store.captures import read_result_file
 from fieldcam.store.folder import RESULT_SUFFIX
 from fieldcam.store.seasons import StoredSeason

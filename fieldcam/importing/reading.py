@@ -23,10 +23,16 @@ from fieldcam.camera.recording import (
     RecordedCamera,
     explain_crash,
 )
+from fieldcam.capturing.machine import (
+    CaptureMachine,
+    MoveTo,
+    PassEnded,
+    PhotoRole,
+    TakePhoto,
+    TakePreview,
+)
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.files import Video, check_phone_frames, check_stereo_frames, hash_video
-from fieldcam.session.capture import CaptureMachine, MoveTo, PhotoRole, TakePhoto, TakePreview
-from fieldcam.session.messages import PassEnded
 from fieldcam.types import Settings, WalkRoute
 from fieldcam.types.aiming import Guide, PreviewResult, compute_bearing, measure_angle_deg
 from fieldcam.types.scans import FruitletList

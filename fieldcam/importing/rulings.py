@@ -9,12 +9,12 @@ from functools import cache
 from operator import attrgetter
 
 from fieldcam.calibration.formats.readers import load_camera
+from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
 from fieldcam.importing.passes import NewPass, Pass, StoredPass, split_source
 from fieldcam.importing.requests import Decision, Doubt, DoubtKind, ImportRequest, Outcome, Rival
 from fieldcam.journal.season import Capture
-from fieldcam.session.blocks import is_out_of_season
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import TAG_SIZE_MM, Calibration, Status
 

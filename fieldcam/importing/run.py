@@ -18,6 +18,13 @@ import msgspec
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
 from fieldcam.calibration.history import find_current_calibration
+from fieldcam.capturing import analysis
+from fieldcam.capturing.analysis import AnalysisService
+from fieldcam.commands.blocks import (
+    doubt_tag_size,
+    find_measured_tag_size_mm,
+    find_season,
+)
 from fieldcam.dataset.best_views import load_comparison
 from fieldcam.dataset.history import judge_clusters
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
@@ -66,13 +73,6 @@ from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Capture, Season
 from fieldcam.phone.passes import REMEDIES
 from fieldcam.report.growth_warnings import format_warning
-from fieldcam.session import walk
-from fieldcam.session.blocks import (
-    doubt_tag_size,
-    find_measured_tag_size_mm,
-    find_season,
-)
-from fieldcam.session.results import AnalysisService
 from fieldcam.store.folder import CALIBRATION_SUFFIX
 from fieldcam.store.store import Store
 from fieldcam.store.tables import open_with_tables
@@ -133,7 +133,7 @@ def run_import(
         services = [] if service is None else [service]
         config = WorkerConfig(None, data=request.data)
         for _ in range(0 if services else count_lanes(len(videos))):
-            services.append(stack.enter_context(walk.start_analysis(config, request.data)))
+            services.append(stack.enter_context(analysis.start_analysis(config, request.data)))
         run = stack.enter_context(closing(_Run(request, store, cache, services, files, notify)))
         if folder is None:
             run.measure_videos(videos)
@@ -395,12 +395,12 @@ class _Run:
                     self._flaws[day, tag_id] = Reason(code, REMEDIES[code])
                     notes = self._files.cluster_notes.setdefault(video.path, [])
                     notes.append(f"Tag {tag_id}: {REMEDIES[code]}")
-            for new, analysis in analyses.items():
-                self._measure(new, analysis)
+            for new, pending in analyses.items():
+                self._measure(new, pending)
                 self._done += share / len(analyses)
         except InputError as error:  # One bad video must not hold up the others.
-            for analysis in analyses.values():
-                analysis.cancel()
+            for pending in analyses.values():
+                pending.cancel()
             for video in parts:
                 self._files.note(video.path, Outcome.UNUSABLE, str(error))
         self._done = done
@@ -494,10 +494,10 @@ class _Run:
 
         return self._analysis.submit(analyze)
 
-    def _measure(self, new: NewPass, analysis: Future[NewPass]) -> None:
+    def _measure(self, new: NewPass, pending: Future[NewPass]) -> None:
         """Rule on a pass once it is analyzed, and account for the views whose analysis failed."""
         try:
-            analyzed = self._wait(analysis)
+            analyzed = self._wait(pending)
         except WorkerStoppedError:
             raise
         except AnalysisError as error:

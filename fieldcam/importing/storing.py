@@ -5,14 +5,14 @@ from collections.abc import Iterable
 from datetime import date, timedelta
 
 from fieldcam._util.text import escape_surrogates
+from fieldcam.commands.scans import locate_detection, record_finish
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
 from fieldcam.importing.passes import MOMENT, NewPass
 from fieldcam.importing.requests import ImportedScan
 from fieldcam.journal import events
 from fieldcam.journal.lists import build_scan_input
 from fieldcam.journal.season import Capture, Scan
-from fieldcam.session.actions.scans import locate_detection, record_finish
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.captures import read_result_file, save_file
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store

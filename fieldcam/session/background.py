@@ -18,9 +18,10 @@ from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error, log_internal_error
 from fieldcam._util.text import format_count
 from fieldcam.camera.gps import Receiver, Source
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.state import SyncProgress
 from fieldcam.errors import CorruptDatabaseError, FieldcamError, StorageError
 from fieldcam.session import messages
-from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import (
     CorruptionFound,
     Listener,
@@ -29,7 +30,6 @@ from fieldcam.session.messages import (
     SyncResult,
     TaskFailed,
 )
-from fieldcam.session.state import SyncProgress
 from fieldcam.store.connection import check_pages, connect_read_only
 from fieldcam.store.folder import DataFolder, find_database
 from fieldcam.store.recovery import check_file, format_file_problems

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fieldcam.calibration.drift import TagSizes, collect_tag_sizes
+from fieldcam.commands.visit import estimate_capture_bytes
 from fieldcam.errors import CorruptResultError
 from fieldcam.journal import events
 from fieldcam.session.background import SyncSummary, summarize_sync
-from fieldcam.session.visit import estimate_capture_bytes
 from fieldcam.store.captures import read_result
 from fieldcam.store.store import open_read_only
 from fieldcam.types import Exposure

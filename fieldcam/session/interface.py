@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
-from fieldcam.session.actions import CommandOutcome
-from fieldcam.session.visit import OpenVisit
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx
 
@@ -20,7 +20,7 @@ class Walk(Protocol):
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Queue a command from `actions/`, to be called with the open visit and these arguments.
+        """Queue a command from `commands/`, to be called with the open visit and these arguments.
 
         The answer is a message such as `Done`, `Refused` or `ConfirmationRequested`.
         """

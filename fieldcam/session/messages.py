@@ -2,33 +2,15 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import date
 from enum import Enum, auto
 
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.capturing.machine import PassEnded, PassStarted
+from fieldcam.commands.errors import Alternative, DateChange
+from fieldcam.commands.state import WalkState
 from fieldcam.errors import FieldcamError
-from fieldcam.session.state import WalkState
-from fieldcam.types import ImageU8, SavedCapture, Verdict
+from fieldcam.types import ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
-from fieldcam.types.scans import NextStep
-
-
-class Alternative(Enum):
-    """An alternative to a refused command. Screens supply the wording and the keys."""
-
-    SET_TAG_OR_RETAKE = auto()
-    RETAKE_OR_SET_TAG = auto()
-    MARK_EDGES = auto()
-    """Measure a fruitlet from its two edges on the Photo screen."""
-    ASSIGN_TREES = auto()
-    """Plan a route that assigns each tag to a tree."""
-
-
-@dataclass(frozen=True, slots=True)
-class DateChange:
-    """The date changed during a visit."""
-
-    visit_date: date
-    now: date
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,21 +32,6 @@ class CameraFailed:
     """Whether the camera must be reopened. Otherwise only this capture was lost."""
     is_repeated: bool = False
     """Whether the camera failed in the same way after it was last opened."""
-
-
-@dataclass(frozen=True, slots=True)
-class PassStarted:
-    """The first view of a pass was saved, and the operator should circle the cluster."""
-
-    tag_id: int
-
-
-@dataclass(frozen=True, slots=True)
-class PassEnded:
-    """A pass has all the views that it will get."""
-
-    tag_id: int
-    views: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,28 +63,6 @@ class PositionLost:
     """Further captures will have no GPS position."""
 
     message: str
-
-
-@dataclass(frozen=True, slots=True)
-class VerdictReady:
-    """A saved capture was analyzed."""
-
-    capture: SavedCapture
-    tag_id: int | None
-    verdict: Verdict
-    duration_ms: float
-    """The time from saving to the result."""
-    next_step: NextStep | None = None
-    """What the capture's scan needs now, if it is the one that the operator is at."""
-
-
-@dataclass(frozen=True, slots=True)
-class AnalysisFailed:
-    """The analysis of a saved capture failed. The capture is kept."""
-
-    capture: SavedCapture
-    tag_id: int | None
-    error: FieldcamError
 
 
 class SyncOutcome(Enum):

@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from time import time
 
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import VisitReader, find_last_walk
 from fieldcam.errors import FieldcamError
 from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.previews import PreviewFile, get_preview_folder
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import VisitReader, find_last_walk
 from fieldcam.store.store import StoreReader, open_read_only
 
 POLL_S = 0.3

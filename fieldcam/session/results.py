@@ -1,4 +1,4 @@
-"""Submitting saved captures for analysis and storing the outcomes."""
+"""The queue of a live walk's captures that await their analysis."""
 
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -8,9 +8,20 @@ from functools import partial
 from time import perf_counter
 from typing import Protocol
 
-from fieldcam._util.text import escape_surrogates
+from fieldcam.capturing.analysis import (
+    MAX_ATTEMPTS,
+    AnalysisFailed,
+    AnalysisService,
+    VerdictReady,
+    plan_analysis,
+    record_analysis,
+)
+from fieldcam.capturing.calibration import CameraCalibration
+from fieldcam.commands.captures import add_outline
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.scans import finish_if_done, walk_on
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import (
-    AnalysisError,
     AnalysisTimeoutError,
     CalibrationError,
     FieldcamError,
@@ -18,51 +29,12 @@ from fieldcam.errors import (
 )
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.session.actions.captures import add_outline
-from fieldcam.session.actions.scans import finish_if_done, walk_on
-from fieldcam.session.calibration import CameraCalibration
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.messages import (
-    AnalysisFailed,
-    CorruptionFound,
-    Done,
-    Listener,
-    Refused,
-    VerdictReady,
-)
-from fieldcam.session.visit import OpenVisit
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
-from fieldcam.types import AnalysisResult, EntryId, Expectation, SavedCapture
+from fieldcam.session.messages import CorruptionFound, Done, Listener, Refused
+from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
 from fieldcam.worker.protocol import Analyze
-
-MAX_ATTEMPTS = 2
-"""The number of failures after which a capture is not retried automatically."""
-RetryableErrors = tuple[type[AnalysisError], ...]
-
-
-class AnalysisService(Protocol):
-    """A service that analyzes saved captures."""
-
-    def submit(
-        self,
-        saved: SavedCapture,
-        expectation: Expectation,
-        *,
-        urgent: bool = False,
-        again: bool = False,
-    ) -> Future[EncodedResult]:
-        """Queue a saved capture for analysis and return a future for its result.
-
-        Args:
-            saved: The capture's files.
-            expectation: What is known about its cluster, such as the tag.
-            urgent: Whether it goes to the front of the queue.
-            again: Whether to retry it even if it has crashed the worker too often.
-        """
 
 
 class AnalysisWorker(AnalysisService, Protocol):
@@ -95,82 +67,6 @@ class AnalysisWorker(AnalysisService, Protocol):
 
     def close(self) -> None:
         """Stop the worker."""
-
-
-def record_analysis(
-    store: Store,
-    saved: SavedCapture,
-    done: Future[EncodedResult],
-    started: float,
-    retryable: RetryableErrors = (),
-) -> VerdictReady | AnalysisFailed:
-    """Wait for a capture's analysis, store its result or failure, and return the message.
-
-    `started` is the `perf_counter` time of submission. WorkerStoppedError and the `retryable`
-    errors are raised without storing anything, so the capture stays pending.
-    """
-    try:
-        result = done.result()
-        verdict = result.decoded.verdict
-    except FieldcamError as error:
-        if isinstance(error, (WorkerStoppedError, *retryable)):
-            raise
-        failure = events.AnalysisFailure(
-            saved.key, type(error).__name__, escape_surrogates(error.message)
-        )
-        earlier_failures = store.load_capture(saved.key).facts.all(events.AnalysisFailure)
-        # More copies of the same failure would change nothing, since retries stop at this many.
-        if earlier_failures.count(failure) < MAX_ATTEMPTS:
-            store.append(failure)
-        return AnalysisFailed(saved, store.load_capture(saved.key).tag_id, error)
-    duration_ms = (perf_counter() - started) * 1000
-    store.save_result(saved.key, result, duration_ms, correction=saved.correction)
-    return VerdictReady(saved, store.load_capture(saved.key).tag_id, verdict, duration_ms)
-
-
-def analyze_capture(
-    store: Store, analyzer: AnalysisService, request: Analyze, retryable: RetryableErrors = ()
-) -> VerdictReady | AnalysisFailed:
-    """Analyze a capture outside a walk, and store the outcome as `record_analysis` does."""
-    started = perf_counter()
-    future = analyzer.submit(request.saved, request.expectation)
-    return record_analysis(store, request.saved, future, started, retryable)
-
-
-def plan_analysis(
-    season: StoredSeason,
-    capture: Capture,
-    camera: CameraCalibration | None = None,
-    *,
-    is_next_view: bool = False,
-) -> Analyze:
-    """Build the request to analyze a capture, for a walk, a restart, an import or reprocessing.
-
-    Args:
-        season: The capture's season.
-        capture: The capture.
-        camera: The calibration for a capture that has none, or None if the worker knows it.
-        is_next_view: Whether the earlier views of its scan have just been analyzed. It is then
-            searched only where they located the cluster, which takes half as long.
-
-    Raises:
-        CalibrationError: If neither the capture nor `camera` has a usable calibration.
-    """
-    saved = season.locate_files(capture)
-    if camera is not None and saved.phone_pass is None:  # A phone's view needs no calibration.
-        if (calibrated := camera.attach_to(saved)) is None:
-            raise CalibrationError(camera.problem)
-        saved = calibrated
-    tag_id = capture.tag_id
-    tag_read = None if capture.result is None else capture.result.tag_read
-    if tag_read is not None and capture.facts.last(events.TagCorrected):
-        # The operator has said which cluster it is, so accept whichever tag it shows.
-        tag_id = tag_read
-    cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
-    # Version 0.5.0 stored `is_followed` only with the result.
-    results = capture.facts.all(events.Analyzed)
-    is_followed = capture.taken.is_followed or any(each.is_followed for each in results)
-    return Analyze(saved, Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed))
 
 
 @dataclass(frozen=True, slots=True)

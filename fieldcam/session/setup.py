@@ -12,6 +12,10 @@ from functools import partial
 
 from fieldcam._util.text import format_count, normalize_name
 from fieldcam._version import EARLIEST_DAY
+from fieldcam.commands.blocks import import_route
+from fieldcam.commands.errors import CommandRefusedError, DateChange, SetupConfirmationError
+from fieldcam.commands.undo import filter_undoable, revoke
+from fieldcam.commands.visit import find_last_walk
 from fieldcam.errors import StorageFullError
 from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
@@ -21,11 +25,6 @@ from fieldcam.journal import events
 from fieldcam.journal.entries import Moment
 from fieldcam.journal.season import Block, Season, Visit
 from fieldcam.report.growth_warnings import format_warnings
-from fieldcam.session.actions.undo import filter_undoable, revoke
-from fieldcam.session.blocks import import_route
-from fieldcam.session.errors import CommandRefusedError, SetupConfirmationError
-from fieldcam.session.messages import DateChange
-from fieldcam.session.visit import find_last_walk
 from fieldcam.store.store import Store, now
 from fieldcam.types import TAG_SIZE_MM, DataKind, EntryId, PlannedRoute, Setting, SprayRecord
 from fieldcam.types.plausibility import format_setting_warning

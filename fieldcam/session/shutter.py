@@ -13,9 +13,10 @@ from time import perf_counter
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.interface import StereoCamera
+from fieldcam.capturing.calibration import CameraCalibration
+from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
 from fieldcam.journal.entries import Moment
-from fieldcam.session.calibration import CameraCalibration
 from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
@@ -36,23 +37,6 @@ POLL_EVERY_S = 2.0
 """The polling interval, which bounds the delay in noticing an unplugged cable."""
 CLOSE_TIMEOUT_S = 5.0
 """How long closing waits for a capture in progress."""
-
-
-@dataclass(frozen=True, slots=True)
-class PhotoRequest:
-    """A request for one capture."""
-
-    tag_id: int | None
-    tree: str | None
-    """The tree at the time of the request. A new tag is assigned to it."""
-    logical_time: int
-    """The journal's time at the request."""
-    view: int = 1
-    retake_of: EntryId | None = None
-    pass_id: int | None = None
-    """As in `Captured`."""
-    is_followed: bool = False
-    """As in `Expectation`."""
 
 
 @dataclass(frozen=True, slots=True)

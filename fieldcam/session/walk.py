@@ -11,7 +11,6 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
@@ -19,38 +18,52 @@ from fieldcam._util import system
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
-from fieldcam.errors import FieldcamError
-from fieldcam.session import messages
-from fieldcam.session.actions import CommandOutcome
-from fieldcam.session.actions.navigation import (
+from fieldcam.capturing.analysis import start_analysis
+from fieldcam.capturing.calibration import CameraCalibration
+from fieldcam.capturing.machine import (
+    CaptureMachine,
+    MoveTo,
+    Order,
+    PassEnded,
+    PassStarted,
+    TakePhoto,
+    TakePreview,
+)
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.errors import (
+    CommandRefusedError,
+    ConfirmationRequiredError,
+    DateChange,
+    DateChangedError,
+)
+from fieldcam.commands.navigation import (
     check_photo_is_due,
     follow_aim,
     move_to_subject,
     plan_shot,
 )
-from fieldcam.session.actions.scans import finish_if_done
+from fieldcam.commands.scans import finish_if_done
+from fieldcam.commands.visit import OpenVisit, VisitReader
+from fieldcam.errors import FieldcamError
+from fieldcam.session import messages
 from fieldcam.session.background import (
     BackgroundSync,
     BackgroundTables,
     BackgroundVerifier,
     GpsTracker,
 )
-from fieldcam.session.calibration import CameraCalibration
-from fieldcam.session.capture import CaptureMachine, MoveTo, Order, TakePhoto, TakePreview
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError, DateChangedError
-from fieldcam.session.messages import DateChange, Listener
+from fieldcam.session.messages import Listener
 from fieldcam.session.previews import FRAME_S, PreviewFeed, PreviewFile, get_preview_folder
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
-from fieldcam.session.visit import OpenVisit, VisitReader
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, Preview, cluster_name
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
-from fieldcam.worker.supervisor import DEFAULT_LIMITS, Supervisor
+from fieldcam.worker.supervisor import DEFAULT_LIMITS
 
 _Params = ParamSpec("_Params")
 MAX_WAITING_VIEWS = 2
@@ -158,7 +171,7 @@ class LiveWalk:
         *args: _Params.args,
         **kwargs: _Params.kwargs,
     ) -> None:
-        """Queue one of the commands in `actions/`, with its arguments."""
+        """Queue one of the commands in `commands/`, with its arguments."""
         self._submit(partial(self._run_command, lambda: command(self._visit, *args, **kwargs)))
 
     def shoot(self) -> None:
@@ -358,9 +371,9 @@ class LiveWalk:
                 self._fire(order)
             case MoveTo(tag_id):
                 self._store.transact(follow_aim, self._visit, tag_id)
-            case messages.PassStarted():
+            case PassStarted():
                 self._notify(order)
-            case messages.PassEnded():
+            case PassEnded():
                 self._notify(order)
                 self._store.transact(finish_if_done, self._visit)
                 system.release_memory()
@@ -473,27 +486,6 @@ class LiveWalk:
             self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
         if not (isinstance(message, messages.CameraFailed) and message.is_repeated):
             self._notify(message)
-
-
-def _ignore_status(status: AnalysisStatus) -> None:
-    """Ignore a status change."""
-
-
-def start_analysis(
-    setup: WorkerConfig,
-    data: Path,
-    changed: Callable[[AnalysisStatus], None] = _ignore_status,
-    limits: WorkerLimits = DEFAULT_LIMITS,
-) -> Supervisor:
-    """Start the analysis worker.
-
-    Args:
-        setup: The worker's configuration.
-        data: The data folder, in which its output is logged.
-        changed: Is called with each new status of the worker.
-        limits: The worker's time limits.
-    """
-    return Supervisor(setup, data / "logs" / "analysis.log", changed, limits)
 
 
 @dataclass(frozen=True, slots=True)

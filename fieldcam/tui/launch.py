@@ -9,6 +9,7 @@ from fieldcam.camera.discovery import CameraFinder
 from fieldcam.camera.gps import find_receiver
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import camera_log
+from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import (
     CameraUnpluggedError,
     CorruptDatabaseError,
@@ -16,7 +17,6 @@ from fieldcam.errors import (
     MissingRowsError,
     StorageError,
 )
-from fieldcam.session.calibration import LatestCalibration
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig

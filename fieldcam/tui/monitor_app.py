@@ -7,9 +7,9 @@ from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
+from fieldcam.commands.state import WalkState
 from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
-from fieldcam.session.state import WalkState
 from fieldcam.tui.base_app import BaseApp, exit_on_signals
 from fieldcam.tui.screens.monitor_screen import MonitorScreen
 

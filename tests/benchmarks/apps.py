@@ -14,14 +14,8 @@ from torture.long_row import open_row
 
 from export.simulator import BlockPlan, render_capture
 from fieldcam._util.atomic import write_durably
-from fieldcam.session.messages import (
-    AnalysisFailed,
-    Changed,
-    Listener,
-    Message,
-    Saved,
-    VerdictReady,
-)
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.session.messages import Changed, Listener, Message, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import Store
 from fieldcam.tui import base_app

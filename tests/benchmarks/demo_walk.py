@@ -29,6 +29,7 @@ from textual.events import Key
 from benchmarks.records import measure_pace_s, report
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.journal.events import BlockCreated
@@ -61,7 +62,7 @@ def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
                 facts = {"kind": "frame"}
             case messages.Saved(tag_id=tag_id, duration_ms=duration_ms):
                 facts = {"kind": "saved", "tag": tag_id, "saving_s": duration_ms / 1000}
-            case messages.VerdictReady(tag_id=tag_id):
+            case VerdictReady(tag_id=tag_id):
                 facts = {"kind": "result", "tag": tag_id}
             case messages.Changed(state):
                 facts = {"kind": "state", "sized": state.fruitlets.count(Presence.SIZED)}

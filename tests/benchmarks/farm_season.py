@@ -23,9 +23,9 @@ from support.walks.stored import forget_caches, raw_pair, small_store
 import fieldcam
 from benchmarks.apps import give_right_arrow_to_next_tag
 from benchmarks.records import measure_pace_s, report
+from fieldcam.commands.scans import to_pixel
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.journal import events
-from fieldcam.session.actions.scans import to_pixel
 from fieldcam.store.store import Store, open_read_only
 from fieldcam.store.tables import update_tables
 from fieldcam.types import Action, EntryId

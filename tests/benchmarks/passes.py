@@ -36,13 +36,12 @@ from export.simulator import BlockPlan
 from export.simulator.cameras import CameraPreset
 from export.simulator.passes import SimulatedPass, is_panning
 from fieldcam._util.atomic import write_durably
+from fieldcam.capturing.machine import CaptureMachine, MoveTo, PassEnded, TakePhoto
 from fieldcam.cli import main as run_fieldcam
+from fieldcam.commands.visit import VisitReader
 from fieldcam.demo.headless import identify_detections
 from fieldcam.demo.truth import load_truth
 from fieldcam.io.images import encode_png
-from fieldcam.session.capture import CaptureMachine, MoveTo, TakePhoto
-from fieldcam.session.messages import PassEnded
-from fieldcam.session.visit import VisitReader
 from fieldcam.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, WalkRoute
 from fieldcam.types.aiming import PreviewResult

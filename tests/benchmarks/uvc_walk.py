@@ -20,19 +20,13 @@ from time import perf_counter, sleep
 from support.requests import SHOOT, STOP_PREVIEW, ask, do
 
 from fieldcam.camera.discovery import CameraFinder
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.capturing.calibration import LatestCalibration
+from fieldcam.commands.captures import retake
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import finish_scan
 from fieldcam.journal.events import BlockCreated, TagAssigned
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.messages import (
-    AnalysisFailed,
-    CameraFailed,
-    Message,
-    Previewed,
-    Saved,
-    VerdictReady,
-)
+from fieldcam.session.messages import CameraFailed, Message, Previewed, Saved
 from fieldcam.session.walk import LiveWalk, WalkConfig
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind

@@ -9,7 +9,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.session.calibration import store_fixed_calibration
+from fieldcam.capturing.calibration import store_fixed_calibration
 from fieldcam.types import Calibration
 
 

@@ -44,7 +44,7 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
         assert setup == WorkerConfig(None, data=data)
         yield ImmediateAnalyzer(fake)
 
-    monkeypatch.setattr("fieldcam.session.walk.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
     return fake
 
 

@@ -21,6 +21,10 @@ from support.requests import on as with_number
 from support.screens import LARGE, AppDriver, drive
 
 from fieldcam.cli import main
+from fieldcam.commands.fruitlets import enter_size
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import locate_detection
+from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
 from fieldcam.importing.files import Video, hash_video
@@ -28,10 +32,6 @@ from fieldcam.importing.reading import Decoder
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.fold import fold
-from fieldcam.session.actions.fruitlets import enter_size
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import locate_detection
-from fieldcam.session.visit import OpenVisit, VisitReader
 from fieldcam.store.recovery import verify_folder
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, open_read_only, open_store
@@ -107,7 +107,7 @@ def command(
     def start_fake(*_: object) -> Iterator[ImmediateAnalyzer]:
         yield ImmediateAnalyzer(analyst)
 
-    monkeypatch.setattr("fieldcam.session.walk.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
     open_store(tmp_path / "data", DataKind.FIELD).close()
     return Command(tmp_path / "data", capsys, analyst)
 

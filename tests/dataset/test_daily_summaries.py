@@ -9,6 +9,9 @@ from support.requests import apply, do, on, one_more
 from support.scans import add_views, finish
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
+from fieldcam.commands.fruitlets import strike
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
 from fieldcam.journal.events import (
     Decided,
@@ -18,10 +21,7 @@ from fieldcam.journal.events import (
     TagCorrected,
     Undone,
 )
-from fieldcam.session.actions.fruitlets import strike
-from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.device_status import load_equipment
-from fieldcam.session.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.text.history import format_correction
 from fieldcam.types import Action, SavedCapture

@@ -12,12 +12,12 @@ from support.requests import apply, do
 from support.scans import TAG_ID, finish
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.commands.captures import retake, start_again
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.reprocess import Candidate, activate_results
 from fieldcam.journal.events import Decided
-from fieldcam.session.actions.captures import retake, start_again
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
 

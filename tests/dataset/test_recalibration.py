@@ -20,14 +20,14 @@ from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_
 
 from fieldcam._version import __version__
 from fieldcam.calibration.rectification import load_calibrated_camera
+from fieldcam.commands.captures import add_outline
+from fieldcam.commands.fruitlets import Pick, enter_size, mark_king, strike
+from fieldcam.commands.scans import locate_detection, record_finish
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import check_records
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal import events
-from fieldcam.session.actions.captures import add_outline
-from fieldcam.session.actions.fruitlets import Pick, enter_size, mark_king, strike
-from fieldcam.session.actions.scans import locate_detection, record_finish
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import (
     Action,

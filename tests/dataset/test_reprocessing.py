@@ -10,6 +10,9 @@ from support.walks.grown import DAYS, START
 from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk, list_events, small_store
 
+from fieldcam.commands.fruitlets import mark_king, strike
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.dataset.reprocess import (
     AnalysisConfig,
@@ -23,9 +26,6 @@ from fieldcam.dataset.reprocess import (
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal.events import AnalysisFailure, Analyzed
-from fieldcam.session.actions.fruitlets import mark_king, strike
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.store import Store
 from fieldcam.types import Expectation, SavedCapture, Status

@@ -20,10 +20,10 @@ from export.train import adapt
 from export.train.segmentation_trainer import Schedule
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.main import main as fieldcam
+from fieldcam.commands.scans import to_pixel
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.io.images import write_png
 from fieldcam.journal.events import Decided, Struck
-from fieldcam.session.actions.scans import to_pixel
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import Action
 from fieldcam.vision.backbone import Backbone

@@ -26,6 +26,7 @@ from support.recorded_pairs import (
 )
 from support.walks.stored import list_events, raw_pair, save, small_store
 
+from fieldcam.commands.visit import find_last_walk
 from fieldcam.dataset.backlog import list_backlog
 from fieldcam.dataset.export import list_accepted_captures
 from fieldcam.errors import (
@@ -47,7 +48,6 @@ from fieldcam.journal.events import (
     Numbered,
     WalkOpened,
 )
-from fieldcam.session.visit import find_last_walk
 from fieldcam.store.recovery import run_startup_check, verify_folder
 from fieldcam.store.store import Store, open_store
 from fieldcam.types import (

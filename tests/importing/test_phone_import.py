@@ -13,13 +13,13 @@ from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_
 from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
+from fieldcam.commands.blocks import import_route
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.demo.block import DAYS
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.importing.run import NOT_FILMED
 from fieldcam.journal.events import BlockCreated, Calipered, SettingChanged
-from fieldcam.session.blocks import import_route
 from fieldcam.store.folder import NO_CAMERA_NAME
 from fieldcam.store.store import open_store
 from fieldcam.tracking.scans import list_fruitlets

@@ -26,15 +26,15 @@ from support.recordings import (
 
 from fieldcam.camera import recording
 from fieldcam.camera.recording import Playback, RecordedCamera
+from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.cli import main
+from fieldcam.commands.blocks import import_route
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.importing import run
 from fieldcam.importing.files import Video, check_stereo_frames, find_files
 from fieldcam.importing.requests import DoubtKind, ImportReport, ImportRequest, Outcome
 from fieldcam.journal.events import BlockCreated
-from fieldcam.session.blocks import import_route
-from fieldcam.session.passes import ARC_VIEWS
 from fieldcam.store.store import open_store
 from fieldcam.types import (
     DataKind,

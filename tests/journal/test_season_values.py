@@ -9,6 +9,7 @@ import pytest
 from support.factories.results import TAG, encoded, make_analysis_result
 from support.walks.stored import FIRST_DAY, SteppingClock, StoredWalk, raw_pair, small_store
 
+from fieldcam.commands.visit import VisitReader, find_last_walk
 from fieldcam.dataset.history import load_history
 from fieldcam.journal import events
 from fieldcam.journal.events import (
@@ -29,7 +30,6 @@ from fieldcam.journal.events import (
     Undone,
     WalkOpened,
 )
-from fieldcam.session.visit import VisitReader, find_last_walk
 from fieldcam.types import Action, RoutePosition, ScanState, Setting, Status, Verdict
 
 

@@ -11,8 +11,8 @@ from support.requests import ask
 from support.sync import Laptop, give_each_folder_its_disk, images
 from support.walks.live import PATIENCE_S, open_walk_harness
 
+from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.session.background import BackgroundSync, SyncSummary, summarize_sync
-from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import Done, SyncEnded, SyncOutcome, SyncResult
 from fieldcam.store.folder import DataFolder
 from fieldcam.store.store import open_read_only

@@ -10,6 +10,12 @@ from support.requests import apply, do
 from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
 import fieldcam
+from fieldcam.commands.caliper_sheet import CaliperSheet, build_caliper_record, load_caliper_sheet
+from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.navigation import go_to, go_to_next_tree
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import InputError
@@ -17,13 +23,7 @@ from fieldcam.evaluation.blocks import compare_block
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal.events import BlockCreated, Calipered
-from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.caliper_sheet import CaliperSheet, build_caliper_record, load_caliper_sheet
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.tables import update_tables
 from fieldcam.types import Answer, Presence, ScanState, SizeSource
 

@@ -10,9 +10,16 @@ from support.factories.cues import RANGE, tag
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.hand import FRAME_S, Frames, Hand
 
-from fieldcam.session.capture import MAX_FAILURES, MAX_PASSES, CaptureMachine, MoveTo, TakePhoto
-from fieldcam.session.messages import PassEnded, PassStarted
-from fieldcam.session.passes import ARC_VIEWS
+from fieldcam.capturing.machine import (
+    MAX_FAILURES,
+    MAX_PASSES,
+    CaptureMachine,
+    MoveTo,
+    PassEnded,
+    PassStarted,
+    TakePhoto,
+)
+from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep

@@ -14,9 +14,9 @@ from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam._util.limits import CALIBRATION
 from fieldcam.calibration.history import get_next_calibration_path
+from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.cli.doctor import Health, check_calibration
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.commands.scans import finish_scan
 from fieldcam.session.messages import CameraReady, Previewed, Saved
 from fieldcam.types.state import CameraState
 

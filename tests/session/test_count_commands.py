@@ -14,16 +14,16 @@ from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.commands.calipers import enter_caliper
+from fieldcam.commands.captures import correct_tag, retake
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.fruitlets import Pick, add_by_hand, strike
+from fieldcam.commands.navigation import go_to, skip_cluster
+from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.journal.events import Decided, ResultChosen
-from fieldcam.session.actions.calipers import enter_caliper
-from fieldcam.session.actions.captures import correct_tag, retake
-from fieldcam.session.actions.counts import enter_count
-from fieldcam.session.actions.fruitlets import Pick, add_by_hand, strike
-from fieldcam.session.actions.navigation import go_to, skip_cluster
-from fieldcam.session.actions.undo import undo_fruitlets, undo_last
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, ClusterCount
 
 

@@ -15,9 +15,9 @@ from support.scans import TAG_ID, add_views, finish
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.dataset.forecast import build_record, load_clusters
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.fruitlets import (
+from fieldcam.commands.captures import retake
+from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.fruitlets import (
     Pick,
     add_by_hand,
     enter_size,
@@ -26,11 +26,11 @@ from fieldcam.session.actions.fruitlets import (
     match,
     strike,
 )
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import confirm_cluster, finish_scan
-from fieldcam.session.actions.undo import undo_fruitlets, undo_last
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.visit import OpenVisit
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import confirm_cluster, finish_scan
+from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.types import Answer, Presence, ReasonCode, Status
 from fieldcam.types.scans import Ambiguity
 

@@ -16,13 +16,10 @@ from support.requests import apply, do, on, one_more
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
-from fieldcam.dataset.forecast import forecast_block
-from fieldcam.evaluation.blocks import compare_block
-from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal import events
-from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.fruitlets import (
+from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.captures import retake
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import (
     answer_lookalike,
     enter_size,
     mark_king,
@@ -30,10 +27,13 @@ from fieldcam.session.actions.fruitlets import (
     match,
     strike,
 )
-from fieldcam.session.actions.navigation import go_to, skip_cluster
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
+from fieldcam.commands.navigation import go_to, skip_cluster
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.evaluation.blocks import compare_block
+from fieldcam.growth.warnings import WarningCode
+from fieldcam.journal import events
 from fieldcam.types import Answer, Presence, SizeSource
 from fieldcam.types.scans import NextStep
 

@@ -12,11 +12,11 @@ from support.requests import apply, do, on
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.session.actions.captures import add_outline, retake
-from fieldcam.session.actions.fruitlets import mark_missing, strike
-from fieldcam.session.actions.undo import undo_fruitlets
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
+from fieldcam.commands.captures import add_outline, retake
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import mark_missing, strike
+from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
 
 MISSED = 5

@@ -10,19 +10,15 @@ from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.captures import correct_tag, retake
+from fieldcam.commands.errors import Alternative
+from fieldcam.commands.navigation import go_to, go_to_next_tree
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_last
 from fieldcam.journal.events import RoutePlanned, TagAssigned
-from fieldcam.session.actions.captures import correct_tag, retake
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.messages import (
-    Alternative,
-    ConfirmationRequested,
-    Done,
-    Refused,
-    VerdictReady,
-)
-from fieldcam.session.state import WalkState
+from fieldcam.session.messages import ConfirmationRequested, Done, Refused
 from fieldcam.types import AnalysisResult, ReasonCode, Status
 
 RETAKE = Status.RETAKE

@@ -11,14 +11,14 @@ from support.requests import apply, do, on
 from support.scans import TAG_ID, add_views, finish
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.fruitlets import enter_size, match
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import confirm_cluster
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
-from fieldcam.session.actions.fruitlets import enter_size, match
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import confirm_cluster
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types.scans import Ambiguity
 

@@ -10,6 +10,14 @@ from support.requests import RESTART, SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.commands.errors import Alternative
+from fieldcam.commands.fruitlets import strike
+from fieldcam.commands.navigation import go_to, skip_cluster, step
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import Stage, WalkState
+from fieldcam.commands.undo import undo_last
 from fieldcam.errors import (
     AnalysisError,
     AnalysisTimeoutError,
@@ -18,14 +26,7 @@ from fieldcam.errors import (
     WorkerStoppedError,
 )
 from fieldcam.journal.events import RoutePlanned
-from fieldcam.session.actions.captures import correct_tag, retake, switch_target, write_note
-from fieldcam.session.actions.fruitlets import strike
-from fieldcam.session.actions.navigation import go_to, skip_cluster, step
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.messages import (
-    Alternative,
-    AnalysisFailed,
     CameraFailed,
     Changed,
     ConfirmationRequested,
@@ -33,9 +34,7 @@ from fieldcam.session.messages import (
     Refused,
     Saved,
     StorageFailed,
-    VerdictReady,
 )
-from fieldcam.session.state import Stage, WalkState
 from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState

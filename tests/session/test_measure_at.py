@@ -11,15 +11,15 @@ from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
 
+from fieldcam.commands.captures import switch_target
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_fruitlets, undo_last
 from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
 from fieldcam.io.coco import _annotations
 from fieldcam.journal.events import Outlined
-from fieldcam.session.actions.captures import switch_target
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_fruitlets, undo_last
 from fieldcam.session.messages import Done, Refused
-from fieldcam.session.state import WalkState
 from fieldcam.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
 

@@ -12,12 +12,12 @@ import pytest
 from support.factories.cues import good_cue
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.commands.state import WalkState
 from fieldcam.errors import StorageError
 from fieldcam.journal.events import WalkOpened
 from fieldcam.session.messages import Previewed, PreviewStopped
 from fieldcam.session.monitor import MonitorUpdate, NoWalk, WalkMonitor
 from fieldcam.session.previews import CUE_NAME, PreviewFile, get_preview_folder
-from fieldcam.session.state import WalkState
 from fieldcam.store.connection import APPLICATION_ID
 from fieldcam.store.folder import DATABASE_NAME
 from fieldcam.store.store import open_read_only

@@ -12,21 +12,15 @@ from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, op
 from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import StereoCamera
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.captures import correct_tag, retake, switch_target
+from fieldcam.commands.errors import DateChange
+from fieldcam.commands.fruitlets import mark_missing, strike
+from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
 from fieldcam.journal.events import BlockCreated
-from fieldcam.session.actions.captures import correct_tag, retake, switch_target
-from fieldcam.session.actions.fruitlets import mark_missing, strike
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree, skip_cluster, step
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.messages import (
-    Changed,
-    DateChange,
-    DateConfirmationRequested,
-    Done,
-    Refused,
-    Saved,
-    VerdictReady,
-)
-from fieldcam.session.state import WalkState
+from fieldcam.session.messages import Changed, DateConfirmationRequested, Done, Refused, Saved
 from fieldcam.types import Answer, RawPair, ScanState
 from fieldcam.types.state import CameraState
 

@@ -14,17 +14,17 @@ from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.capturing.passes import ARC_VIEWS
+from fieldcam.commands.captures import correct_tag, retake, start_again, switch_target
+from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.fruitlets import enter_size, mark_missing
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Scan
 from fieldcam.session import messages
-from fieldcam.session.actions.captures import correct_tag, retake, start_again, switch_target
-from fieldcam.session.actions.fruitlets import enter_size, mark_missing
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.passes import ARC_VIEWS
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict

@@ -26,12 +26,12 @@ from support.walks.revisited import DAYS, GONE, Revisited
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
 
-from fieldcam.dataset.reprocess import activate_results, list_candidates
-from fieldcam.errors import StorageFullError
-from fieldcam.journal.events import BlockCreated, FruitletEvent, Moved
-from fieldcam.session import messages
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.fruitlets import (
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.capturing.machine import PassEnded, PassStarted
+from fieldcam.capturing.passes import ARC_VIEWS
+from fieldcam.commands.captures import retake
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import (
     Pick,
     add_by_hand,
     enter_size,
@@ -40,12 +40,14 @@ from fieldcam.session.actions.fruitlets import (
     match,
     strike,
 )
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree, step
-from fieldcam.session.actions.scans import finish_scan, record_finish
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.passes import ARC_VIEWS
-from fieldcam.session.visit import OpenVisit
+from fieldcam.commands.navigation import go_to, go_to_next_tree, step
+from fieldcam.commands.scans import finish_scan, record_finish
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.dataset.reprocess import activate_results, list_candidates
+from fieldcam.errors import StorageFullError
+from fieldcam.journal.events import BlockCreated, FruitletEvent, Moved
+from fieldcam.session import messages
 from fieldcam.store.folder import DiskSpace
 from fieldcam.types import Action, Answer, EntryId, ScanState
 from fieldcam.types.scans import (
@@ -90,7 +92,7 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     walk.play(walk.hand.walk_to(12), walk.hand.hold(0.5), walk.hand.swing(40, 1))
     walk.analyze_all()
     assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ScanState.BY_CAMERA)
-    assert not any(e.next_step for e in walk.events if isinstance(e, messages.VerdictReady))
+    assert not any(e.next_step for e in walk.events if isinstance(e, VerdictReady))
     walk.play(walk.hand.swing(40, 1), walk.hand.stay())
     walk.analyze_all()
     assert list_captures(walk) == [(n, Action.ACCEPT) for n in (11, 12) for _ in range(ARC_VIEWS)]
@@ -224,11 +226,9 @@ class Walker(RuleBasedStateMachine):
 
     @rule(neighbor=st.sampled_from([*TAGS, None]))
     def lose_tag_in_pass(self, neighbor: int | None) -> None:
-        passes = [
-            e for e in self.walk.events if isinstance(e, messages.PassStarted | messages.PassEnded)
-        ]
+        passes = [e for e in self.walk.events if isinstance(e, PassStarted | PassEnded)]
         hand = self.walk.hand
-        if passes and passes[-1] == messages.PassStarted(hand.at or 0) and neighbor != hand.at:
+        if passes and passes[-1] == PassStarted(hand.at or 0) and neighbor != hand.at:
             hand.is_tag_readable, hand.neighbor = False, None if neighbor is None else tag(neighbor)
             self.walk.play(hand.swing(40, 1.5))
             hand.is_tag_readable, hand.neighbor = True, None

@@ -9,8 +9,8 @@ from support.requests import REFRESH, SHOOT
 from support.walks.live import WalkHarness, open_walk_harness
 
 from fieldcam.camera.gps import Fix, Source
+from fieldcam.commands.state import WalkState
 from fieldcam.session.messages import Changed, Done, PositionLost, Saved
-from fieldcam.session.state import WalkState
 from fieldcam.types import Position
 
 WALK = [Fix(at.latitude_deg, at.longitude_deg, 2.5, str(n)) for n, at in enumerate(TRACK)]

@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 import fieldcam.session
-from fieldcam.session.messages import Alternative, Refused
+from fieldcam.commands.errors import Alternative
+from fieldcam.session.messages import Refused
 from fieldcam.tui.text.notices import to_notice
 
 SENTENCES = {

@@ -9,12 +9,12 @@ from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import NEAR_TAG, raw_pair
 
+from fieldcam.commands.captures import retake
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_block_days
 from fieldcam.journal.events import AnalysisFailure, Decided, TagCorrected
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.messages import Done
-from fieldcam.session.visit import VisitReader
 from fieldcam.types import Action, EntryId, ReasonCode, Status
 
 

@@ -13,12 +13,12 @@ from support.recordings import FRAMES_PER_PASS, FRAMES_PER_S, read_frames
 from support.walks.live import EventRecorder
 
 from fieldcam.camera.rig.device import UsbStereoRig
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.capturing.calibration import store_fixed_calibration
+from fieldcam.commands.visit import VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.demo.truth import load_truth
 from fieldcam.journal.events import BlockCreated
-from fieldcam.session.calibration import store_fixed_calibration
-from fieldcam.session.messages import VerdictReady
-from fieldcam.session.visit import VisitReader
 from fieldcam.session.walk import WalkConfig
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, Preview

@@ -13,10 +13,11 @@ from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.history import get_next_calibration_path
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
+from fieldcam.commands.scans import finish_scan
 from fieldcam.session import shutter
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
-from fieldcam.session.messages import CameraFailed, CameraReady, Changed, Saved, VerdictReady
+from fieldcam.session.messages import CameraFailed, CameraReady, Changed, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.captures import load_raw
 from fieldcam.store.journal import FileRole

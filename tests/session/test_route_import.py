@@ -7,11 +7,11 @@ import pytest
 from support.cli import Capture, run
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.commands.errors import SetupConfirmationError
+from fieldcam.commands.navigation import go_to_next_tree
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.session.actions.navigation import go_to_next_tree
-from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import PlannedRoute, PlannedStop, Setting
 

@@ -13,13 +13,13 @@ from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+from fieldcam.commands.calipers import enter_caliper
+from fieldcam.commands.fruitlets import mark_missing
+from fieldcam.commands.navigation import go_to, plan_shot, skip_cluster
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import AnalysisError
 from fieldcam.journal import events
-from fieldcam.session.actions.calipers import enter_caliper
-from fieldcam.session.actions.fruitlets import mark_missing
-from fieldcam.session.actions.navigation import go_to, plan_shot, skip_cluster
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Presence, ScanState
 
 SHEET_MM = (11.5, 10.5, 10.0, 11.0, 9.0, 9.5)

@@ -14,11 +14,14 @@ from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
 from support.walks.stored import FIRST_DAY
 
-from fieldcam.session.actions.captures import retake, write_note
-from fieldcam.session.actions.fruitlets import mark_missing
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree, step
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_last
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.captures import retake, write_note
+from fieldcam.commands.fruitlets import mark_missing
+from fieldcam.commands.navigation import go_to, go_to_next_tree, step
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.session.messages import (
     Changed,
     ConfirmationRequested,
@@ -26,10 +29,7 @@ from fieldcam.session.messages import (
     Previewed,
     Refused,
     Saved,
-    VerdictReady,
 )
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band
@@ -337,7 +337,7 @@ def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> Non
 def test_shutter_photographs_the_cluster_that_the_camera_points_at(
     first: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.session.passes.Aim.steady_s", 0.0)
+    monkeypatch.setattr("fieldcam.capturing.passes.Aim.steady_s", 0.0)
     first.previews.tags = (tag(21),)
     first.send(ask("set_preview", True, False))
     first.listener.next(Previewed)

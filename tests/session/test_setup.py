@@ -8,12 +8,11 @@ from pathlib import Path
 import pytest
 from support.walks.stored import FIRST_DAY, small_store
 
+from fieldcam.commands.errors import DateChange, SetupConfirmationError
+from fieldcam.commands.visit import VisitReader
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.journal.entries import Moment
-from fieldcam.session.errors import SetupConfirmationError
-from fieldcam.session.messages import DateChange
 from fieldcam.session.setup import WalkSetup, to_visit_date
-from fieldcam.session.visit import VisitReader
 from fieldcam.spreadsheets.routes import read_route
 from fieldcam.store.store import Store
 from fieldcam.types import Setting

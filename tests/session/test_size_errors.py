@@ -13,9 +13,9 @@ from support.html import extract_page_text
 from support.walks.grown import DAYS, LATER_DAYS, grown_field
 from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
+from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_history
 from fieldcam.journal.events import Calipered, Decided
-from fieldcam.session.visit import VisitReader
 from fieldcam.store.tables import update_tables
 from fieldcam.types import Action, EntryId
 

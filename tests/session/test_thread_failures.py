@@ -10,10 +10,11 @@ from support.requests import REFRESH, RESTART, SHOOT, START_PREVIEW, do
 from support.screens import SMALL, AppDriver, drive
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.captures import write_note
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InternalError, StorageError
 from fieldcam.session import messages
-from fieldcam.session.actions.captures import write_note
-from fieldcam.session.visit import OpenVisit
 
 
 def fail(*args: object, **kwargs: object) -> NoReturn:
@@ -33,7 +34,7 @@ def assert_shutter_works(walk: WalkHarness) -> None:
         walk.listener.next(messages.CameraReady)
     walk.analysis.outcomes.append(make_walk_result(11))
     walk.send(SHOOT)
-    walk.listener.next(messages.VerdictReady)
+    walk.listener.next(VerdictReady)
     assert walk.live.is_responsive
 
 
@@ -51,7 +52,7 @@ def test_capture_can_be_analyzed_after_a_failed_submission(walk: WalkHarness) ->
         patch.setattr(walk.analysis, "submit", fail)
         walk.after(SHOOT, messages.TaskFailed)
     walk.analysis.outcomes.append(make_walk_result(11))
-    walk.after(RESTART, messages.VerdictReady)
+    walk.after(RESTART, VerdictReady)
 
 
 @pytest.mark.parametrize("methods", [("capture",), ("capture", "close")])

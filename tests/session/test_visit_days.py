@@ -10,13 +10,13 @@ from support.cli import Capture, run
 from support.walks.grown import GROWN, LATER_DAYS, START, grown_field, photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.commands.caliper_sheet import build_caliper_record
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.dataset.history import load_block_days
 from fieldcam.growth.visits import group_visits
 from fieldcam.journal.events import Calipered
-from fieldcam.session.caliper_sheet import build_caliper_record
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.tui.text.setup import format_visit
 

@@ -12,12 +12,12 @@ from support.walks.grown import grown_field
 from support.walks.live import make_walk_result, open_walk_harness
 from support.walks.stored import flip_a_bit, forget_caches, list_events, small_store
 
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.state import Stage
 from fieldcam.dataset.backlog import list_backlog
 from fieldcam.errors import CorruptResultError, ExitCode
 from fieldcam.journal.events import Analyzed
-from fieldcam.session.actions.navigation import go_to
 from fieldcam.session.messages import CorruptionFound
-from fieldcam.session.state import Stage
 from fieldcam.store.captures import read_result
 from fieldcam.store.folder import Objects
 from fieldcam.store.recovery import verify_folder

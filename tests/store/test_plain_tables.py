@@ -13,6 +13,7 @@ from support.walks.live import PATIENCE_S, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, select, small_store
 
 import fieldcam
+from fieldcam.commands.scans import finish_scan
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.journal.events import (
     BlockCreated,
@@ -27,7 +28,6 @@ from fieldcam.journal.events import (
     TagCorrected,
     VisitRedated,
 )
-from fieldcam.session.actions.scans import finish_scan
 from fieldcam.session.messages import Done
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store

@@ -14,10 +14,10 @@ from support.sync import Laptop
 from support.walks.reanalyzed import NEW
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
+from fieldcam.commands.fruitlets import enter_size, mark_missing
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.history import load_history
 from fieldcam.dataset.reprocess import activate_results, list_candidates
-from fieldcam.session.actions.fruitlets import enter_size, mark_missing
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer
 
 RISING, FALLING = ring((8.0, 8.1, 8.2, 8.3, 8.4)), ring((8.4, 8.3, 8.2, 8.1, 8.0))

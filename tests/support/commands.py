@@ -4,10 +4,10 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
+from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, scans
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.season import Scan
-from fieldcam.session.actions import calipers, captures, counts, fruitlets, navigation, scans
-from fieldcam.session.actions.fruitlets import Pick
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, Flag, Presence, ScanState
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from support.factories.results import made_fruitlet

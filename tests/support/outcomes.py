@@ -2,8 +2,8 @@
 
 from datetime import date
 
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, load_clusters
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.store.tables import update_tables
 from fieldcam.types import EntryId, Presence

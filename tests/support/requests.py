@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from datetime import date
 from typing import Any
 
-from fieldcam.session.actions import CommandOutcome
-from fieldcam.session.actions.fruitlets import Pick, add_by_hand
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.fruitlets import Pick, add_by_hand
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.session.interface import Walk
-from fieldcam.session.visit import OpenVisit
 
 Command = Callable[..., str | CommandOutcome]
 

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fieldcam.session.actions.scans import record_finish
-from fieldcam.session.visit import OpenVisit, VisitReader
+from fieldcam.commands.scans import record_finish
+from fieldcam.commands.visit import OpenVisit, VisitReader
 from support.factories.clusters import Sphere, made_scan
 from support.factories.results import encoded
 from support.walks.stored import StoredWalk

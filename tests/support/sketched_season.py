@@ -16,6 +16,8 @@ from export.simulator.sketch import (
     sketch_visits,
 )
 from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.commands.blocks import import_route
+from fieldcam.commands.scans import to_pixel
 from fieldcam.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.growth.rates import NOISE
 from fieldcam.journal.entries import Moment
@@ -32,8 +34,6 @@ from fieldcam.journal.events import (
     TagCorrected,
     WalkOpened,
 )
-from fieldcam.session.actions.scans import to_pixel
-from fieldcam.session.blocks import import_route
 from fieldcam.store.store import Store, open_store
 from fieldcam.store.tables import update_tables
 from fieldcam.types import (

@@ -19,26 +19,26 @@ from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
 from support.walks.stored import StoredWalk
 
-from fieldcam.dataset.forecast import load_clusters
-from fieldcam.dataset.teamwork import resolve_conflict
-from fieldcam.errors import InputError
-from fieldcam.journal.events import Added, KingChosen, Outlined
-from fieldcam.session.actions.calipers import enter_caliper, finish_calipers, open_cluster
-from fieldcam.session.actions.captures import (
+from fieldcam.commands.caliper_sheet import build_caliper_record
+from fieldcam.commands.calipers import enter_caliper, finish_calipers, open_cluster
+from fieldcam.commands.captures import (
     add_outline,
     correct_tag,
     retake,
     switch_target,
     write_note,
 )
-from fieldcam.session.actions.fruitlets import enter_size, mark_king, mark_missing, match, strike
-from fieldcam.session.actions.navigation import go_to, go_to_next_tree, skip_cluster, step
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_fruitlets, undo_last
-from fieldcam.session.caliper_sheet import build_caliper_record
-from fieldcam.session.errors import CommandRefusedError
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import enter_size, mark_king, mark_missing, match, strike
+from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.dataset.forecast import load_clusters
+from fieldcam.dataset.teamwork import resolve_conflict
+from fieldcam.errors import InputError
+from fieldcam.journal.events import Added, KingChosen, Outlined
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import Answer, PlannedRoute, Setting
 from fieldcam.types.blocks import PlannedStop

@@ -17,6 +17,11 @@ from support.walks.grown import DAYS
 from support.walks.reanalyzed import NEW, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk
 
+from fieldcam.commands.blocks import import_route
+from fieldcam.commands.captures import retake
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import strike
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.reprocess import activate_results, list_candidates, reprocess_captures
 from fieldcam.errors import ExitCode
@@ -28,11 +33,6 @@ from fieldcam.journal.events import (
     Sprayed,
     TreeListed,
 )
-from fieldcam.session.actions.captures import retake
-from fieldcam.session.actions.fruitlets import strike
-from fieldcam.session.blocks import import_route
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.sync import remotes
 from fieldcam.types import Answer, PlannedRoute, PlannedStop, Setting
 

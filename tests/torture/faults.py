@@ -11,7 +11,8 @@ from typing import TypeVar
 from support.factories.results import CAMERA
 from support.requests import SHOOT
 
-from fieldcam.session.messages import AnalysisFailed, Message, Saved, VerdictReady
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.session.messages import Message, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
 from fieldcam.worker.supervisor import Supervisor

@@ -16,8 +16,8 @@ from random import Random
 from support.requests import SHOOT, Request, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
-from fieldcam.session.actions.navigation import go_to, skip_cluster
-from fieldcam.session.actions.scans import finish_scan
+from fieldcam.commands.navigation import go_to, skip_cluster
+from fieldcam.commands.scans import finish_scan
 from fieldcam.session.messages import (
     ConfirmationRequested,
     Done,

@@ -22,9 +22,10 @@ from sqlite_utils import Database
 from support.requests import SHOOT, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.navigation import skip_cluster
 from fieldcam.errors import StorageError
-from fieldcam.session.actions.navigation import skip_cluster
-from fieldcam.session.messages import Done, Message, Saved, VerdictReady
+from fieldcam.session.messages import Done, Message, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.connection import connect
 from fieldcam.store.store import Store

@@ -7,9 +7,9 @@ import pytest
 from support.factories.states import AIM, ROUTE, live_frame, shown_with, verdict, with_step
 from support.walks.stored import StoredWalk, small_store
 
+from fieldcam.commands.state import WalkState, WalkSummary
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import Decided, Skipped
-from fieldcam.session.state import WalkState, WalkSummary
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band, format_views

@@ -11,6 +11,11 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 from textual.widgets import Input
 
+from fieldcam.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import (
     Calipered,
     CalipersFinished,
@@ -19,11 +24,6 @@ from fieldcam.journal.events import (
     PhotoNoted,
     Skipped,
 )
-from fieldcam.session.actions.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_fruitlets
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens.cluster_screen import NO_PHOTO
 from fieldcam.tui.text.history import format_agreement
 from fieldcam.tui.widgets.scan import FruitletTable

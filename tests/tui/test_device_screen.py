@@ -11,10 +11,10 @@ from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.calibration.drift import TagSizes
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.session.device_status import Battery, Disk
 from fieldcam.session.messages import Refused
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens import device_screen
 from fieldcam.tui.text.device import (
     describe_battery,

@@ -16,10 +16,10 @@ from support.growers import Grower, open_app, use
 from support.screens import SMALL, settled, text_of
 
 from fieldcam._util import system
+from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import InputError
-from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import WalkSetup
 from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
 from fieldcam.store.folder import NO_CAMERA_NAME

@@ -18,12 +18,12 @@ from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, small_store
 
 from fieldcam._util.paths import get_documents_folder
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.crop import CropPlan
 from fieldcam.journal.events import Added, Analyzed, SettingChanged, Sprayed
 from fieldcam.report.summary import ForecastSummary, WarningSummary
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.tui.screens.growth_screen import ForecastScreen

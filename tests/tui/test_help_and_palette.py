@@ -8,9 +8,9 @@ from support.requests import do
 from support.screens import SMALL, AppDriver, drive, until
 from textual.binding import Binding
 
-from fieldcam.session.actions.navigation import skip_cluster
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.actions.undo import undo_last
+from fieldcam.commands.navigation import skip_cluster
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.undo import undo_last
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.base import FullScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen

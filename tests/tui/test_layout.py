@@ -13,7 +13,7 @@ from support.walks.revisited import LEAF, revisited, without
 from textual.widgets import Footer
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
-from fieldcam.session.calibration import UNCALIBRATED_MESSAGE
+from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE
 from fieldcam.session.messages import CameraFailed, CameraReady
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands

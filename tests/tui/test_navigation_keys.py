@@ -8,12 +8,12 @@ from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, save, small_store
 
-from fieldcam.session.actions.navigation import go_to, step
-from fieldcam.session.actions.scans import finish_scan
+from fieldcam.commands.navigation import go_to, step
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.session.messages import Saved
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle

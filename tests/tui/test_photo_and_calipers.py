@@ -12,11 +12,11 @@ from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.stored import NEIGHBOR_PX, StoredWalk, small_store
 from textual.events import Paste
 
+from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.report.canvas import Point
-from fieldcam.session.actions.calipers import enter_caliper, finish_calipers
-from fieldcam.session.actions.undo import undo_fruitlets
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.sketch import Marks, PhotoSketch, list_weak_detections

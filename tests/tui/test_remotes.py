@@ -9,8 +9,8 @@ from support.requests import SHOOT, do
 from support.screens import SMALL, AppDriver, drive
 from textual.events import Key
 
-from fieldcam.session.actions.navigation import go_to_next_tree
-from fieldcam.session.actions.scans import finish_scan
+from fieldcam.commands.navigation import go_to_next_tree
+from fieldcam.commands.scans import finish_scan
 from fieldcam.session.messages import ConfirmationRequested
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.walk import WalkQuestion

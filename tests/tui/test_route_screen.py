@@ -10,12 +10,12 @@ from support.requests import apply, by_number, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, revisited, without
 
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.fruitlets import mark_missing
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import Missing
-from fieldcam.session.actions.counts import enter_count
-from fieldcam.session.actions.fruitlets import mark_missing
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import finish_scan
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.screens.route_screen import SYMBOLS
 from fieldcam.types import Answer, ScanState, Stop
 

@@ -8,10 +8,10 @@ import pytest
 from support.sketched_season import BLOCK
 
 from fieldcam.cli import main
+from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.session.visit import VisitReader
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.types import DataKind, Setting
 

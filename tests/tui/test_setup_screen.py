@@ -12,10 +12,11 @@ from support.screens import SMALL, AppDriver, check_golden, drive
 from support.walks.stored import FIRST_DAY, small_store
 from textual.widgets import Input, OptionList
 
+from fieldcam.commands.captures import write_note
+from fieldcam.commands.errors import DateChange
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.journal.events import BlockDescribed
-from fieldcam.session.actions.captures import write_note
-from fieldcam.session.messages import DateChange, DateConfirmationRequested
+from fieldcam.session.messages import DateConfirmationRequested
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.store import Store

@@ -14,11 +14,11 @@ from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 from textual.widgets import Footer
 
+from fieldcam.commands.state import WalkState
 from fieldcam.dataset.best_views import Comparison, load_comparison, rank_view
 from fieldcam.dataset.decoder import load_rectified_region
 from fieldcam.dataset.strips import load_tiles
 from fieldcam.journal.events import Calipered, CalipersFinished, Missing
-from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.terminal import LINK
 from fieldcam.tui.widgets.pictures import Picture

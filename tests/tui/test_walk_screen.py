@@ -15,13 +15,15 @@ from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
 from support.walks.stored import START
 from textual.widgets import Input
 
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import add_by_hand, mark_missing, strike
+from fieldcam.commands.navigation import go_to_next_tree, skip_cluster, step
+from fieldcam.commands.scans import confirm_cluster, finish_if_done, finish_scan
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
-from fieldcam.session.actions.captures import correct_tag, retake, switch_target, write_note
-from fieldcam.session.actions.fruitlets import add_by_hand, mark_missing, strike
-from fieldcam.session.actions.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.session.actions.scans import confirm_cluster, finish_if_done, finish_scan
-from fieldcam.session.actions.undo import undo_last
-from fieldcam.session.errors import CommandRefusedError
 from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
@@ -29,9 +31,7 @@ from fieldcam.session.messages import (
     Done,
     Saved,
     StorageFailed,
-    VerdictReady,
 )
-from fieldcam.session.visit import OpenVisit
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.walk_screen import WalkScreen

@@ -9,10 +9,10 @@ from pathlib import Path
 
 from textual.app import App
 
+from fieldcam.commands.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
 from fieldcam.errors import InputError
 from fieldcam.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
 from fieldcam.importing.requests import ImportRequest, Outcome
-from fieldcam.session.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FolderDialog

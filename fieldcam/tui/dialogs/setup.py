@@ -8,9 +8,9 @@ from functools import partial
 from textual.app import App
 
 from fieldcam._version import EARLIEST_DAY
+from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.session import messages
-from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.session.setup import (
     MAX_TREES,
     SetupState,

@@ -13,11 +13,11 @@ from textual.widgets import Footer
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
+from fieldcam.commands import navigation
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_last
 from fieldcam.errors import FieldcamError
-from fieldcam.session.actions import navigation
-from fieldcam.session.actions.undo import undo_last
 from fieldcam.session.interface import Walk
-from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog

@@ -10,15 +10,15 @@ from textual.binding import Binding, BindingType
 from textual.containers import Container, Horizontal
 from textual.widgets import TabbedContent, TabPane, Tabs
 
+from fieldcam.commands import fruitlets
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.scans import confirm_cluster, finish_scan
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.undo import undo_fruitlets
 from fieldcam.dataset.history import ClusterHistory, load_history
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.actions import fruitlets
-from fieldcam.session.actions.fruitlets import Pick
-from fieldcam.session.actions.scans import confirm_cluster, finish_scan
-from fieldcam.session.actions.undo import undo_fruitlets
 from fieldcam.session.interface import Walk
-from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog

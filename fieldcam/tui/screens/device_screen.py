@@ -12,6 +12,7 @@ from textual.containers import VerticalScroll
 
 from fieldcam._util.system import MEDIA_FOLDERS
 from fieldcam.calibration.drift import TagSizes
+from fieldcam.commands.state import WalkState
 from fieldcam.session.device_status import (
     Equipment,
     load_equipment,
@@ -19,7 +20,6 @@ from fieldcam.session.device_status import (
     read_batteries,
 )
 from fieldcam.session.interface import Walk
-from fieldcam.session.state import WalkState
 from fieldcam.sync.remotes import normalize_address
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.tui.screens.base import Page

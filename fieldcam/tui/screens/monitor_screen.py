@@ -5,9 +5,9 @@ from typing import ClassVar
 
 from textual.app import ComposeResult
 
+from fieldcam.commands.state import WalkState
 from fieldcam.session.messages import Previewed
 from fieldcam.session.monitor import NoWalk
-from fieldcam.session.state import WalkState
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.screens.base import FullScreen, format_place
 from fieldcam.tui.text.walk import Band, build_band, format_tally

@@ -7,12 +7,12 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Container
 
+from fieldcam.commands.state import DisplayedCapture, WalkState
+from fieldcam.commands.undo import undo_fruitlets
 from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
-from fieldcam.session.actions.undo import undo_fruitlets
 from fieldcam.session.interface import Walk
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import FILLS, ImageStyle, Tone
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.notices import Notice

@@ -10,14 +10,14 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
+from fieldcam.commands import captures, fruitlets, navigation, scans
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.best_views import Comparison, load_comparison
 from fieldcam.dataset.history import load_last_photo
 from fieldcam.dataset.strips import load_tiles
-from fieldcam.session.actions import captures, fruitlets, navigation, scans
-from fieldcam.session.actions.fruitlets import Pick
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import ConfirmationRequested, Listener, Previewed
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.base_app import REPEAT_S, BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog

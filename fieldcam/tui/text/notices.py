@@ -3,8 +3,11 @@
 from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.capturing.machine import PassEnded, PassStarted
+from fieldcam.commands.errors import Alternative
 from fieldcam.session import messages
-from fieldcam.session.messages import Alternative, SyncOutcome, SyncResult
+from fieldcam.session.messages import SyncOutcome, SyncResult
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name
@@ -38,18 +41,18 @@ def to_notice(event: messages.Message) -> Notice | None:
         case messages.Saved(_, tag_id, duration_ms):
             text = f"{_format_cluster(tag_id)} saved ({duration_ms:.0f} ms)."
             return Notice(text, tune=Tune.PHOTO, is_routine=True)
-        case messages.PassStarted(tag_id):
+        case PassStarted(tag_id):
             return Notice(f"{_format_cluster(tag_id)}: pass.", tune=Tune.CIRCLE, is_routine=True)
-        case messages.PassEnded(tag_id, views):
+        case PassEnded(tag_id, views):
             text = f"{_format_cluster(tag_id)}: the pass took {format_count(views, 'view')}."
             return Notice(text, tune=Tune.STOP, is_routine=True)
-        case messages.VerdictReady(_, tag_id, verdict, duration_ms, step):
+        case VerdictReady(_, tag_id, verdict, duration_ms, step):
             outcome = f"photo {verdict.status}" if step is None else step
             text = f"{_format_cluster(tag_id)}: {outcome} ({duration_ms / 1000:.1f} s)."
             if step is NextStep.RETAKE and verdict.reasons:
                 return Notice(f"The photo was not used. {verdict.reasons[0].text}", bad=True)
             return Notice(text, is_routine=True)
-        case messages.AnalysisFailed(_, tag_id, error):
+        case AnalysisFailed(_, tag_id, error):
             return Notice(f"{_format_cluster(tag_id)}: {error}", bad=True, tune=Tune.TROUBLE)
         case messages.CameraReady(missed, notes):
             last = (f"The last photo was not taken: {missed}",) if missed else ()

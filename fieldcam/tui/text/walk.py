@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
-from fieldcam.session.state import Stage, WalkState
-from fieldcam.session.visit import format_tags, format_unfinished
+from fieldcam.commands.state import Stage, WalkState
+from fieldcam.commands.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune

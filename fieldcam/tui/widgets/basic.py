@@ -15,9 +15,9 @@ from textual.visual import VisualType
 from textual.widget import Widget
 from textual.widgets import Button, DataTable, ProgressBar, Static
 
+from fieldcam.commands.state import WalkState
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
-from fieldcam.session.state import WalkState
 from fieldcam.tui.text.walk import Band
 
 STATUS_INTERVAL_S = 10.0

@@ -9,11 +9,11 @@ from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
 
+from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.best_views import Comparison
 from fieldcam.dataset.strips import format_remark
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.messages import Previewed
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.text.walk import Band, format_views, has_question
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, set_titles, titled

@@ -14,12 +14,12 @@ from typing import Protocol
 import numpy as np
 from PIL import Image
 
+from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import Canvas, Point, Size, measure_pill_px
 from fieldcam.report.photos import Crop, Ring, get_outline, list_extremes
 from fieldcam.session.messages import Previewed
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
     DetectionRef,

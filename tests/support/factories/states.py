@@ -8,10 +8,10 @@ from typing import Any, Literal
 
 import numpy as np
 
+from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.messages import Previewed
-from fieldcam.session.state import DisplayedCapture, WalkState
 from fieldcam.store.store import open_store
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (

@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from fieldcam.commands.scans import to_pixel
 from fieldcam.journal.events import Decided, Numbered
-from fieldcam.session.actions.scans import to_pixel
 from fieldcam.types import Action, Position, TagPose
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded

@@ -11,12 +11,14 @@ from typing import Self, TypeVar
 
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
+from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.capturing.calibration import LatestCalibration
+from fieldcam.commands.errors import DateChange
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import Standpoint, VisitReader
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.journal import season
-from fieldcam.session.calibration import LatestCalibration
-from fieldcam.session.messages import Changed, DateChange, Message, Saved, VerdictReady
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import Standpoint, VisitReader
+from fieldcam.session.messages import Changed, Message, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types import (
     AnalysisResult,

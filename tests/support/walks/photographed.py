@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.calibration.rig import format_rectified_calibration
+from fieldcam.commands.fruitlets import enter_size, mark_king, strike
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import to_pixel
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import Decided, PhotoNoted, TargetChosen
-from fieldcam.session.actions.fruitlets import enter_size, mark_king, strike
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import to_pixel
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import (
     Action,
     AnalysisResult,

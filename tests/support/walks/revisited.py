@@ -5,9 +5,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from fieldcam.commands.state import WalkState
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import Decided
-from fieldcam.session.state import WalkState
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, EntryId
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded

@@ -4,10 +4,11 @@ from collections import deque
 from dataclasses import replace
 from unittest.mock import patch
 
+from fieldcam.commands.navigation import PhotoRequest
+from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError
 from fieldcam.session import messages
-from fieldcam.session.shutter import PhotoRequest, Shutter
-from fieldcam.session.state import WalkState
+from fieldcam.session.shutter import Shutter
 from fieldcam.types import Preview, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
 from support.factories.clusters import Pose, made_view, ring

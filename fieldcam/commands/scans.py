@@ -4,11 +4,10 @@ from collections.abc import Collection, Mapping
 from datetime import date
 
 from fieldcam._util.text import format_count
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.errors import Alternative, CommandRefusedError
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
-from fieldcam.session.actions import CommandOutcome
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.messages import Alternative
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Action, DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx

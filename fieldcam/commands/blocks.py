@@ -6,11 +6,11 @@ from functools import partial
 from pathlib import Path
 
 from fieldcam._util.text import format_count, normalize_name
+from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.journal import events
 from fieldcam.journal.season import Season
-from fieldcam.session.errors import SetupConfirmationError
 from fieldcam.store.folder import LOG_NAME
 from fieldcam.store.store import Store, StoreReader, open_read_only
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute

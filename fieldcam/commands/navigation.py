@@ -1,16 +1,31 @@
 """Commands that move along the route, and the choice of the next capture."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
+from fieldcam.capturing.machine import PhotoRole
+from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
+from fieldcam.commands.scans import walk_on
+from fieldcam.commands.visit import FIRST_TREE, OpenVisit, Standpoint
 from fieldcam.journal import events
-from fieldcam.session.actions.scans import walk_on
-from fieldcam.session.capture import PhotoRole
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.messages import Alternative
-from fieldcam.session.shutter import PhotoRequest
-from fieldcam.session.visit import FIRST_TREE, OpenVisit, Standpoint
-from fieldcam.types import Action, cluster_name
+from fieldcam.types import Action, EntryId, cluster_name
 from fieldcam.types.scans import NextStep
+
+
+@dataclass(frozen=True, slots=True)
+class PhotoRequest:
+    """A request for one capture."""
+
+    tag_id: int | None
+    tree: str | None
+    """The tree at the time of the request. A new tag is assigned to it."""
+    logical_time: int
+    """The journal's time at the request."""
+    view: int = 1
+    retake_of: EntryId | None = None
+    pass_id: int | None = None
+    """As in `Captured`."""
+    is_followed: bool = False
+    """As in `Expectation`."""
 
 
 def skip_cluster(visit: OpenVisit, reason: str = "") -> str:

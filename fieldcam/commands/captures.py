@@ -4,16 +4,15 @@ from collections.abc import Iterable, Iterator
 from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
+from fieldcam.commands import CommandOutcome, check_tag_id
+from fieldcam.commands.errors import Alternative, CommandRefusedError
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.scans import finish_if_done, store_numbers, to_pixel
+from fieldcam.commands.state import DisplayedCapture
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.lists import FIRST_OUTLINE_ID, align_corrections, is_replaced
 from fieldcam.journal.season import Capture, Scan
-from fieldcam.session.actions import CommandOutcome, check_tag_id
-from fieldcam.session.actions.fruitlets import Pick
-from fieldcam.session.actions.scans import finish_if_done, store_numbers, to_pixel
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.messages import Alternative
-from fieldcam.session.state import DisplayedCapture
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Action, Detection, EntryId, Flag, Status, cluster_name
 
 UNSIZED_REASONS = {

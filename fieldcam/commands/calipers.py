@@ -3,16 +3,16 @@
 from collections.abc import Sequence
 from datetime import date
 
+from fieldcam.commands import check_diameter, check_tag_id
+from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
+from fieldcam.commands.counts import count_without_sheet, find_compared_length
+from fieldcam.commands.errors import CommandRefusedError, DateChangedError
+from fieldcam.commands.fruitlets import confirm_last_photos
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import store_numbers
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.journal import events
-from fieldcam.session.actions import check_diameter, check_tag_id
-from fieldcam.session.actions.counts import count_without_sheet, find_compared_length
-from fieldcam.session.actions.fruitlets import confirm_last_photos
-from fieldcam.session.actions.navigation import go_to
-from fieldcam.session.actions.scans import store_numbers
-from fieldcam.session.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
-from fieldcam.session.errors import CommandRefusedError, DateChangedError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 

@@ -10,11 +10,15 @@ from functools import cached_property
 from operator import itemgetter
 from typing import NamedTuple
 
+from fieldcam.commands.errors import (
+    Alternative,
+    CommandRefusedError,
+    ConfirmationRequiredError,
+    DateChange,
+)
+from fieldcam.commands.state import DisplayedCapture, WalkState, WalkSummary
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Visit
-from fieldcam.session.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.session.messages import Alternative, DateChange
-from fieldcam.session.state import DisplayedCapture, WalkState, WalkSummary
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
 from fieldcam.types import Action, EntryId, ScanState, WalkRoute
@@ -220,7 +224,7 @@ class VisitReader:
 
 @dataclass(slots=True)
 class OpenVisit(VisitReader):
-    """A visit that commands can change. `actions/` has the commands."""
+    """A visit that commands can change. `commands/` has the commands."""
 
     store: Store
     is_confirmed: bool = False

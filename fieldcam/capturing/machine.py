@@ -14,8 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.session.messages import PassEnded, PassStarted
-from fieldcam.session.passes import Aim, Look, Orbit, Pass
+from fieldcam.capturing.passes import Aim, Look, Orbit, Pass
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.scans import FruitletList, NextStep
@@ -58,6 +57,21 @@ class MoveTo:
     """Make a cluster the current one. It may not be on the route yet."""
 
     tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class PassStarted:
+    """The first view of a pass was saved, and the operator should circle the cluster."""
+
+    tag_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class PassEnded:
+    """A pass has all the views that it will get."""
+
+    tag_id: int
+    views: int
 
 
 Order = TakePreview | TakePhoto | MoveTo | PassStarted | PassEnded

@@ -1,9 +1,30 @@
 """The errors that stop an operator's command from running as given."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import date
+from enum import Enum, auto
 
 from fieldcam.errors import InputError
-from fieldcam.session.messages import Alternative, DateChange
+
+
+class Alternative(Enum):
+    """An alternative to a refused command. Screens supply the wording and the keys."""
+
+    SET_TAG_OR_RETAKE = auto()
+    RETAKE_OR_SET_TAG = auto()
+    MARK_EDGES = auto()
+    """Measure a fruitlet from its two edges on the Photo screen."""
+    ASSIGN_TREES = auto()
+    """Plan a route that assigns each tag to a tree."""
+
+
+@dataclass(frozen=True, slots=True)
+class DateChange:
+    """The date changed during a visit."""
+
+    visit_date: date
+    now: date
 
 
 class CommandRefusedError(InputError):

@@ -2,14 +2,14 @@
 
 from collections.abc import Collection, Iterable
 
+from fieldcam.commands import CommandOutcome
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.scans import SCAN_DONE
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.events import UndoScope
 from fieldcam.journal.season import PHOTO_UNDONE, Capture
-from fieldcam.session.actions import CommandOutcome
-from fieldcam.session.actions.scans import SCAN_DONE
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.store import Store
 from fieldcam.types import Action, cluster_name
 

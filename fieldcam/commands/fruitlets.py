@@ -10,12 +10,12 @@ from datetime import date
 from itertools import takewhile
 from typing import Any, Self
 
+from fieldcam.commands import CommandOutcome, check_diameter
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.scans import finish_if_done, locate_detection, store_numbers
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.lists import list_used_numbers
-from fieldcam.session.actions import CommandOutcome, check_diameter
-from fieldcam.session.actions.scans import finish_if_done, locate_detection, store_numbers
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence, ScanState
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM

@@ -5,12 +5,12 @@ from dataclasses import replace
 from datetime import date
 
 from fieldcam._util.text import format_count
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry
 from fieldcam.journal.fold import RESULT_EVENTS, fold
 from fieldcam.journal.season import Scan
-from fieldcam.session.errors import CommandRefusedError
-from fieldcam.session.visit import OpenVisit
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import ClusterCount, ScanState, cluster_name
 from fieldcam.types.scans import NextStep
