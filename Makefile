@@ -52,6 +52,9 @@ test-export: $(VENV)/.export-ready ## Test the training code (installs PyTorch, 
 test-marked: $(VENV)/.test-ready ## Run the tests with a marker, such as MARK=windows
 	$(BIN)/python -m pytest --ignore tests/export --timeout 3600 -m '$(or $(MARK),slow)' $(PYTEST_ARGS)
 
+simulate: $(VENV)/.test-ready ## Check whole seasons against their truth, such as SEEDS=0:300
+	OMP_NUM_THREADS=1 PYTHONPATH=tests $(BIN)/python -m seasons $(or $(SEEDS),0:50)
+
 fuzz: $(VENV)/.test-ready ## Feed random input to the file readers
 	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
 

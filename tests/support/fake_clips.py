@@ -74,11 +74,13 @@ def _analyze(loop: Loop) -> PassResult:
     return replace(whole, views=tuple(views), fruit=(*unsized, *whole.fruit[loop.unsized :]))
 
 
-def _save_pass(clip: _Clip, index: int, sha256: str, objects: Objects) -> FoundPass:
+def _save_pass(
+    clip: _Clip, index: int, fitted: PassResult, sha256: str, objects: Objects
+) -> FoundPass:
     loop = clip.loops[index]
     shots = []
     trail = []
-    for number, view in enumerate(_analyze(loop).views):
+    for number, view in enumerate(fitted.views):
         jpeg = io.BytesIO()
         comment = f"{loop.frames or sha256} {index} {number}"
         Image.new("RGB", (32, 18), "green").save(jpeg, "JPEG", comment=comment)
@@ -139,11 +141,14 @@ class Phone:
             for day, listed in (season.load_lists(tag_id).by_day.items() if season else ())
         }
 
+    def fit(self, loop: Loop) -> PassResult:
+        return _analyze(loop)
+
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         assert saved.phone_pass and saved.phone_pass.loop and saved.tag_size_mm
         loop = msgspec.json.decode(saved.phone_pass.loop.read_bytes(), type=Loop)
         self.analyzed.append(loop)
-        return encoded(_analyze(loop).correct_tag_size(saved.tag_size_mm))
+        return encoded(self.fit(loop).correct_tag_size(saved.tag_size_mm))
 
     def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
         if not path.read_bytes().startswith(b"{"):
@@ -155,5 +160,8 @@ class Phone:
             yield bool(clip.loops), False
         else:
             self.read.append(clip.name)
-            passes = [_save_pass(clip, k, *arguments[:2]) for k in range(len(clip.loops))]
+            passes = [
+                _save_pass(clip, index, self.fit(loop), *arguments[:2])
+                for index, loop in enumerate(clip.loops)
+            ]
             yield VideoReading(passes, has_tag=True, end_s=7.0)

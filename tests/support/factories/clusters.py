@@ -88,7 +88,9 @@ def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
     ]
 
 
-def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) -> View:
+def made_view(
+    name: str, spheres: Iterable[Sphere], pose: Pose | None = None, has_depth_map: bool = True
+) -> View:
     """Build a view of a cluster whose fruitlet IDs are those of the spheres."""
     pose = pose or Pose()
     turn = pose.orbit @ Rotation.from_rotvec(pose.turn_rad).as_matrix()
@@ -98,7 +100,7 @@ def made_view(name: str, spheres: Iterable[Sphere], pose: Pose | None = None) ->
         tags_seen=(17,),
         fruitlets=tuple(_fruitlet(s, center) for s, center in placed),
         verdict=Verdict(Status.ACCEPT),
-        window=_window(pose, placed),
+        window=_window(pose, placed) if has_depth_map else None,
         calibration=CAMERA,
         settings=Settings(),
         expectation=Expectation(),

@@ -2,6 +2,7 @@
 
 from collections import deque
 from dataclasses import replace
+from queue import SimpleQueue
 from unittest.mock import patch
 
 from fieldcam.commands.navigation import PhotoRequest
@@ -9,13 +10,13 @@ from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError
 from fieldcam.session import messages
 from fieldcam.session.shutter import Shutter
-from fieldcam.types import Preview, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import Preview, Reason, ReasonCode, SavedCapture, Status, Verdict
 from fieldcam.types.aiming import PreviewResult
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.cues import make_preview
 from support.factories.results import encoded
 from support.hand import Frames, Hand
-from support.requests import Request, ask
+from support.requests import Request
 from support.walks.live import WalkHarness
 from support.walks.stored import raw_pair
 
@@ -50,6 +51,13 @@ class SteppedShutter(Shutter):
         self._report.preview(preview, seen)
 
 
+class _Inbox(SimpleQueue[object]):
+    """A walk's tasks. Its loop returns when they run out, so that a test's thread can run it."""
+
+    def get(self, block: bool = True, timeout: float | None = None) -> object:
+        return None if self.empty() else super().get()
+
+
 class SteppedWalk:
     """A walk that has handled everything whenever one of these methods returns."""
 
@@ -77,8 +85,12 @@ class SteppedWalk:
             self.shutter.close()
             return self.shutter
 
-        with patch("fieldcam.session.walk.Shutter", create):
+        with (
+            patch("fieldcam.session.walk.Shutter", create),
+            patch("fieldcam.session.walk.SimpleQueue", _Inbox),
+        ):
             self.harness.start()
+        self.harness.live._thread.join()  # noqa: SLF001
 
     @property
     def events(self) -> list[messages.Message]:
@@ -89,12 +101,9 @@ class SteppedWalk:
         return next(e.state for e in reversed(self.events) if isinstance(e, messages.Changed))
 
     def settle(self) -> None:
-        """Wait until the walk has run all its tasks, by sending one that it must refuse."""
-        self.harness.send(ask("measure_at", "none", (0.0, 0.0)))
-        while "has not been analyzed" not in self.harness.listener.next(messages.Refused).message:
-            pass
-        self.events.pop()
-        self.harness.listener.next(messages.Changed)
+        """Run all of the walk's tasks."""
+        self.harness.live._run()  # noqa: SLF001
+        self.harness.listener.drain()
         new = len(self.shutter.shots) - len(self._aims)
         self._aims += [(self.hand.at, self.hand.yaw_deg)] * new
 
@@ -129,7 +138,13 @@ class SteppedWalk:
             else:
                 self.shutter.take()
             self.settle()
-            self.subjects += [aim for e in self.events[known:] if isinstance(e, messages.Saved)]
+            for event in self.events[known:]:
+                if isinstance(event, messages.Saved):
+                    self.subjects.append(aim)
+                    self.on_saved(event.capture)
+
+    def on_saved(self, saved: SavedCapture) -> None:
+        """Let a subclass record what a photo shows."""
 
     def analyze(self, hidden: int | None = None, is_blurred: bool = False) -> bool:
         """Answer the worker's oldest job as the photo deserves, or return False if it has none."""
@@ -140,16 +155,14 @@ class SteppedWalk:
         keys = [e.capture.key for e in self.events if isinstance(e, messages.Saved)]
         at, yaw_deg = self.subjects[keys.index(saved.key)]
         pose = Pose(orbit_deg=min(max(yaw_deg, -60), 60) + self._analyzed / 100)
-        result = made_view("", ring(without=hidden), pose).result
+        result = made_view("", ring(without=hidden), pose, has_depth_map=False).result
         assert result.tag is not None
         flaw = ReasonCode.WRONG_TAG if expected.tag_id not in (None, at) else ReasonCode.BLURRED
         if is_blurred or at is None or flaw is ReasonCode.WRONG_TAG:
             result = replace(result, verdict=Verdict(Status.RETAKE, (Reason(flaw, ""),)))
         tag = None if at is None or result.tag is None else replace(result.tag, id=at)
         self._analyzed += 1
-        analysis.waiting[self._analyzed - 1].set_result(
-            encoded(replace(result, tag=tag, window=None))
-        )
+        analysis.waiting[self._analyzed - 1].set_result(encoded(replace(result, tag=tag)))
         self.settle()
         return True
 

@@ -83,9 +83,12 @@ class StoredWalk:
 
     tags: tuple[int, ...] = (11, 12, 21, 22)
 
-    def __init__(self, store: Store, seeds: Iterable[int] = range(10_000)) -> None:
+    def __init__(
+        self, store: Store, seeds: Iterable[int] = range(10_000), tags: tuple[int, ...] = ()
+    ) -> None:
         """Create the block. `seeds` generate its images and must differ between synced stores."""
         self.store = store
+        self.tags = tags or self.tags
         self.block: EntryId = store.ensure_block(BlockCreated("North", "Home", "Gala", 2026))
         for tag_id in (each for each in self.tags if each not in self.season.tree_of):
             tree = f"tree {tag_id // 10}"

@@ -1,0 +1,109 @@
+"""One season from its seed to its checks."""
+
+from collections.abc import Sequence
+from contextlib import ExitStack
+from datetime import date, timedelta
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from unittest.mock import Mock
+
+import pytest
+from support.factories.clusters import Pose
+from support.sync import Office, give_each_folder_its_disk
+from support.walks.stored import SteppingClock, StoredWalk, forget_caches
+
+from fieldcam.journal.events import SettingChanged
+from fieldcam.types import Setting
+from seasons.checks import check_folder, check_forecast
+from seasons.crews import FilmingCrew, WalkingCrew
+from seasons.equipment import OrchardPhone, Scene
+from seasons.orchard import BLOOM_CLUSTERS, Behavior, Expected, Orchard
+
+
+def simulate(seed: int) -> bool:
+    """Run a season, and return whether its estimate was compared with a flawless season's.
+
+    Raises:
+        AssertionError: If an invariant is broken. Any error has the seed and the story as a note.
+    """
+    orchard = Orchard(seed)
+    try:
+        with ExitStack() as stack:
+            folder = Path(stack.enter_context(TemporaryDirectory()))
+            crews = _equip(orchard, folder, stack.enter_context(pytest.MonkeyPatch.context()))
+            for crew in crews:
+                stack.callback(crew.quit)
+            return _run(orchard, crews, folder)
+    except Exception as error:
+        error.add_note("\n".join([f"The story of seed {seed}:", *orchard.story]))
+        raise
+
+
+def _equip(
+    orchard: Orchard, folder: Path, patch: pytest.MonkeyPatch
+) -> Sequence[WalkingCrew | FilmingCrew]:
+    give_each_folder_its_disk(patch)
+    patch.setattr("fieldcam.session.shutter.now", SteppingClock())
+    patch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
+    # These threads follow the wall clock. The checks update the tables themselves.
+    for service in ("BackgroundTables", "BackgroundVerifier"):
+        patch.setattr(f"fieldcam.session.walk.{service}", Mock(return_value=Mock()))
+    if orchard.is_filmed:
+        phone = OrchardPhone(folder)
+        phone.install(patch)
+        return [FilmingCrew(orchard, phone)]
+    photos: dict[str, tuple[Scene, Pose]] = {}
+    names = ["ann", "bob"] if Behavior.TWO_CREWS in orchard.behaviors else ["ann"]
+    return [WalkingCrew(orchard, folder / name, photos) for name in names]
+
+
+def _run(orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path) -> bool:
+    inbox = folder / "inbox"
+    inbox.mkdir()
+    with crews[0].laptop.opened() as store:
+        block = StoredWalk(store, tags=tuple(orchard.clusters)).block
+        target = orchard.compute_crop_load(orchard.visits[-1]) or None
+        store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, BLOOM_CLUSTERS))
+        store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, target))
+    for day in orchard.visits:
+        _work(orchard, crews, day, list(orchard.clusters), inbox)
+        left = [tag for tag in orchard.clusters if orchard.get_expected(tag, day) is Expected.TO_DO]
+        if left and orchard.happens(Behavior.NEXT_DAY, 0.7):
+            _work(orchard, crews, day + timedelta(days=1), left, inbox)
+
+    office = Office(folder / "office")
+    office.admit(*(crew.laptop for crew in crews))
+    crews[0].laptop.send(inbox)
+    office.ingest(inbox)
+    tables = []
+    for machine in (office, *(crew.laptop for crew in crews)):
+        forget_caches()
+        with machine.opened() as store:
+            tables.append(check_folder(orchard, store))
+            assert tables[-1] == tables[0], f"5: {machine.path.name} differs from the office"
+            is_compared = check_forecast(orchard, store, tables[-1])
+    return is_compared
+
+
+def _work(
+    orchard: Orchard,
+    crews: Sequence[WalkingCrew | FilmingCrew],
+    day: date,
+    tags: list[int],
+    inbox: Path,
+) -> None:
+    """Let the crews share some clusters for a day, sync in the evening, and check the result."""
+    for index, crew in enumerate(crews):
+        crew.day = day
+        crew.visit(tags[index :: len(crews)])
+        is_measured = orchard.get_expected(tags[0], day) is Expected.MEASURED
+        if index and isinstance(crew, WalkingCrew) and is_measured and orchard.rng.random() < 0.5:
+            crew.repeat_other_crew(tags[0])
+        crew.end_day()
+    if len(crews) > 1:
+        for crew in crews:
+            crew.laptop.send(inbox)
+        for crew in crews:
+            crew.laptop.pull(inbox)
+    with crews[0].laptop.opened() as store:
+        check_folder(orchard, store)
