@@ -42,11 +42,13 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View, build_block_record
 from fieldcam.types import (
     AnalysisResult,
+    BlockRecord,
     Expectation,
     FruitletRecord,
     Mask,
     Presence,
     Sighting,
+    SizeSource,
     StereoPair,
 )
 from fieldcam.types.serialization import dump_json, unpack_array
@@ -141,22 +143,24 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
             sightings = dict(zip(days, (Sighting(Presence.SIZED, size_mm), after), strict=True))
             exact.append(FruitletRecord(tag_id, str(key), sightings))
     record = build_block_record("Passes", lists)
+    # The baseline has every cluster, and needs no correction for a camera's errors.
+    visited = dict.fromkeys(days, frozenset(lists))
+    baseline = BlockRecord("Exact sizes", SizeSource.CALIPERS, days, visited, tuple(exact))
     try:
-        found, true = (
-            compute_forecast(e, *days) for e in (record, replace(record, fruitlets=tuple(exact)))
-        )
+        found = compute_forecast(record, *days)
+        true = compute_forecast(baseline, *days)
     except InputError as error:
         return f"No forecast: {error}"
     if found.persisting is None or not true.persisting:
         return "No forecast: too few fruitlets have a rate."
-    found_fruit, true_fruit = (
-        [each.sum_fruit({tag} & each.baseline.clusters)[0] for tag in lists]
-        for each in (found, true)
-    )
+    # Both sides have the same clusters, because the forecast leaves out an unknown scan.
+    tags = [tag_id for tag_id, weight in sorted(found.cluster_weights.items()) if weight]
+    found_fruit = [found.sum_fruit([tag_id])[0] for tag_id in tags]
+    true_fruit = [true.sum_fruit([tag_id])[0] for tag_id in tags]
     ratio, low, high = estimate_ratio(found_fruit, true_fruit)
     return (
         f"Predicted fruit set: {found.set_pct:.1f}%, and {true.set_pct:.1f}% from the exact sizes."
-        f" Error of the crop load: {ratio - 1:+.1%}"
+        f" Error of the crop load: {ratio - 1:+.1%} in {len(tags)} of {len(lists)} clusters"
         f" (90% interval {low - 1:+.1%} to {high - 1:+.1%})."
     )
 
