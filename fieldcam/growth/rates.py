@@ -117,8 +117,8 @@ class SizingNoise:
         return np.asarray(rng.normal(0.0, sds))
 
 
-CAMERA_VISIT_SCALE_SD = 0.01
-"""Calibration drift of up to 2% passes the check on the tag, and the light changes between days."""
+CAMERA_VISIT_SCALE_SD = 0.02
+"""Calibration drift of up to 2% passes the check on the tag. Haze or soft focus adds as much."""
 CAMERA_NOISE = SizingNoise((0.92, 0.08), (), ((0.165, 0.75),), CAMERA_VISIT_SCALE_SD)
 """In renders, a phone's errors are no larger than a stereo camera's."""
 NOISE = {

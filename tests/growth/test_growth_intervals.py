@@ -129,8 +129,8 @@ def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.Monkey
         assert interval is not None
         return interval[1] - interval[0]
 
-    # 1% of 12 mm on two visits is 0.17 mm, half of which the cutoff follows: 4.3 points per sd.
-    assert interval_width(exact) == pytest.approx(2 * 1.645 * 4.3, rel=0.25)
+    # 2% of 12 mm on two visits is 0.34 mm, half of which the cutoff follows: 8.5 points per sd.
+    assert interval_width(exact) == pytest.approx(2 * 1.645 * 8.5, rel=0.25)
     assert interval_width(replace(exact, visit_scale_sd=0.0)) < 4
 
 
