@@ -82,6 +82,8 @@ class Answers:
     unseen: Annotated[str | None, answer_to(Question.UNSEEN)] = None
     reference: Annotated[str | None, answer_to(Question.REFERENCE)] = None
     odd_trees: Annotated[str | None, answer_to(Question.ODD_TREES)] = None
+    empty_scans: Annotated[str | None, answer_to(Question.EMPTY_SCANS)] = None
+    difference: Annotated[str | None, answer_to(Question.DIFFERENCE)] = None
 
     def to_dict(self) -> dict[str, str]:
         """Return the given answers by question."""

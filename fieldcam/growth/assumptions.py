@@ -21,6 +21,8 @@ class Question(StrEnum):
     UNSEEN = "unseen"
     REFERENCE = "reference"
     ODD_TREES = "odd-trees"
+    EMPTY_SCANS = "empty-scans"
+    DIFFERENCE = "difference"
 
     @property
     def answers(self) -> "dict[str, Assumption]":
@@ -52,6 +54,11 @@ class Assumption(Enum):
     """Fewer than 20 fruitlets are growing normally, and only they form the reference."""
     ODD_TREES_KEEP = Question.ODD_TREES, "keep"
     ODD_TREES_MEDIAN = Question.ODD_TREES, "median"
+    EMPTY_SCANS_FAILED = Question.EMPTY_SCANS, "failed"
+    EMPTY_SCANS_BARE = Question.EMPTY_SCANS, "bare"
+    DIFFERENCE_NONE = Question.DIFFERENCE, "none"
+    """None of the fruitlets by which the counts differ from the lists would set."""
+    DIFFERENCE_AVERAGE = Question.DIFFERENCE, "average"
 
     def __init__(self, question: Question, answer: str) -> None:
         self.question = question

@@ -70,6 +70,8 @@ def exclude_bare_trees(
     trees = sorted({block.tree_of[tag] for tag in since})
     if Assumption.SKIPPED_NONE in assumptions.answers:  # That answer confirms the losses too.
         trees = []
+    if block.source.is_camera:  # A person has called each of those clusters bare.
+        trees = []
     skipped = Assumption.BARE_TREES_SKIPPED
     choice = assumptions.choose([skipped, Assumption.BARE_TREES_FALLEN], len(trees))
     if not trees or choice.chosen is not skipped:

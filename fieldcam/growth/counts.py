@@ -1,17 +1,18 @@
-"""Counts by eye, which check the length of a camera's lists and correct it.
+"""Counts by eye, which check a camera's lists. They do not move the estimate.
 
-A counted cluster has as many fruitlets as were counted. The app also chooses clusters to count at
-random. If their counts clearly differ from their lists, the ratio of the two scales the lists of
-the clusters that nobody counted (a ratio estimator; Cochran 1977, chapter 6).
+The app chooses clusters to count at random, and compares the counts with what the camera listed
+unaided. If the two clearly differ, their ratio estimates the error of the lists that nobody counted
+(a ratio estimator; Cochran 1977, chapter 6). A count does not say whether the missed or false
+fruitlets would set, so the forecast treats that as an open question.
 """
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
-from fieldcam.types import ClusterCount, Floats
+from fieldcam.types import ClusterCount
 
 MIN_CHECKED_CLUSTERS = 15
 """In simulated blocks, the ratio from ten clusters added more error than it removed."""
@@ -20,14 +21,29 @@ DIFFERENCE_SE = 2.0
 
 
 @dataclass(frozen=True, slots=True)
+class ScannedCluster:
+    """The numbers of fruitlets on the tree in one cluster that a camera scanned."""
+
+    unaided: int
+    """By the camera's list without that visit's corrections."""
+    listed: int
+    """By the list as it is now."""
+    count: ClusterCount | None
+
+
+@dataclass(frozen=True, slots=True)
 class CountCheck:
-    """The counts of the chosen clusters against their lists as they stood at the time."""
+    """The counts of the chosen clusters against what the camera listed unaided."""
 
     clusters: int
     counted: int
     listed: int
-    standard_error: float | None
+    standard_error: float | None = None
     """That of `counted - listed`, or None if too few clusters were counted for a check."""
+    unrepaired: int = 0
+    """The fruitlets that all lists still lack, if the counts differ. A surplus is negative."""
+    unrepaired_se: float = 0.0
+    """The standard error of that estimate."""
 
     @property
     def ratio(self) -> float | None:
@@ -35,87 +51,36 @@ class CountCheck:
         return None if self.standard_error is None else self.counted / self.listed
 
     @property
-    def is_applied(self) -> bool:
-        """Whether the counts differ from the lists, so that `ratio` scales the other clusters."""
+    def is_different(self) -> bool:
+        """Whether the counts differ from the unaided lists by more than chance."""
         if self.standard_error is None:
             return False
         return abs(self.counted - self.listed) > DIFFERENCE_SE * self.standard_error
 
 
-@dataclass(frozen=True, slots=True)
-class CountedTotal:
-    """The number of fruitlets on the tree, by the counts and the other clusters' lists."""
+def check_counts(clusters: Sequence[ScannedCluster]) -> CountCheck:
+    """Compare a visit's counts with its lists, and estimate what remains to be repaired."""
+    sample = [
+        (cluster.count.fruitlets, cluster.unaided)
+        for cluster in clusters
+        if cluster.count is not None and cluster.count.is_chosen
+    ]
+    counted, listed = np.array(sample, int).reshape(-1, 2).T
+    check = CountCheck(len(sample), int(counted.sum()), int(listed.sum()))
+    if check.clusters < MIN_CHECKED_CLUSTERS or not check.listed:
+        return check
+    unsampled_fraction = 1 - len(sample) / len(clusters)
+    standard_error = math.sqrt(np.var(counted - listed, ddof=1) * len(sample) * unsampled_fraction)
+    check = replace(check, standard_error=standard_error)
+    if not check.is_different:
+        return check
 
-    check: CountCheck
-    clusters: int
-    """The clusters that were counted, whether or not the app chose them."""
-    counted: float
-    """Their fruitlets."""
-    uncounted: int
-    """The listed fruitlets of the other clusters."""
-
-    @property
-    def fruitlets(self) -> float:
-        """The fruitlets of all clusters."""
-        ratio = self.check.ratio if self.check.is_applied else None
-        return self.counted + self.uncounted * (1.0 if ratio is None else ratio)
-
-
-class VisitCounts:
-    """The counts and the lists of a block's C clusters on one visit."""
-
-    def __init__(
-        self, counts: Sequence[ClusterCount | None], listed: Floats, weights: Floats
-    ) -> None:
-        """Compare the counts with the lists.
-
-        Args:
-            counts: Each cluster's count, if it has one.
-            listed: (C,) fruitlets on the tree by each list as it is now, with any repairs.
-            weights: (C,) how much each cluster counts in the crop load.
-        """
-        is_counted = np.array([each is not None for each in counts])
-        counted = np.array([0 if each is None else each.fruitlets for each in counts])
-        self._counted = weights * counted
-        self._uncounted = weights * listed * ~is_counted
-        self._listed = weights * listed
-
-        checks = {
-            index: (each.fruitlets, each.listed)
-            for index, each in enumerate(counts)
-            if each is not None and each.is_chosen and each.listed is not None
-        }
-        self._checked = np.array(list(checks), np.intp)
-        self._pairs = np.reshape(list(checks.values()), (-1, 2))
-        check = _compare(self._pairs, int(np.count_nonzero(weights)))
-        clusters = np.count_nonzero(weights * is_counted)
-        self.total = CountedTotal(
-            check, int(clusters), float(self._counted.sum()), round(self._uncounted.sum())
-        )
-
-    def compute_factors(self, samples: Floats) -> Floats:
-        """Return the (R,) fruitlets on the tree per listed one, for (R, C) sampling weights.
-
-        The ratio varies from sample to sample even if it is not applied. It then varies around 1.
-        """
-        check = self.total.check
-        ratios = np.ones(len(samples))
-        if check.ratio is not None:
-            counted, listed = (samples[:, self._checked] @ self._pairs).T
-            errors = counted / listed - check.ratio
-            ratios = errors + (check.ratio if check.is_applied else 1.0)
-        fruitlets = samples @ self._counted + ratios * (samples @ self._uncounted)
-        return np.asarray(fruitlets / (samples @ self._listed))
-
-
-def _compare(pairs: Floats, population: int) -> CountCheck:
-    """Sum the (N, 2) counted and listed fruitlets of a sample from `population` clusters."""
-    counted, listed = (int(each) for each in pairs.sum(axis=0))
-    clusters = len(pairs)
-    if clusters < MIN_CHECKED_CLUSTERS or not listed:
-        return CountCheck(clusters, counted, listed, None)
-    variance = float(np.var(pairs[:, 0] - pairs[:, 1], ddof=1))
-    unsampled_fraction = max(1 - clusters / population, 0.0)
-    return CountCheck(
-        clusters, counted, listed, math.sqrt(variance * clusters * unsampled_fraction)
-    )
+    known = sum(cluster.count.fruitlets - cluster.listed for cluster in clusters if cluster.count)
+    uncounted = [cluster for cluster in clusters if cluster.count is None]
+    error_per_row = check.counted / check.listed - 1
+    estimated = error_per_row * sum(cluster.unaided for cluster in uncounted)
+    estimated -= sum(cluster.listed - cluster.unaided for cluster in uncounted)
+    if estimated * error_per_row <= 0:  # More was repaired than the sample suggests.
+        return replace(check, unrepaired=known)
+    total_se = standard_error * sum(cluster.unaided for cluster in clusters) / check.listed
+    return replace(check, unrepaired=round(known + estimated), unrepaired_se=total_se)

@@ -23,7 +23,7 @@ from fieldcam.growth import bootstrap
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions, Choice
 from fieldcam.growth.blanks import exclude_bare_trees, fill_blanks
 from fieldcam.growth.bootstrap import Interval, interval90, widen_to_one_cluster
-from fieldcam.growth.counts import VisitCounts
+from fieldcam.growth.counts import check_counts
 from fieldcam.growth.crop import CropForecast, CropPlan, choose_plan
 from fieldcam.growth.intervals import FruitletInterval, summarize_interval
 from fieldcam.growth.rates import (
@@ -43,7 +43,14 @@ from fieldcam.growth.reference import (
     list_plausible_rules,
 )
 from fieldcam.growth.size_classes import classify_present, classify_unseen
-from fieldcam.growth.tally import Tally, UnratedFruitlets, find_count, find_source, weigh_clusters
+from fieldcam.growth.tally import (
+    Tally,
+    UnratedFruitlets,
+    find_source,
+    interpret_empty_scans,
+    list_scanned_clusters,
+    weigh_clusters,
+)
 from fieldcam.growth.typos import Typo, exclude_sizes, find_suspect_trees, find_typos
 from fieldcam.growth.visits import (
     MIN_CLUSTERS,
@@ -163,11 +170,9 @@ class _Sample:
             self.size_classes += classify_unseen(ordered)
         self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])
         self.is_present = np.array([each.is_present for each in ordered])
-        self.counts = None
+        self.count_check = None
         if self.later_source.is_camera:
-            listed = np.bincount(self.cluster, self.is_present, len(tags)).astype(float)
-            counts = [find_count(block, end, tag) for tag in tags]
-            self.counts = VisitCounts(counts, listed, self.cluster_weights)
+            self.count_check = check_counts(list_scanned_clusters(block, ordered, baseline, end))
         self.is_rated = np.array([each.growth is not None for each in ordered])
         self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
         self.growth = [each.growth for each in ordered if each.growth is not None]
@@ -239,11 +244,14 @@ class _Sample:
             persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
             probabilities = self.estimate_persistence(persists, weights, factors)
+            if self.later_source.is_camera:
+                # Whatever cost these rows their rates may also set them apart from others of their
+                # size. One draw decides them all, which keeps each row's chance but assumes no
+                # independence. A row with a rate has a chance of 0 or 1, and keeps its fate.
+                probabilities = (rng.random((count, 1)) < probabilities).astype(np.float64)
             weights *= self.cluster_weights[self.cluster]
             fruit = (weights * probabilities).sum(axis=1)
-            if self.counts is not None:
-                fruit *= self.counts.compute_factors(clusters)
-            sets_pct.append(np.minimum(100 * fruit / weights.sum(axis=1), 100.0))
+            sets_pct.append(100 * fruit / weights.sum(axis=1))
             per_cluster.append(fruit / (clusters @ self.cluster_weights))
         return np.concatenate(sets_pct), np.concatenate(per_cluster)
 
@@ -270,6 +278,7 @@ class Forecast:
     """Like `typos` and `suspect_trees`, these are only the ones that were excluded."""
     _sample: _Sample
     _rules: tuple[Assumption, Assumption]
+    _difference: Choice
 
     @cached_property
     def counts(self) -> Counts:
@@ -321,19 +330,22 @@ class Forecast:
         return math.fsum(self.cluster_weights.values())
 
     def sum_fruit(self, tags: Iterable[int]) -> tuple[float, float]:
-        """Return the numbers of persisting and of initial fruitlets in some baseline clusters.
-
-        Counts by eye scale the former by the same factor in all clusters.
-        """
+        """Return the numbers of persisting and of initial fruitlets in some baseline clusters."""
         persisting = []
         initial = []
         for tag_id in tags:
             fruitlets = self.by_tag[tag_id]
             persisting += [each.persistence for each in fruitlets if each.persistence]
             initial.append(self.cluster_weights[tag_id] * len(fruitlets))
-        tally = self.tally
-        factor = tally.total.fruitlets / tally.listed if tally and tally.listed else 1.0
+        factor, _ = self._weigh_difference(self._difference.chosen)
         return factor * math.fsum(persisting), math.fsum(initial)
+
+    def _weigh_difference(self, answer: Assumption) -> tuple[float, float]:
+        """Return the crop load's factor under an answer on the counts, and its standard error."""
+        tally = self.tally
+        if answer is Assumption.DIFFERENCE_NONE or tally is None or not tally.listed:
+            return 1.0, 0.0
+        return 1 + tally.check.unrepaired / tally.listed, tally.check.unrepaired_se / tally.listed
 
     @cached_property
     def persisting(self) -> float | None:
@@ -354,7 +366,7 @@ class Forecast:
     def tally(self) -> Tally | None:
         """How the lists add up, or None unless the later visit was mostly by camera."""
         sample = self._sample
-        if sample.counts is None:
+        if sample.count_check is None:
             return None
         is_counted = sample.cluster_weights[sample.cluster] > 0
         is_setting = np.zeros(len(sample.fruitlets), bool)
@@ -377,7 +389,7 @@ class Forecast:
             not_seen=int(is_counted[sample.missed_visits > 0].sum()),
             source=sample.later_source,
             unscanned=list(self.cluster_weights.values()).count(0.0),
-            total=sample.counts.total,
+            check=sample.count_check,
         )
 
     @property
@@ -396,13 +408,33 @@ class Forecast:
         factors = np.minimum(factors, 100 / np.maximum(sets_pct, 1.0))
         return sets_pct * factors, per_cluster * factors
 
+    def _compute_interval(
+        self, resampled: Floats, estimate: float, full: float, others: Iterable[Assumption]
+    ) -> Interval:
+        """Return a 90% interval that also covers `others`, which are answers about the counts.
+
+        Args:
+            resampled: The (R,) bootstrap values of a figure.
+            estimate: The figure under the chosen answer.
+            full: What the figure would be if every fruitlet persisted.
+            others: The other answers to cover.
+        """
+        limits: list[float] = []
+        for answer in (self._difference.chosen, *others):
+            rng = np.random.default_rng(bootstrap.SEED + 2)
+            factors = rng.normal(*self._weigh_difference(answer), len(resampled)).clip(min=0)
+            limits += interval90(resampled * factors, estimate)
+        interval = min(limits), max(limits)
+        return widen_to_one_cluster(interval, estimate, full, self.judged_clusters)
+
     @property
     def interval90_pct(self) -> Interval | None:
         """The 90% confidence interval of the block's fruit set; None with only one cluster."""
         if self.set_pct is None or self.judged_clusters < 2:
             return None
-        interval = interval90(self._resampled[0], self.set_pct)
-        return widen_to_one_cluster(interval, self.set_pct, 100.0, self.judged_clusters)
+        others = self._difference.alternatives
+        low, high = self._compute_interval(self._resampled[0], self.set_pct, 100.0, others)
+        return min(low, 100.0), min(high, 100.0)
 
     @property
     def fruit_per_tree(self) -> float | None:
@@ -417,15 +449,26 @@ class Forecast:
 
     @cached_property
     def crop(self) -> CropForecast | None:
-        """`fruit_per_tree` with its confidence interval."""
+        """`fruit_per_tree` with the interval to show, which covers a difference in the counts."""
+        return self._forecast_crop(self._difference.alternatives)
+
+    @cached_property
+    def assumed_crop(self) -> CropForecast | None:
+        """`crop` under this forecast's assumptions alone, which decides the advice.
+
+        The wider interval could contain the target although neither interpretation does.
+        """
+        return self._forecast_crop(())
+
+    def _forecast_crop(self, others: Iterable[Assumption]) -> CropForecast | None:
         if self.plan is None or (fruit := self.fruit_per_tree) is None:
             return None
         if self.judged_clusters < 2:
             return CropForecast(self.plan, fruit, None)
         full = self.plan.bloom_clusters * self.initial / self.clusters
-        interval = interval90(self.plan.bloom_clusters * self._resampled[1], fruit)
-        widened = widen_to_one_cluster(interval, fruit, full, self.judged_clusters)
-        return CropForecast.round_outward(self.plan, fruit, widened)
+        resampled = self.plan.bloom_clusters * self._resampled[1]
+        interval = self._compute_interval(resampled, fruit, full, others)
+        return CropForecast.round_outward(self.plan, fruit, interval)
 
 
 def compute_forecast(
@@ -448,6 +491,7 @@ def compute_forecast(
         InputError: If the visits do not exist or no fruitlet has a possible size on both.
     """
     block, choices = fill_blanks(observed, assumptions)
+    block, empty = interpret_empty_scans(block, assumptions)
     block, bare_trees, bare = exclude_bare_trees(block, assumptions)
     before, after = select_interval(block, start, end, assumptions.baseline)
     baseline = select_baseline(block, before, assumptions.baseline)
@@ -466,6 +510,11 @@ def compute_forecast(
     rule = assumptions.choose(rules, count=int(Assumption.REFERENCE_GROWING in rules))
     reference = sample.compute_reference(rule.chosen)
     plan, odd_trees = choose_plan(plan, assumptions)
+    difference = assumptions.choose(
+        [Assumption.DIFFERENCE_NONE, Assumption.DIFFERENCE_AVERAGE],
+        abs(sample.count_check.unrepaired) if sample.count_check else 0,
+    )
+    all_choices = *choices, empty, bare, suspect, unseen, rule, odd_trees, difference
     return Forecast(
         block,
         baseline,
@@ -474,12 +523,13 @@ def compute_forecast(
         plan,
         reference,
         _predict_fruitlets(summary, sample, baseline, reference, unseen.chosen),
-        tuple(each for each in (*choices, bare, suspect, unseen, rule, odd_trees) if each.count),
+        tuple(choice for choice in all_choices if choice.count),
         tuple(typos),
         tuple(trees),
         tuple(bare_trees),
         sample,
         (rule.chosen, unseen.chosen),
+        difference,
     )
 
 

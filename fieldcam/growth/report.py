@@ -60,7 +60,7 @@ class GrowthReport:
     @property
     def crop(self) -> CropForecast | None:
         """The predicted crop load; None without a bloom count or without a predicted set."""
-        return self.recommendation.evidence.crop
+        return self.forecast.crop
 
     @property
     def warnings(self) -> list[ForecastWarning]:
@@ -149,7 +149,7 @@ def compute_growth_report(
 def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
     return CropEvidence(
         forecast.plan,
-        forecast.crop,
+        forecast.assumed_crop,
         forecast.set_pct,
         forecast.judged_clusters,
         (min(chain(*forecast.start.days_of.values())), forecast.end.first),

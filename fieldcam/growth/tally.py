@@ -7,14 +7,15 @@ so nothing is inferred about the camera's errors. Only counts by eye show them (
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 
-from fieldcam.growth.counts import CountedTotal
+from fieldcam.growth.assumptions import Assumption, Assumptions, Choice
+from fieldcam.growth.counts import CountCheck, ScannedCluster
 from fieldcam.growth.intervals import FruitletInterval
 from fieldcam.growth.size_classes import SizeRange
 from fieldcam.growth.visits import BlockVisit
-from fieldcam.types import BlockRecord, ClusterCount, SizeSource
+from fieldcam.types import BlockRecord, Presence, Sighting, SizeSource
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +54,7 @@ class Tally:
     source: SizeSource
     unscanned: int
     """The clusters that are left out, because they had fruit but were not scanned."""
-    total: CountedTotal
+    check: CountCheck
 
     @property
     def expected(self) -> float:
@@ -81,10 +82,40 @@ def find_source(block: BlockRecord, visit: BlockVisit) -> SizeSource:
     return max(SizeSource, key=lambda source: sources[source]) if sources else block.source
 
 
-def find_count(block: BlockRecord, visit: BlockVisit, tag_id: int) -> ClusterCount | None:
-    """Return a cluster's last count on a visit, or None if nobody counted it."""
-    counts = (block.counts.get((tag_id, day)) for day in reversed(visit.days_of.get(tag_id, ())))
-    return next(filter(None, counts), None)
+def list_scanned_clusters(
+    block: BlockRecord, fruitlets: Sequence[FruitletInterval], baseline: BlockVisit, end: BlockVisit
+) -> list[ScannedCluster]:
+    """Return the lists and last counts of the baseline's clusters that a camera scanned again."""
+    listed = Counter(interval.fruitlet.tag_id for interval in fruitlets if interval.is_present)
+    clusters = []
+    for tag_id in sorted(baseline.clusters & end.clusters):
+        scans = [(tag_id, day) for day in reversed(end.days_of[tag_id])]
+        count = next((block.counts[scan] for scan in scans if scan in block.counts), None)
+        unaided = block.unaided.get(scans[0], listed[tag_id])
+        if unaided is not None:
+            clusters.append(ScannedCluster(unaided, listed[tag_id], count))
+    return clusters
+
+
+def interpret_empty_scans(
+    block: BlockRecord, assumptions: Assumptions
+) -> tuple[BlockRecord, Choice]:
+    """Return a block with its empty scans left out as failed or added as bare, and that choice."""
+    plausible = [Assumption.EMPTY_SCANS_FAILED, Assumption.EMPTY_SCANS_BARE]
+    choice = assumptions.choose(plausible, len({tag_id for tag_id, _ in block.empty_scans}))
+    if choice.chosen is Assumption.EMPTY_SCANS_FAILED:
+        return block, choice
+    visited = dict(block.visited)
+    falls: dict[int, dict[date, Sighting]] = {}
+    for tag_id, day in sorted(block.empty_scans):
+        visited[day] = visited.get(day, frozenset()) | {tag_id}
+        falls.setdefault(tag_id, {})[day] = Sighting(Presence.FALLEN)
+    fruitlets = tuple(
+        replace(fruitlet, sightings={**fruitlet.sightings, **falls.get(fruitlet.tag_id, {})})
+        for fruitlet in block.fruitlets
+    )
+    visits = tuple(sorted(visited))
+    return replace(block, visits=visits, visited=visited, fruitlets=fruitlets), choice
 
 
 def weigh_clusters(

@@ -45,6 +45,8 @@ class WarningCode(StrEnum):
     UNANALYZED_CAPTURES = "unanalyzed_captures"
     UNDECIDED_CAPTURES = "undecided_captures"
     UNANSWERED_QUESTIONS = "unanswered_questions"
+    EMPTY_SCANS = "empty_scans"
+    COUNTS_DIFFER = "counts_differ"
     BARE_TREE = "bare_tree"
     IMPOSSIBLE_SIZES = "impossible_sizes"
     SUSPECT_TREE = "suspect_tree"
@@ -129,6 +131,7 @@ def check_inputs(
     """Warn about a block's dates, tree settings and excluded captures."""
     yield from check_dates(block.visits, today)
     yield from warn_of(WarningCode.IMPOSSIBLE_SIZES, block.table.impossible)
+    yield from warn_of(WarningCode.EMPTY_SCANS, sorted({tag for tag, _ in block.empty_scans}))
     yield from check_tree_settings(plan.unusual if plan else {})
     yield from warn_of_count(WarningCode.ANALYZED_DIFFERENTLY, block.analyzed_differently)
     for code, clusters in (
@@ -141,6 +144,8 @@ def check_inputs(
 
 def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     """Warn about sizes and clusters of the forecast's interval that the user should check."""
+    if forecast.tally is not None:
+        yield from warn_of_count(WarningCode.COUNTS_DIFFER, abs(forecast.tally.check.unrepaired))
     yield from warn_of(WarningCode.BARE_TREE, forecast.bare_trees)
     yield from warn_of(WarningCode.SUSPECT_TREE, forecast.suspect_trees)
     yield from warn_of(WarningCode.SUSPECTED_TYPO, forecast.typos)

@@ -161,9 +161,12 @@ def format_count_check(check: CountCheck) -> str:
         f"Counts by eye found {format_count(check.counted, 'fruitlet')} in {check.clusters}"
         f" clusters, and the scans listed {check.listed}"
     )
-    if check.is_applied:
-        return f"{counted}, so the other clusters are scaled by {check.ratio:.2f}"
-    return f"{counted}, so the other clusters need no correction"
+    if not check.is_different:
+        return f"{counted}, which is within chance"
+    if not check.unrepaired:
+        return f"{counted}; the difference has been repaired"
+    direction = "few" if check.unrepaired > 0 else "many"
+    return f"{counted}, so the block's lists have about {abs(check.unrepaired)} too {direction}"
 
 
 def _format_crop_load(crop: CropForecast | None) -> str:
@@ -228,28 +231,22 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
 
 
 def _count_lines(tally: Tally) -> Iterator[str]:
-    """Yield the steps by which counts by eye change the number of fruitlets that will set."""
-    total = tally.total
-    check = total.check
-    if not total.clusters:
+    """Yield the test of the counts by eye, and what an unrepaired difference could mean."""
+    check = tally.check
+    if check.standard_error is None:
         return
-    others = f"{total.uncounted} listed in the others"
-    if check.standard_error is not None:
-        relation = "more" if check.is_applied else "no more"
-        yield (
-            f"Check: {check.counted} counted and {check.listed} listed before any repair, in"
-            f" {check.clusters} chosen clusters; they differ by {relation} than"
-            f" {DIFFERENCE_SE:g} standard errors of {check.standard_error:.1f}"
-        )
-        if check.is_applied:
-            others += f" {TIMES} {check.counted}/{check.listed}"
+    relation = "more" if check.is_different else "no more"
     yield (
-        f"On the tree: {round(total.counted, 1):g} counted in"
-        f" {format_count(total.clusters, 'cluster')} + {others} = {total.fruitlets:.1f}"
+        f"Check: {check.counted} counted and {check.listed} listed before any repair, in"
+        f" {check.clusters} chosen clusters; they differ by {relation} than"
+        f" {DIFFERENCE_SE:g} standard errors of {check.standard_error:.1f}"
     )
-    product = f"{tally.expected:.1f} {TIMES} {total.fruitlets:.1f}/{tally.listed}"
-    scaled = tally.expected * total.fruitlets / tally.listed
-    yield f"Expected to set, with the counts: {product} = {scaled:.1f}"
+    if check.unrepaired:
+        on_tree = tally.listed + check.unrepaired
+        yield (
+            f"If the unrepaired difference sets like the rest: {tally.expected:.1f} {TIMES}"
+            f" {on_tree}/{tally.listed} = {tally.expected * on_tree / tally.listed:.1f}"
+        )
 
 
 def _name_size_class(unrated: UnratedFruitlets) -> str:
@@ -401,8 +398,9 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
     if forecast.tally is not None:
         yield (
             "Only the fruitlets that the scans listed on the later visit count as on the tree."
-            " Clusters that it did not scan are left out. A count by eye replaces the length of its"
-            " cluster's list. If the counts check the scans, the interval includes their error."
+            " Clusters that it did not scan are left out. Counts by eye only check the lists. If"
+            " they differ, the interval allows that none of the difference sets, and that it sets"
+            " like the rest."
         )
     if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
         yield (

@@ -63,6 +63,14 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Tag {items} has an open question about a fruitlet or the right cluster.",
         "Look at its photos, and answer it.",
     ),
+    Code.EMPTY_SCANS: (
+        "No fruit was found at tag {items}.",
+        "Say on the Cluster screen whether it is bare, or scan it again.",
+    ),
+    Code.COUNTS_DIFFER: (
+        "By the counts, the lists are off by about {fruitlets}.",
+        "Add missed fruitlets and strike false ones on the Cluster screen.",
+    ),
     Code.BARE_TREE: (
         "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",
         "If the fruit really fell, answer the question about bare trees.",
@@ -180,6 +188,14 @@ QUESTIONS = {
     Question.ODD_TREES: QuestionText(
         "Unusual bloom counts or trunks", "Are the unusual bloom counts or trunk sizes right?"
     ),
+    Question.EMPTY_SCANS: QuestionText(
+        "Scans without fruit ({clusters})", "Are the clusters bare whose scans found no fruit?"
+    ),
+    Question.DIFFERENCE: QuestionText(
+        "Missed or false, by the counts ({fruitlets})",
+        "The counts differ from the lists. Repair the lists on the Cluster screen, or say whether"
+        " the missed or false fruitlets would set.",
+    ),
 }
 ANSWERS = {
     Assumption.BLANK_FALLEN: "the fruit fell",
@@ -198,6 +214,10 @@ ANSWERS = {
     Assumption.REFERENCE_GROWING: "most fruitlets have stopped, so only the growing ones count",
     Assumption.ODD_TREES_KEEP: "they are right",
     Assumption.ODD_TREES_MEDIAN: "they are mistyped",
+    Assumption.EMPTY_SCANS_FAILED: "the scans failed",
+    Assumption.EMPTY_SCANS_BARE: "the clusters are bare",
+    Assumption.DIFFERENCE_NONE: "none of them sets",
+    Assumption.DIFFERENCE_AVERAGE: "they set like the rest",
 }
 
 

@@ -310,7 +310,7 @@ def summarize_forecast(
         warnings=tuple(_summarize_warnings(report)),
         counts=forecast.counts,
         tally=tally,
-        count_line=None if tally is None else growth_text.format_count_check(tally.total.check),
+        count_line=None if tally is None else growth_text.format_count_check(tally.check),
         rates=_collect_rates(forecast),
         basis_lines=tuple(growth_text.basis_lines(report)),
         calculation_lines=tuple(growth_text.calculation_lines(forecast)),

@@ -101,8 +101,6 @@ class ClusterCount:
     """A person's count of the fruitlets that one cluster has on the tree on one visit."""
 
     fruitlets: int
-    listed: int | None = None
-    """The length of the camera's list at that moment, or None if there was no such list."""
     is_chosen: bool = False
     """Whether the app chose the cluster for counting, so that it is part of a random sample."""
 
@@ -139,11 +137,15 @@ class BlockRecord:
     unanalyzed: Mapping[date, int] = field(default_factory=dict)
     """The number of clusters with stored but unanalyzed captures, by date."""
     undecided: Mapping[date, int] = field(default_factory=dict)
-    """The number of clusters whose scan was not finished, by date."""
+    """The number of clusters whose scan has views but no outcome, by date."""
     analyzed_differently: int = 0
     """The number of accepted captures analyzed with a minority network or method."""
     counts: Mapping[tuple[int, date], ClusterCount] = field(default_factory=dict)
     """The counts by eye or by caliper sheet, by tag and day."""
+    unaided: Mapping[tuple[int, date], int | None] = field(default_factory=dict)
+    """As in `FruitletList`, by tag and day. A list that is not here has had no repair."""
+    empty_scans: frozenset[tuple[int, date]] = frozenset()
+    """The tag and day of each scan that found no fruit, and that nobody has called bare."""
     table: TableCells = field(default_factory=TableCells, compare=False)
 
     def restrict_to(self, tags: Set[int]) -> BlockRecord:

@@ -96,9 +96,9 @@ def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
         fallen = {index for index in doomed if rng.random() < HEAVY_DROP}
         exact, sized = drop_fruitlets(exact, fallen), drop_fruitlets(sized, fallen)
     listed = add_list_errors(sized, case.errors, seed)
-    on_tree, on_list = count_present(exact), count_present(listed)
+    on_tree = count_present(exact)
     counts = {
-        (tag, exact.visits[-1]): ClusterCount(on_tree[tag], on_list[tag], is_chosen=True)
+        (tag, exact.visits[-1]): ClusterCount(on_tree[tag], is_chosen=True)
         for tag in chosen.tolist()
     }
     best = compute_growth_report(exact, plan=plan)

@@ -1,4 +1,4 @@
-"""Counts by eye replace their clusters' lengths, and may scale the other clusters."""
+"""Counts by eye check the estimate. They widen its interval, but do not move it."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -7,6 +7,7 @@ import pytest
 from sample_records import made_block, made_fruitlet, on
 
 from fieldcam.cli.growth_text import format_growth
+from fieldcam.growth.assumptions import Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.report import compute_growth_report
@@ -23,7 +24,7 @@ MISSED = [5, 4] * 10
 
 
 def make_block(
-    counted: Sequence[int], is_repaired: bool = False, is_chosen: bool = True
+    counted: Sequence[int], repaired: Sequence[int] = (), is_chosen: bool = True
 ) -> BlockRecord:
     """Return a block whose first clusters were counted when each list had four fruitlets."""
     rows = [
@@ -31,32 +32,56 @@ def make_block(
         for tag in range(CLUSTERS)
         for k in range(LISTED)
     ]
-    if is_repaired:
-        for tag, count in enumerate(counted):
-            rows += [made_fruitlet(tag, str(k), {4: Presence.SEEN}) for k in range(LISTED, count)]
-    counts = {(tag, on(4)): ClusterCount(n, LISTED, is_chosen) for tag, n in enumerate(counted)}
-    return replace(made_block(rows, SizeSource.CAMERA), counts=counts)
+    for tag, count in enumerate(repaired):
+        rows += [made_fruitlet(tag, str(k), {4: Presence.SEEN}) for k in range(LISTED, count)]
+    counts = {(tag, on(4)): ClusterCount(n, is_chosen) for tag, n in enumerate(counted)}
+    unaided = {(tag, on(4)): LISTED for tag in range(CLUSTERS)}
+    return replace(made_block(rows, SizeSource.CAMERA), counts=counts, unaided=unaided)
 
 
-def measure_width(forecast: Forecast) -> float:
+def get_interval(forecast: Forecast) -> tuple[float, float]:
     assert forecast.crop is not None and forecast.crop.interval90_fruit is not None
-    low, high = forecast.crop.interval90_fruit
-    return high - low
+    return forecast.crop.interval90_fruit
 
 
-@pytest.mark.parametrize("is_repaired", [False, True])
-def test_counts_that_differ_scale_the_other_clusters_once(is_repaired: bool) -> None:
-    forecast = compute_forecast(make_block(MISSED, is_repaired), plan=PLAN)
-    assert forecast.fruit_per_tree == pytest.approx((90 + 160 * 90 / 80) / 2)
-
-
-def test_strays_scale_the_other_clusters_down() -> None:
-    forecast = compute_forecast(make_block([3, 4] * 10), plan=PLAN)
-    assert forecast.fruit_per_tree == pytest.approx((70 + 160 * 70 / 80) / 2)
+@pytest.mark.parametrize(("counted", "other"), [(MISSED, 135), ([3, 4] * 10, 105)])
+def test_the_interval_covers_both_interpretations(counted: list[int], other: int) -> None:
+    forecast = compute_forecast(make_block(counted), plan=PLAN)
+    low, high = get_interval(forecast)
+    assert forecast.fruit_per_tree == 120
+    assert low < min(120, other) and max(120, other) < high
 
 
 @pytest.mark.parametrize(
-    ("counted", "is_chosen", "is_applied"),
+    ("repaired", "unrepaired"), [([], 30), (MISSED, 20), (MISSED * 3, 0), (MISSED + [5] * 40, 0)]
+)
+def test_a_repair_is_not_corrected_again(repaired: list[int], unrepaired: int) -> None:
+    forecast = compute_forecast(make_block(MISSED, repaired), plan=PLAN)
+    assert forecast.tally is not None and forecast.tally.check.unrepaired == unrepaired
+    assert forecast.fruit_per_tree == pytest.approx(120 + repaired.count(5) / 2)
+
+
+@pytest.mark.parametrize(
+    ("target", "code"), [(100, "thin_again"), (120, "none"), (135, "do_not_thin")]
+)
+def test_advice_waits_on_a_disagreement_and_is_not_on_target_by_the_wider_interval(
+    target: int, code: str
+) -> None:
+    advice = compute_growth_report(
+        make_block(MISSED), plan=CropPlan(CLUSTERS, target)
+    ).recommendation
+    assert advice.code == code
+    assert (advice.question is not None) == (code == "none")
+
+
+def test_the_interval_allows_that_unrated_rows_share_one_fate() -> None:
+    forecast = compute_forecast(make_block([], [5] * CLUSTERS), plan=PLAN)
+    low, high = get_interval(forecast)
+    assert (forecast.fruit_per_tree, low, high) == (150, 120, 180)
+
+
+@pytest.mark.parametrize(
+    ("counted", "is_chosen", "is_different"),
     [
         ([5] * 15, True, True),
         ([5] * 14, True, False),
@@ -66,33 +91,25 @@ def test_strays_scale_the_other_clusters_down() -> None:
     ],
     ids=["fifteen", "too few", "picked by the operator", "within the error", "equal"],
 )
-def test_only_a_clear_difference_in_enough_chosen_clusters_is_applied(
-    counted: list[int], is_chosen: bool, is_applied: bool
+def test_only_a_clear_difference_in_enough_chosen_clusters_is_reported(
+    counted: list[int], is_chosen: bool, is_different: bool
 ) -> None:
     forecast = compute_forecast(make_block(counted, is_chosen=is_chosen), plan=PLAN)
-    others = LISTED * (CLUSTERS - len(counted)) * (1.25 if is_applied else 1)
-    assert forecast.fruit_per_tree == pytest.approx((sum(counted) + others) / 2)
-
-
-def test_the_ratios_error_is_in_the_interval_even_if_it_is_not_applied() -> None:
-    scattered = [6, 2] * 10
-    checked, unchecked = (
-        compute_forecast(make_block(scattered, is_chosen=each), plan=PLAN) for each in (True, False)
-    )
-    assert checked.fruit_per_tree == unchecked.fruit_per_tree == 120
-    assert measure_width(checked) > 2 * measure_width(unchecked)
+    assert forecast.tally is not None and forecast.tally.check.is_different == is_different
+    assert forecast.fruit_per_tree == 120
 
 
 def test_counts_of_another_visit_or_beside_calipers_change_nothing() -> None:
     block = make_block(MISSED)
     earlier = {(tag, on(0)): count for (tag, _), count in block.counts.items()}
     for each in replace(block, counts=earlier), replace(block, source=SizeSource.CALIPERS):
-        assert compute_forecast(each, plan=PLAN).fruit_per_tree == 120
+        assert get_interval(compute_forecast(each, plan=PLAN))[1] < 135
 
 
 def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> None:
     block = replace(make_block([12] * 20), tree_of=dict.fromkeys(range(CLUSTERS), "1"))
-    forecast = compute_forecast(block, plan=PLAN)
+    assumptions = Assumptions().with_answers(Assumption.DIFFERENCE_AVERAGE)
+    forecast = compute_forecast(block, plan=PLAN, assumptions=assumptions)
     (tree,) = compute_tree_forecasts(forecast, {"1": PLAN}, {})
     assert tree.crop is not None and tree.crop.fruit == pytest.approx(360)
     assert forecast.set_pct == tree.set_pct == 100
@@ -100,7 +117,7 @@ def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> No
 
 @pytest.mark.parametrize(
     ("counted", "wording"),
-    [([], "misses are unchecked"), ([4] * 9, "(9 so far)"), (MISSED, "scaled by 1.12")],
+    [([], "misses are unchecked"), ([4] * 9, "(9 so far)"), (MISSED, "about 30 too few")],
 )
 def test_every_form_of_the_report_says_whether_the_camera_was_checked(
     counted: list[int], wording: str
@@ -114,8 +131,7 @@ def test_every_form_of_the_report_says_whether_the_camera_was_checked(
 def test_the_report_shows_the_arithmetic_of_the_counts() -> None:
     summary = summarize_forecast(compute_growth_report(make_block(MISSED), plan=PLAN))
     lines = [each.replace("\N{MULTIPLICATION SIGN}", "x") for each in summary.calculation_lines]
-    assert lines[-3:] == [
-        "On the tree: 90 counted in 20 clusters + 160 listed in the others x 90/80 = 270.0",
-        "Expected to set, with the counts: 120.0 x 270.0/240 = 135.0",
-        "Crop load: 135.0 / 60 clusters x 60 flower clusters/tree = 135 fruit/tree",
+    assert lines[-2:] == [
+        "If the unrepaired difference sets like the rest: 120.0 x 270/240 = 135.0",
+        "Crop load: 120.0 / 60 clusters x 60 flower clusters/tree = 120 fruit/tree",
     ]

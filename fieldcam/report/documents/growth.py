@@ -144,8 +144,8 @@ def _completeness(tally: Tally) -> Json:
 def _counts(summary: ForecastSummary) -> Json | None:
     if summary.tally is None:
         return None
-    check = summary.tally.total.check
-    derived = {"ratio": check.ratio, "is_applied": check.is_applied, "text": summary.count_line}
+    check = summary.tally.check
+    derived = {"ratio": check.ratio, "is_different": check.is_different, "text": summary.count_line}
     return asdict(check) | derived
 
 
