@@ -11,12 +11,12 @@ from datetime import date
 import numpy as np
 
 from fieldcam.growth.rates import judge_growth
-from fieldcam.tracking.fusion import list_distinct
+from fieldcam.tracking.fusion import fuse_views, list_distinct
 from fieldcam.tracking.missing import Whereabouts, estimate_open_side
 from fieldcam.tracking.surveys import Survey
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import Ellipse, Presence, Sighting, TagPose
+from fieldcam.types import DetectionRef, Ellipse, Flag, Presence, Sighting, TagPose
 from fieldcam.types.aiming import measure_angle_deg
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.types.scans import (
@@ -27,6 +27,7 @@ from fieldcam.types.scans import (
     FruitletList,
     ListedFruitlet,
     NextStep,
+    ScanOutcome,
 )
 
 SEPARATE_DEG = 15.0
@@ -47,7 +48,9 @@ ROUGH_SD_MM = 0.3
 
 def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
     """Return a cluster's fruitlet list on each day that was tracked."""
-    return {day: list_fruitlets(tracking, day) for day in tracking.scans}
+    return {
+        day: list_fruitlets(tracking, day) for day in sorted({*tracking.scans, *tracking.unknown})
+    }
 
 
 def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
@@ -56,6 +59,8 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     The list has a row for each fruitlet that is known by that day. Its `next_step` is what the
     operator should do now, and its `final_step` is the step if no more views are taken.
     """
+    outcome = tracking.outcomes.get(day, ScanOutcome.UNKNOWN)
+    tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
     survey = tracking.surveys.get(day) or Survey()
     whereabouts = tracking.whereabouts.get(day, {})
@@ -75,12 +80,22 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     places = list(whereabouts.values())
     used_views = [view for view in scan.views if view in dict(survey.poses)]
     ambiguity = tracking.ambiguities.get(day)
+    if outcome is ScanOutcome.UNKNOWN and (ambiguity or not any(row.refs for row in rows)):
+        rows = [_drop_inferences(row) for row in rows]
     final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)
     step = _choose_step(rows, scan.views, survey, places, final_step)
     if final_step is NextStep.DONE and any(row.may_be for row in rows):
         # No further view can tell whether two rows are one fruitlet, but the operator can.
         final_step = NextStep.CONFIRM
         step = final_step if step is NextStep.DONE else step
+    are_all_interrupted = bool(used_views) and scan.interrupted_views >= {
+        view.id for view in used_views
+    }
+    is_interrupted = outcome is ScanOutcome.UNKNOWN and are_all_interrupted
+    if is_interrupted:
+        step = final_step = NextStep.RETAKE
+    elif outcome is ScanOutcome.BARE:
+        step = final_step = NextStep.DONE
     turn_deg = 0
     if step is None:  # The scan needs a view from another angle.
         unsettled = [row.number for row in rows if not row.is_settled]
@@ -98,7 +113,34 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         final_step=final_step,
         source=scan.source,
         ambiguity=ambiguity,
+        outcome=outcome,
+        is_interrupted=is_interrupted,
+        unaided=None if scan.calipers is not None else _count_unaided(scan, rows),
     )
+
+
+def _drop_inferences(row: ListedFruitlet) -> ListedFruitlet:
+    """Return a row without the rate or the fall that views of the wrong place would suggest."""
+    if row.refs and row.before is not None:
+        has_both_sizes = bool(row.diameter_mm and row.last_mm)
+        return replace(row, rate_mm_per_day=None, is_uncertain=has_both_sizes, confidence=0.0)
+    if row.presence is Presence.FALLEN and row.is_listed and row.answer is None:
+        return replace(row, presence=Presence.NOT_SEEN)
+    return row
+
+
+def _count_unaided(scan: ScanInput, rows: Sequence[ListedFruitlet]) -> int:
+    """Count the fruit that the detector put on a list, including any that a person has struck."""
+    listed_refs = {ref for row in rows for ref in row.refs}
+    for view in scan.views:
+        listed_refs.update(DetectionRef(view.id, struck) for struck in view.struck_out)
+    count = 0
+    for spot in fuse_views(scan.views).spots:
+        detected = [seen for seen in spot.detections if Flag.MANUAL not in seen.fruitlet.flags]
+        if spot.is_manual:  # Pointing at it may be what put it on the list.
+            detected = [seen for seen in detected if seen.fruitlet.in_target]
+        count += any(seen.ref in listed_refs for seen in detected)
+    return count
 
 
 def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:

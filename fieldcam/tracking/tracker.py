@@ -1,7 +1,8 @@
 """Tracking a cluster's fruitlets across visits (paper, "Growth Rate Tracking").
 
 Visits are processed in date order, and each is matched only to those before it. A new visit
-therefore never changes who was who on an earlier one.
+therefore never changes who was who on an earlier one. A scan extends the tracks only if its outcome
+is known, so a failed or doubted one is no reference for the next.
 
 A stored number decides which track a detection joins, and geometry decides for the others. New
 tracks take the lowest numbers that were never used, in order of appearance and decreasing size.
@@ -13,6 +14,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
 from itertools import product
+from typing import Self
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
@@ -29,6 +31,7 @@ from fieldcam.tracking.missing import (
     settle_absences,
     update_fall_probability,
 )
+from fieldcam.tracking.outcomes import decide_outcome
 from fieldcam.tracking.surveys import (
     Spot,
     Survey,
@@ -48,12 +51,12 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.types import Answer, DetectionRef, NumberScope, Presence, Sighting, SizeSource
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
-from fieldcam.types.scans import Ambiguity
+from fieldcam.types.scans import Ambiguity, ScanOutcome
 
 MIN_MATCH_PROBABILITY = 0.3
 """A less likely match is not made. One that is not certain keeps the number, but gives no rate."""
-UNCERTAIN_FALL = 0.5
-"""The highest probability of a fall while the cluster may have been matched wrongly."""
+MAX_RELATIVE_SD = 0.2
+"""A camera's size with a larger standard deviation, relative to itself, is not reported."""
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 SAME_SIZE_FRACTION = 0.2
@@ -72,6 +75,9 @@ class Tracking:
     whereabouts: Mapping[date, Mapping[int, Whereabouts]] = field(default_factory=dict)
     """By day and number, the position in that day's survey of each fruitlet ever photographed."""
     ambiguities: Mapping[date, Ambiguity | None] = field(default_factory=dict)
+    outcomes: Mapping[date, ScanOutcome] = field(default_factory=dict)
+    unknown: Mapping[date, "Tracking"] = field(default_factory=dict)
+    """For each unknown scan, the tracks as if it were the last. All else leaves those scans out."""
 
 
 def track_fruitlets(
@@ -92,28 +98,36 @@ def track_fruitlets(
     by_day = {scan.day: scan for scan in scans}
     if method is not Association.GEOMETRY:
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
-        return Tracking(by_day, settle_absences(tracks, scans))
+        outcomes = dict.fromkeys(by_day, ScanOutcome.MEASURED)
+        return Tracking(by_day, settle_absences(tracks, scans), outcomes=outcomes)
 
     stored = {number.value for scan in scans for number in scan.numbers.values()}
     tracker = _Tracker(rule, stored.union(used))
-    surveys = {}
-    places: dict[date, dict[_OpenTrack, Whereabouts]] = {}
-    ambiguities = {}
+    outcomes = {}
+    unknown = {}
+    was_bare = False
     for scan in scans:
-        ambiguities[scan.day] = tracker.add(scan)
-        surveys[scan.day] = tracker.survey
-        places[scan.day] = {}
-        if tracker.survey.poses:
-            places[scan.day] = {track: track.where for track in tracker.tracks if track.where}
+        extended = tracker.copy()
+        ambiguity = extended.add(scan)
+        trial = extended.build_tracking()
+        outcome = decide_outcome(scan, _list_rows(trial.tracks), ambiguity, was_bare)
+        if outcome is ScanOutcome.UNKNOWN:
+            unknown[scan.day] = replace(trial, ambiguities={scan.day: ambiguity})
+        else:
+            tracker = extended
+            outcomes[scan.day] = outcome
+            was_bare = outcome is ScanOutcome.BARE
+    return replace(tracker.build_tracking(), outcomes=outcomes, unknown=unknown)
 
-    # Key the positions by number, which a new track gets only now.
-    tracker.number_tracks()  # No number is None after this, so `or 0` is only for typing.
-    whereabouts = {}
-    for day, by_track in places.items():
-        whereabouts[day] = {track.number or 0: where for track, where in by_track.items()}
-    tracks = [Track(track.number or 0, track.visits) for track in tracker.tracks]
-    tracks.sort(key=lambda track: track.number)
-    return Tracking(by_day, settle_absences(tracks, scans), surveys, whereabouts, ambiguities)
+
+def _list_rows(tracks: Iterable[Track]) -> list[TrackedVisit]:
+    """Return the last visit of each fruitlet that had not already fallen by the one before."""
+    rows = []
+    for track in tracks:
+        *earlier, last = track.visits.values()
+        if not earlier or earlier[-1].sighting.presence is not Presence.FALLEN:
+            rows.append(last)
+    return rows
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
@@ -140,6 +154,8 @@ class _OpenTrack:
     visits: dict[date, TrackedVisit] = field(default_factory=dict)
     where: Whereabouts | None = None
     """Its position in the latest survey, or None if no view has shown it."""
+    positions: dict[date, Whereabouts] = field(default_factory=dict)
+    """Its position in the survey of each day."""
     fall_probability: float = 0.0
     looks: Looks = ()
     membership: float = 0.0
@@ -202,8 +218,31 @@ class _Tracker:
 
     is_confirmed: bool = False
     """Whether the operator chose or confirmed today's cluster."""
-    matched_by_hand: set[_OpenTrack] = field(default_factory=set)
-    """The tracks whose link to today's spot is the operator's."""
+    history: tuple[tuple[ScanInput, Survey], ...] = ()
+    """The scans that were added, each with its survey."""
+
+    def copy(self) -> Self:
+        """Return a tracker that can be extended without changing this one."""
+        tracks = [
+            replace(track, visits=dict(track.visits), positions=dict(track.positions))
+            for track in self.tracks
+        ]
+        return replace(self, tracks=tracks)
+
+    def build_tracking(self) -> Tracking:
+        """Return the tracks so far. A later scan may still give a new one another number."""
+        numbered = self.copy()
+        numbered.number_tracks()  # No number is None after this, so `or 0` is only for typing.
+        scans = {scan.day: scan for scan, _ in self.history}
+        tracks = []
+        whereabouts: dict[date, dict[int, Whereabouts]] = {day: {} for day in scans}
+        for track in numbered.tracks:
+            tracks.append(Track(track.number or 0, track.visits))
+            for day, position in track.positions.items():
+                whereabouts[day][track.number or 0] = position
+        tracks.sort(key=lambda track: track.number)
+        surveys = {scan.day: survey for scan, survey in self.history}
+        return Tracking(scans, settle_absences(tracks, list(scans.values())), surveys, whereabouts)
 
     def add(self, scan: ScanInput) -> Ambiguity | None:
         """Extend the tracks by one scan, which must be later than those added before.
@@ -212,6 +251,7 @@ class _Tracker:
             The reason why the scan may be of the wrong cluster, or None if there is none.
         """
         self._set_survey(scan)
+        self.history += ((scan, self.survey),)
 
         # Record the fruitlets from each source: added by hand, on a caliper sheet, or in the views.
         for number in sorted(scan.added):
@@ -225,7 +265,12 @@ class _Tracker:
             fits_earlier_visits = self._add_survey(scan.day, scan.sizes)
             self.placed = scan.day, self.survey
         for track in self.tracks:
-            track.visits.setdefault(scan.day, _NOT_SEEN)
+            today = track.visits.setdefault(scan.day, _NOT_SEEN)
+            if self.survey.poses and track.where is not None:
+                track.positions[scan.day] = track.where
+            if scan.is_called_bare and not today.is_present:
+                track.fall_probability = 1.0
+                track.visits[scan.day] = replace(today, fall_probability=1.0)
 
         self._apply_answers(scan)
         for size in scan.sizes:
@@ -234,23 +279,9 @@ class _Tracker:
             if size.wins or scan.is_finished:
                 self._add_hand_size(scan.day, size)
 
-        ambiguity: Ambiguity | None = Ambiguity.UNLIKE_LAST_VISIT
-        if fits_earlier_visits:
-            ambiguity = self._find_ambiguity(scan.day)
-        if ambiguity is not None:
-            self._doubt_links(scan.day)
-        return ambiguity
-
-    def _doubt_links(self, day: date) -> None:
-        """Remove all confidence from a day's links, except from those that the operator made.
-
-        That includes the fruitlets that were not found, because their positions are now in the
-        frame of a survey that may be of another cluster.
-        """
-        for track in self.tracks:
-            if min(track.visits) < day and track not in self.matched_by_hand:
-                visit = track.visits[day]
-                track.visits[day] = replace(visit, sighting=replace(visit.sighting, confidence=0.0))
+        if not fits_earlier_visits:
+            return Ambiguity.UNLIKE_LAST_VISIT
+        return self._find_ambiguity(scan.day)
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
         """Return why a day's survey may be of the wrong cluster, though it fits earlier ones.
@@ -330,7 +361,6 @@ class _Tracker:
         survey = remove_struck(fuse_views(scan.views), scan.numbers)
         self.survey, self.numbers = apply_numbers(survey, scan.numbers)
         self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
-        self.matched_by_hand = set()
         if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
             chosen = self.survey.chosen
             self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
@@ -371,8 +401,6 @@ class _Tracker:
         new = sorted(
             (spot for spot in cluster if spot not in matched), key=self._get_numbering_order
         )
-        if not fits:
-            self._limit_falls(located, day)
         # A survey that may be of another cluster adds only numbered or hand-outlined fruit.
         placeable = [spot for spot in new if fits or spot in self.numbers or spot.is_manual]
         self._place_new(placeable, day, sizes)
@@ -423,7 +451,6 @@ class _Tracker:
             confidence = self._weigh_match(matching, row, column) * track.membership
             if is_stated:
                 confidence = 1.0
-                self.matched_by_hand.add(track)
             self._record_spot(track, day, spot, confidence)
         fits = self.is_confirmed or matching.same_cluster >= MIN_MATCH_CONFIDENCE
         return [spots[column] for column in partners.values()], fits
@@ -555,8 +582,6 @@ class _Tracker:
             has_history = any(earlier < day for earlier in track.visits)
             is_by_hand = self._is_by_hand(spot)
             track.membership = self._weigh_membership(track, spot, is_by_hand)
-            if is_by_hand:
-                self.matched_by_hand.add(track)
             # Geometry did not check this link to earlier visits, so only the operator is trusted.
             is_guess = has_history and not is_by_hand
             self._record_spot(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
@@ -567,6 +592,9 @@ class _Tracker:
         `confidence` is the probability that the spot is this track's fruitlet.
         """
         sighting = combine_views(spot.measurements, self.rule)
+        is_imprecise = (sighting.sd_mm or 0) > MAX_RELATIVE_SD * (sighting.diameter_mm or 0)
+        if is_imprecise and not spot.is_manual:
+            sighting = Sighting(Presence.SEEN)
         size_mm = sighting.diameter_mm
         if not size_mm and track.where is not None:  # Its position keeps the previous diameter.
             size_mm = track.where.diameter_mm
@@ -607,17 +635,6 @@ class _Tracker:
         fall_probability = update_fall_probability(track.fall_probability, miss_probability)
         track.fall_probability = fall_probability * max(1 - float(match_probability), 0.0)
         track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
-
-    def _limit_falls(self, tracks: Sequence[_OpenTrack], day: date) -> None:
-        """Cap the fall probability of the `tracks` that went missing on `day`.
-
-        This is for a survey that does not fit the earlier visits, and may be of another cluster.
-        """
-        for track in tracks:
-            today = track.visits[day]
-            if not today.refs and track.was_present(day):
-                track.fall_probability = min(track.fall_probability, UNCERTAIN_FALL)
-                track.visits[day] = replace(today, fall_probability=track.fall_probability)
 
     def _get_numbering_order(self, spot: Spot) -> tuple[int, bool, float]:
         """Return the sort key that gives new spots their order of numbering.

@@ -15,6 +15,7 @@ from typing import NamedTuple, Protocol, Self
 import numpy as np
 import numpy.typing as npt
 
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.types import (
     AnalysisResult,
     Answer,
@@ -29,7 +30,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.passes import PassPart
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
 F64 = npt.NDArray[np.float64]
@@ -229,6 +230,12 @@ class ScanInput:
     is_finished: bool = False
     is_confirmed: bool = False
     """Whether the operator said that the list is of the right cluster."""
+    is_ready: bool = True
+    """False while it awaits a complete pass, a result or a decision."""
+    is_called_bare: bool = False
+    """Whether a person said that the cluster has no fruit, before any of these views."""
+    interrupted_views: frozenset[str] = frozenset()
+    """The IDs of the views from incomplete passes, which alone cannot measure the cluster."""
 
     @property
     def source(self) -> SizeSource:
@@ -281,16 +288,26 @@ def build_block_record(
 ) -> BlockRecord:
     """Convert each tag's fruitlet lists by day to the input of the growth model.
 
-    The block's source is the instrument that measured most of its clusters.
+    Unknown scans are left out. The block's source is the instrument that measured most clusters.
     """
     fruitlets = []
     sources: Counter[SizeSource] = Counter()
     visited: dict[date, set[int]] = {}
+    unaided = {}
+    empty_scans = set()
     for tag_id, all_lists in clusters.items():
-        # A scan whose views are all unusable or unreadable says nothing about the cluster's fruit.
-        lists = {day: listed for day, listed in all_lists.items() if not listed.is_blank}
+        lists = {
+            day: listed
+            for day, listed in all_lists.items()
+            if listed.outcome is not ScanOutcome.UNKNOWN
+        }
+        for day, listed in all_lists.items():
+            # Another scan of the same visit, or of a later one, settles what an empty one meant.
+            if listed.is_empty and all((day - known_on).days >= MIN_DAYS for known_on in lists):
+                empty_scans.add((tag_id, day))
         for day, listed in lists.items():
-            sources[listed.source] += 1
+            unaided[tag_id, day] = listed.unaided
+            sources[listed.source] += listed.outcome is ScanOutcome.MEASURED
             visited.setdefault(day, set()).add(tag_id)
         for number, sightings in sorted(_collect_sightings(lists).items()):
             fruitlets.append(FruitletRecord(tag_id, str(number), sightings))
@@ -302,6 +319,8 @@ def build_block_record(
         tuple(days),
         {day: frozenset(visited[day]) for day in days},
         tuple(fruitlets),
+        unaided=unaided,
+        empty_scans=frozenset(empty_scans),
     )
 
 

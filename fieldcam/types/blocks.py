@@ -70,7 +70,7 @@ class SprayRecord:
 
 
 class ScanState(StrEnum):
-    """The one state of a scan, which the route, the screens, the tables and the forecast read."""
+    """The progress of a scan. Whether it is in the tables and the forecast is its `ScanOutcome`."""
 
     TODO = "todo"
     """It has no photo. Part of a caliper sheet does not change that."""
@@ -87,11 +87,20 @@ class ScanState(StrEnum):
     BY_CALIPERS = "by_calipers"
     """It was finished with a whole caliper sheet, and its photos are not used."""
     SKIPPED = "skipped"
+    BARE = "bare"
+    """A person said that the cluster has no fruit, and none has been seen since."""
+    UNKNOWN = "unknown"
+    """It was interrupted, failed, found no fruit, or may be of another cluster."""
 
     @property
     def is_finished(self) -> bool:
-        """Whether the scan counts in the tables and the forecast."""
-        return self in (ScanState.BY_CAMERA, ScanState.EXTENDED, ScanState.BY_CALIPERS)
+        """Whether the work on the scan has been concluded."""
+        return self in (
+            ScanState.BY_CAMERA,
+            ScanState.EXTENDED,
+            ScanState.BY_CALIPERS,
+            ScanState.BARE,
+        )
 
     @property
     def is_at_rest(self) -> bool:
@@ -101,7 +110,7 @@ class ScanState(StrEnum):
     @property
     def is_due(self) -> bool:
         """Whether the route still leads to the cluster."""
-        return self in (ScanState.TODO, ScanState.DISCARDED)
+        return self in (ScanState.TODO, ScanState.DISCARDED, ScanState.UNKNOWN)
 
     @property
     def is_settled(self) -> bool:

@@ -46,6 +46,14 @@ MOVES = {
 """The unit vector of each move, to the right and up."""
 
 
+class ScanOutcome(StrEnum):
+    """What a scan says about its cluster. `tracking.outcomes` decides it."""
+
+    MEASURED = "measured"
+    BARE = "bare"
+    UNKNOWN = "unknown"
+
+
 class Ambiguity(StrEnum):
     """Why a scan may not be of the tag's cluster. The operator settles it."""
 
@@ -147,6 +155,11 @@ class FruitletList:
     """The next step if no more views are taken: DONE, CONFIRM, or RETAKE if no view counts."""
     source: SizeSource = SizeSource.CAMERA
     ambiguity: Ambiguity | None = None
+    outcome: ScanOutcome = ScanOutcome.UNKNOWN
+    is_interrupted: bool = False
+    """Whether the outcome is unknown, and all of its views are from incomplete passes."""
+    unaided: int | None = None
+    """The fruitlets that the camera listed before any correction. None for a caliper sheet."""
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
@@ -176,18 +189,20 @@ class FruitletList:
 
     @property
     def has_question(self) -> bool:
-        """Whether the cluster is ambiguous, or a fruitlet is lost or may be listed twice."""
+        """Whether the cluster is ambiguous or empty, or a fruitlet is lost or listed twice."""
+        if self.is_interrupted or not (self.used or self.present):
+            return False
         is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
         is_unexpected = self.source.is_camera and self.source.shows_falls
-        return bool(self.ambiguity or self.lookalike) or (is_lost and is_unexpected)
+        return bool(self.ambiguity or self.is_empty or self.lookalike) or (
+            is_lost and is_unexpected
+        )
 
     @property
-    def is_blank(self) -> bool:
-        """Whether neither a view nor a person has said anything about the cluster on this visit."""
-        if self.used or not self.source.is_camera:
-            return False
-        rows = (each for each in self.fruitlets if each.is_listed)
-        return all(each.presence is Presence.NOT_SEEN and not each.answer for each in rows)
+    def is_empty(self) -> bool:
+        """Whether its views found no fruit, so that a person must say if the cluster is bare."""
+        has_other_cause = self.is_interrupted or self.ambiguity is not None or self.present > 0
+        return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not has_other_cause
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""

@@ -32,7 +32,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 
 CLUSTERS = 40
 PLAN = CropPlan(CLUSTERS, 50)
@@ -88,8 +88,8 @@ def list_cluster(
     first: Sequence[ListedFruitlet], second: Sequence[ListedFruitlet]
 ) -> dict[date, FruitletList]:
     return {
-        on(0): FruitletList(tuple(first), used=("a",)),
-        on(4): FruitletList(tuple(second), used=("b",)),
+        on(0): FruitletList(tuple(first), used=("a",), outcome=ScanOutcome.MEASURED),
+        on(4): FruitletList(tuple(second), used=("b",), outcome=ScanOutcome.MEASURED),
     }
 
 
@@ -221,6 +221,6 @@ def test_sizes_by_hand_do_not_hide_what_the_camera_lost() -> None:
 
 def test_a_fall_on_a_second_scan_of_the_later_visit_counts() -> None:
     lists = list_cluster([replace(PHOTOGRAPHED, diameter_mm=8.0)], [PHOTOGRAPHED])
-    again = {**lists, on(5): FruitletList((ListedFruitlet(1, FALLEN),), used=("c",))}
+    again = {**lists, on(5): FruitletList((ListedFruitlet(1, FALLEN),), outcome=ScanOutcome.BARE)}
     clusters = dict.fromkeys(range(38), lists) | dict.fromkeys((38, 39), again)
     assert compute_forecast(build_block_record("Gala", clusters), plan=PLAN).fruit_per_tree == 38

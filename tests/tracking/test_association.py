@@ -21,7 +21,7 @@ from support.paper_association import associate
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.alignment import Motion, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
-from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, View, build_block_record
 from fieldcam.types import Presence
@@ -77,7 +77,8 @@ def test_cluster_that_matches_or_was_accepted_wins_over_the_one_at_the_tag() -> 
     assert sorted(list_track_ids(corrected)) == [(k,) for k in (*range(6), 10, 11, 12)]
 
     def count(view: View, numbers: dict[int, int]) -> int:
-        return len(track(with_numbers(made_visit(0, view), numbers)))
+        scan = with_numbers(made_visit(0, view), numbers)
+        return list_fruitlets(track_fruitlets([scan]), scan.day).present
 
     assert count(view, {}) == count(replace(view, cluster=1), {0: 1}) == 3
     assert count(view, {0: 1}) == 6

@@ -123,7 +123,7 @@ def test_fallen_stays_fallen_behind_a_leaf() -> None:
 
 def test_visit_without_a_capture_decides_nothing() -> None:
     empty = ScanInput(missing_at(2).day, ())
-    assert presences([START, empty]) == [Presence.SIZED, Presence.NOT_SEEN]
+    assert presences([START, empty]) == [Presence.SIZED]
 
 
 @pytest.mark.parametrize(

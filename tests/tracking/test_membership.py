@@ -68,10 +68,11 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
 
 
 @pytest.mark.parametrize("answered", [0, 1])
-def test_answer_on_either_visit_releases_the_rates(answered: int) -> None:
+def test_a_doubted_first_visit_gives_rates_only_with_its_own_answer(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
     scans[answered] = replace(scans[answered], is_confirmed=True)
-    assert list_last(*scans).ambiguity is None and list_rates(list_last(*scans))
+    assert list_last(*scans).ambiguity is None
+    assert bool(list_rates(list_last(*scans))) == (answered == 0)
 
 
 def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_count() -> None:

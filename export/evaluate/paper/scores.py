@@ -30,7 +30,7 @@ from fieldcam.types import (
     FruitletRecord,
     Presence,
 )
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, ScanOutcome
 
 CALIPERS_S = 30.0
 """The time per cluster with calipers, as reported by growers (paper, "Fruitlet Sizing")."""
@@ -262,8 +262,7 @@ def score_results(
         fruit = get_caliper_fruit(calipers, cluster.tag_id)
         known += build_ground_truth_records(cluster, fruit)
         visited[cluster.tag_id] = {
-            visit.day: FruitletList(used=tuple(view.id for view in visit.views))
-            for visit in cluster.visits
+            visit.day: FruitletList(outcome=ScanOutcome.MEASURED) for visit in cluster.visits
         }
         unnamed += cluster.unnamed
         for run in runs:
@@ -308,7 +307,8 @@ class _Run:
     def add(self, cluster: NamedCluster, truth: Mapping[str, FruitletRecord]) -> None:
         """Track one cluster with this run's matching method and add its scores to the totals."""
         tracking = track_fruitlets(cluster.visits, self.method)
-        tracks = tracking.tracks
+        # The paper scores the matches of every cluster, also those of a doubted last scan.
+        tracks = tracking.unknown.get(cluster.visits[-1].day, tracking).tracks
         self.clusters[cluster.tag_id] = list_visits(tracking)
         self.association += score_association(cluster, tracks)
         self.fates += score_fates(cluster, tracks, truth)
