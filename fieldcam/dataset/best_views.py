@@ -104,7 +104,7 @@ def load_comparison(
         found = season.captures.get(capture)
         return None if found is None else DisplayedCapture.load(season, found)
 
-    lists = season.load_lists(tag_id, day).by_day
+    lists = season.load_lists(tag_id).by_day
     earlier = {on: lists[on] for on in sorted(lists) if on < day}
     pairs = []
     for row in listed.fruitlets:

@@ -9,18 +9,26 @@ from pathlib import Path
 
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.paths import get_documents_folder
-from fieldcam.commands.counts import load_count
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, compute_growth_report
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
-from fieldcam.journal.lists import ClusterLists
-from fieldcam.journal.season import Season
+from fieldcam.journal.lists import ClusterLists, select_scans
+from fieldcam.journal.season import Scan, Season
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import Action, BlockRecord, ClusterCount, EntryId, Position, TreeLocation
+from fieldcam.types import (
+    Action,
+    BlockRecord,
+    ClusterCount,
+    EntryId,
+    Position,
+    ScanState,
+    TreeLocation,
+)
 from fieldcam.types.videos import PHONE_NOTICE
 
 MAX_SPREAD_M = 30.0
@@ -90,13 +98,12 @@ def load_clusters(
     size_rule: SizeRule | None = None,
     progress: Progress | None = None,
 ) -> dict[int, ClusterLists]:
-    """Return by tag the lists of the clusters that have a finished scan. See `forecast_block`."""
-    scans = (scan for visit in season.visits.values() for scan in visit.scans)
-    tags = sorted({scan.tag_id for scan in scans if scan.state.is_finished})
+    """Return by tag the lists of the clusters that have any scan. See `forecast_block`."""
+    tags = [tag_id for tag_id, cluster in season.clusters.items() if select_scans(cluster)]
     is_default = method is Association.GEOMETRY and size_rule in (None, method.size_rule)
     counted = progress(tags, len(tags)) if progress and tags else tags
     return {
-        tag: season.load_lists(tag) if is_default else season.track(tag, None, method, size_rule)
+        tag: season.load_lists(tag) if is_default else season.track(tag, method, size_rule)
         for tag in counted
     }
 
@@ -110,25 +117,41 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
         for scan in visit.scans:
             is_unanalyzed = any(each.result is None for each in scan.kept)
             unanalyzed[day] += is_unanalyzed
-            undecided[day] += bool(scan.views) and not scan.state.is_finished
+            undecided[day] += _is_unfinished(scan, clusters)
         for each in visit.captures:  # A capture whose tag is unknown counts as a cluster.
             if each.tag_id is None and each.id not in visit.retaken:
                 (undecided if each.result else unanalyzed)[day] += 1
-        views = (each for scan in visit.scans if scan.state.is_finished for each in scan.views)
+        views = (each for scan in visit.scans if scan.is_ready for each in scan.views)
         results = (each.result for each in views)
         methods.update(
             (*sorted(e.models.items()), e.method, e.stereo) for e in results if e and e.models
         )
+    lists = {tag_id: cluster.all_by_day for tag_id, cluster in clusters.items()}
+    record = build_block_record(season.block.label, lists)
+    counts = _collect_counts(season)
     return replace(
-        build_block_record(
-            season.block.label, {tag: each.by_day for tag, each in clusters.items()}
-        ),
+        record,
         tree_of={tag: tree for tag, tree in season.tree_of.items() if tree is not None},
-        counts=_collect_counts(season),
+        counts=counts,
+        empty_scans=record.empty_scans.difference(counts),  # Counted fruit shows that it failed.
         unanalyzed=+unanalyzed,
         undecided=+undecided,
         analyzed_differently=methods.total() - max(methods.values(), default=0),
     )
+
+
+def _is_unfinished(scan: Scan, clusters: Mapping[int, ClusterLists]) -> bool:
+    """Return whether a scan's views are unused for a reason that has no warning of its own."""
+    if not scan.views or scan.state is ScanState.SKIPPED:
+        return False
+    lists = clusters[scan.tag_id]
+    listed = lists.all_by_day[scan.day]
+    return not (_has_outcome_near(lists, scan.day) or listed.is_empty or listed.ambiguity)
+
+
+def _has_outcome_near(lists: ClusterLists, day: date) -> bool:
+    """Return whether a cluster is measured or bare on any day of the same visit."""
+    return any(abs((known_on - day).days) < MIN_DAYS for known_on in lists.by_day)
 
 
 def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount]:
@@ -136,7 +159,7 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if scan.state.is_finished and (count := load_count(season, scan)) is not None:
+            if (count := scan.count) is not None:
                 counts[scan.tag_id, day] = replace(count, is_chosen=scan.tag_id in chosen)
     return counts
 
@@ -168,7 +191,8 @@ def _check_questions(
     asking = []
     for tag_id, lists in clusters.items():
         earlier = [listed for day, listed in lists.by_day.items() if day <= end]
-        is_doubted = any(e.ambiguity for day, e in lists.by_day.items() if start < day <= end)
+        doubted_days = [day for day, listed in lists.all_by_day.items() if listed.ambiguity]
+        is_doubted = any(day >= start and not _has_outcome_near(lists, day) for day in doubted_days)
         if is_doubted or (earlier and earlier[-1].has_question):
             asking.append(tag_id)
     yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, asking)

@@ -44,7 +44,7 @@ class BlockDay:
     """The number of captures without a result."""
     times: VisitTimes
     questions: frozenset[int] = frozenset()
-    """The tags of finished scans that lost sight of a fruitlet, which nobody has explained."""
+    """The tags of the scans that have a question for a person."""
     tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
     """For the tag of each finished scan, its fruitlets with a size and those on the tree."""
     is_adequate: Mapping[int, bool] = field(default_factory=dict)
@@ -66,6 +66,8 @@ def judge_clusters(season: StoredSeason, day: date) -> dict[int, bool]:
                 own.append(listed)
         if own:
             judged[tag_id] = not all(each.is_mostly_unsized for each in own)
+        elif season.load_state(tag_id, day) is ScanState.BARE:
+            judged[tag_id] = True
     return judged
 
 
@@ -79,16 +81,20 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
         summary = BlockDay(
             day=day,
             sizes_mm=tuple(sorted(filter(None, sizes_mm))),
-            finished=visit.finished,
+            finished=len(lists),
             retaken=len(visit.retaken),
             skipped=sum(scan.state is ScanState.SKIPPED for scan in visit.scans),
             unanalyzed=sum(each.result is None for each in visit.captures),
             times=visit.compute_times(),
-            questions=frozenset(tag_id for tag_id, listed in lists.items() if listed.has_question),
+            questions=frozenset(
+                scan.tag_id
+                for scan in visit.scans
+                if season.load_list(scan.tag_id, day).has_question
+            ),
             tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
             is_adequate=judge_clusters(season, day),
         )
-        if visit.captures or visit.calipered:
+        if visit.captures or lists:
             found.append(summary)
     return tuple(found)
 

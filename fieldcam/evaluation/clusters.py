@@ -45,7 +45,7 @@ def iter_named_clusters(season: StoredSeason) -> Iterator[NamedCluster]:
     The tracker gets no stored numbers and no sizes by hand, because it is what is being judged.
     """
     for tag_id in season.clusters:
-        scans = [scan for scan in season.load_scans(tag_id) if scan.calipers is None]
+        scans = [scan for scan in season.load_scans(tag_id) if scan.is_ready and scan.views]
         rows = (
             each
             for listed in season.load_lists(tag_id).by_day.values()

@@ -14,7 +14,18 @@ from typing import Annotated, Generic, TypeVar
 import msgspec
 from msgspec import Meta
 
-from fieldcam.journal.events import Captured, Count, Event, Id, Line, Text, check_year, list_kinds
+from fieldcam.journal.events import (
+    Captured,
+    Count,
+    Event,
+    Id,
+    Line,
+    PassEvent,
+    Text,
+    check_year,
+    list_kinds,
+)
+from fieldcam.journal.legacy import convert_event
 from fieldcam.types import EntryId
 from fieldcam.types.serialization import dump_json, unpack_array
 
@@ -98,8 +109,13 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         """
         found: dict[Hashable, list[Statement[Event]]] = {}
         for event in self.events:
-            subject = self.id if isinstance(event, Captured) else event.subject
-            found.setdefault(subject, []).append(Statement(event, self))
+            subjects: Sequence[Hashable] = [event.subject]
+            if isinstance(event, Captured):
+                subjects = [self.id]
+            elif isinstance(event, PassEvent) and event.captures:
+                subjects = event.captures
+            for subject in dict.fromkeys(subjects):
+                found.setdefault(subject, []).append(Statement(event, self))
         return found
 
     @property
@@ -154,7 +170,7 @@ def decode_entry(content: bytes) -> Entry:
         decoded = [_decode_event(each) for each in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
-    events = tuple(event for event in decoded if event is not None)
+    events = tuple(convert_event(event, encoded.block) for event in decoded if event is not None)
     values = msgspec.structs.asdict(encoded)
     values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(events))
     return Entry(**values)

@@ -14,7 +14,7 @@ nor the meaning of a field may ever change. A new field needs a default.
 
 from collections.abc import Hashable
 from datetime import date
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 from typing import Annotated, ClassVar
 
 import msgspec
@@ -474,6 +474,53 @@ class Captured(VisitEvent, frozen=True):
         return tuple(dict.fromkeys(files))  # Both images may be in one file.
 
 
+# A pass: one movement of the camera around a cluster.
+
+
+class PassEvent(BlockEvent, frozen=True):
+    """An event about a pass. The fold finds it among the events about each of its views."""
+
+    captures: tuple[Id, ...]
+
+
+class PassEnded(PassEvent, frozen=True):
+    """A pass of a walk or a video has all of its views. A pass without an end is interrupted."""
+
+    is_complete: bool
+    """Whether the camera went far enough around the cluster, unlike in a glance."""
+
+
+class Exclusion(StrEnum):
+    """How a pass was excluded."""
+
+    RETAKEN = "retaken"
+    """Its photos stay in their scan, so that corrections can follow their fruit to a new pass."""
+    WITHDRAWN = "withdrawn"
+    """It was left out of an import, or taken back. Only its files stay."""
+
+
+class Footage(msgspec.Struct, frozen=True):
+    """The part of an imported file that shows a pass, whichever views are chosen from it."""
+
+    source: Line
+    """The SHA-256 of the video, or the stored name of a pair's left image."""
+    tag_id: Count
+    start_s: float
+    end_s: float
+
+
+class PassExcluded(PassEvent, frozen=True):
+    """A pass is not used, and is not imported again. Undo or `import --replace` lifts that."""
+
+    undo = UndoScope.WALK, "the retake"
+    cause: Exclusion
+    footage: Footage | None = None
+    """What identifies a pass that was never stored, and so has no captures."""
+
+    def describe(self) -> str:
+        return "marked for retake" if self.cause is Exclusion.RETAKEN else "import withdrawn"
+
+
 # A scan: one cluster on one visit.
 
 
@@ -514,21 +561,17 @@ class CalipersFinished(ScanEvent, frozen=True):
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
-    listed: Count | None = None
-    """As in `Counted`, because the sheet is a count too. The list is that without the sheet."""
 
     def describe(self) -> str:
         return "measured with calipers"
 
 
 class Counted(ScanEvent, frozen=True):
-    """A person counted the fruitlets that the cluster has on the tree."""
+    """A person counted the fruitlets that the cluster has on the tree. 0 says that it is bare."""
 
     undo = UndoScope.FRUITLETS, "the count"
     fruitlets: Annotated[int, Meta(ge=0, le=MAX_COUNTED)] | None
     """None if the count is void, because it was of another cluster."""
-    listed: Count | None = None
-    """The fruitlets on the camera's list when the cluster was first counted, before any repair."""
 
     @property
     def fact(self) -> str:
@@ -598,15 +641,6 @@ class Missing(FruitletEvent, frozen=True, kw_only=True):
     answer: Answer
     is_present: bool = False
     """Whether the operator saw it on the tree. On a caliper sheet, hidden means not found."""
-
-    @property
-    def is_still_there(self) -> bool:
-        """Whether the operator saw the fruitlet on the tree, although it has no size.
-
-        HIDDEN alone does not say so, because on a caliper sheet it means "not found". Version 0.5.0
-        had no `is_present`, so in its events a `seen_at` stands for it.
-        """
-        return self.answer is Answer.HIDDEN and (self.is_present or self.seen_at is not None)
 
     @property
     def fact(self) -> str:
@@ -771,10 +805,7 @@ class Decided(CaptureEvent, frozen=True):
 
 
 class Withdrawn(CaptureEvent, frozen=True):
-    """The capture's import was taken back. Its files stay, but nothing about it counts."""
-
-    def describe(self) -> str:
-        return "import withdrawn"
+    """The capture's import was taken back before version 0.8.0. `legacy.py` converts it."""
 
 
 class TagCorrected(CaptureEvent, frozen=True):

@@ -53,6 +53,7 @@ SAME_FRUIT_PX = 8
 Statements = tuple[Statement[Event], ...]
 _Claim = Statement[events.Numbered | events.Added]
 """A statement that gives out a number."""
+_ABOUT_FRUIT = events.FruitletEvent, events.CalipersFinished
 _by_order = attrgetter("entry.order")
 
 
@@ -120,6 +121,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         days=days,
         captures=captures,
         withdrawn=withdrawn,
+        left_out=tuple(event.footage for event in setup.all(events.PassExcluded) if event.footage),
         clusters=clusters,
         entries=tuple(live),
         conflicts=tuple(conflicts),
@@ -221,7 +223,10 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
     action, follows_verdict = None, False
-    if decisions := facts.select(events.Decided):
+    exclusions = {event.cause for event in facts.all(events.PassExcluded)}
+    if events.Exclusion.RETAKEN in exclusions:
+        action = Action.RETAKE
+    elif decisions := facts.select(events.Decided):
         action, follows_verdict = _decide(decisions[-1], statements, result)
 
     tag_read = result.tag_read if result else None
@@ -239,7 +244,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
         result,
         facts,
         recalibrated,
-        is_withdrawn=facts.last(events.Withdrawn) is not None,
+        is_withdrawn=events.Exclusion.WITHDRAWN in exclusions,
         moved_by=moved_by,
         follows_verdict=follows_verdict,
     )
@@ -344,10 +349,12 @@ def _find_void_entries(
         return void
     for entry in entries:
         first = entry.events[0] if entry.events else None
-        if isinstance(first, events.Withdrawn | events.Recalibrated):
-            # The withdrawal itself counts, and a recalibration covers other captures too.
+        if isinstance(first, events.Recalibrated):  # It covers other captures too.
             continue
-        if isinstance(first, events.CaptureEvent):
+        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.RETAKEN:
+            if withdrawn.keys() >= set(first.captures):
+                void.add(entry.id)
+        elif isinstance(first, events.CaptureEvent):
             if first.capture in withdrawn:
                 void.add(entry.id)
         elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:
@@ -439,14 +446,22 @@ def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
 def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
-    """Build a scan, without the statements that were made before it was started again."""
+    """Build a scan, without the statements from before it was started again or called bare."""
     restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
     current = []
     for statement in statements:
         if not any(restart.knew(statement.entry) for restart in restarts):
             current.append(_renumber_caliper_size(statement, captures))
     facts = _settle.__wrapped__(tuple(current))  # This function's own cache is enough.
-    return Scan(tag_id, day, captures, facts)
+    scan = Scan(tag_id, day, captures, facts)
+    if (called_bare := scan.called_bare) is None:
+        return scan
+    remaining = tuple(
+        statement
+        for statement in facts.statements
+        if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.knew(statement.entry))
+    )
+    return replace(scan, facts=replace(facts, statements=remaining))
 
 
 def _renumber_caliper_size(

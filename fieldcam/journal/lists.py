@@ -24,7 +24,7 @@ from fieldcam.tracking.tracks import (
 )
 from fieldcam.types import Detection, DetectionRef, EntryId, Flag, ScanState
 from fieldcam.types.results import find_detection
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
 FIRST_OUTLINE_ID = 1000
@@ -39,17 +39,23 @@ ViewCorrection = events.Outlined | events.Struck | events.TargetChosen
 class ClusterLists:
     """A cluster's fruitlet lists, which the screens, the tables and the forecast all use."""
 
-    by_day: dict[date, FruitletList]
+    all_by_day: dict[date, FruitletList]
+    """The list of each scan that has begun, whatever its outcome."""
     upcoming: FruitletList
     """The list of a later scan that has not begun."""
     unreadable: tuple[EntryId, ...] = ()
     """The captures that were left out, because their result is missing or corrupted."""
 
+    @property
+    def by_day(self) -> dict[date, FruitletList]:
+        """The lists of the measured and bare scans, which alone are in the tables and forecast."""
+        lists = self.all_by_day.items()
+        return {day: listed for day, listed in lists if listed.outcome is not ScanOutcome.UNKNOWN}
+
 
 def compute_lists(
     cluster: Cluster,
     views: Mapping[EntryId, View],
-    open_day: date | None = None,
     method: Association = Association.GEOMETRY,
     size_rule: SizeRule | None = None,
     after: date = date.max,
@@ -59,18 +65,20 @@ def compute_lists(
     Args:
         cluster: The cluster.
         views: The loaded `list_needed_captures` of those scans by ID, without unreadable ones.
-        open_day: The day whose scan is listed even if it is not finished.
         method: How to match fruitlets.
         size_rule: Which of a day's sizes counts; by default, the method's own rule.
         after: The day for which the `upcoming` list is made. The default is after all scans.
     """
-    if not (scans := select_scans(cluster, open_day)):
+    if not (scans := select_scans(cluster)):
         return ClusterLists({}, FruitletList())
     from fieldcam.tracking.scans import list_fruitlets
     from fieldcam.tracking.tracker import track_fruitlets
 
     inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
-    tracking = track_fruitlets(inputs, method, size_rule, list_used_numbers(cluster))
+    tracking = track_fruitlets(inputs, size_rule=size_rule, used=list_used_numbers(cluster))
+    if method is not Association.GEOMETRY:  # A baseline cannot judge a scan, so it gets the same.
+        baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
+        tracking = replace(baseline, outcomes=tracking.outcomes, unknown=tracking.unknown)
     by_day = {}
     for scan in scans:
         listed = list_fruitlets(tracking, scan.day)
@@ -80,17 +88,12 @@ def compute_lists(
     return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
 
 
-def select_scans(cluster: Cluster, open_day: date | None) -> list[Scan]:
-    """Return the scans that get a fruitlet list: the finished ones, and that of `open_day`.
-
-    The unfinished scan of `open_day` is included only if it has a view or a statement about a
-    fruitlet, and was not skipped. With None, only finished scans are returned.
-    """
+def select_scans(cluster: Cluster) -> list[Scan]:
+    """Return the scans that get a fruitlet list: those that have begun, and were not skipped."""
     selected = []
     for scan in cluster.scans.values():
-        has_content = scan.views or scan.facts.last(events.FruitletEvent)
-        is_shown = scan.day == open_day and has_content and scan.state is not ScanState.SKIPPED
-        if scan.state.is_finished or is_shown:
+        has_begun = scan.views or scan.facts.last(events.FruitletEvent) or scan.state.is_finished
+        if has_begun and scan.state is not ScanState.SKIPPED:
             selected.append(scan)
     return selected
 
@@ -259,7 +262,7 @@ def build_scan_input(
         elif ref is None and not any(each.is_by_hand for each in same_number):
             adrift.add(event)
     answers = [
-        Answered(each.answer, each.number, refs[each], each.is_still_there)
+        Answered(each.answer, each.number, refs[each], each.is_present)
         for each in scan.facts.all(events.Missing)
     ]
 
@@ -290,6 +293,9 @@ def build_scan_input(
         calipers=scan.caliper_sheet if is_by_calipers else None,
         is_finished=scan.state.is_finished,
         is_confirmed=scan.is_confirmed,
+        is_ready=scan.is_ready,
+        is_called_bare=scan.called_bare is not None,
+        interrupted_views=frozenset(own_views) - {view.id for view in scan.conclusive},
     )
 
 

@@ -31,9 +31,7 @@ from fieldcam.types import (
     SizeSource,
     SprayRecord,
     Status,
-    Stop,
     VisitTimes,
-    WalkRoute,
     cluster_name,
     is_pause,
 )
@@ -248,6 +246,10 @@ class Capture:
     @property
     def decision(self) -> Entry | None:
         """The entry that accepted or rejected it, if any did."""
+        exclusions = self.facts.select(events.PassExcluded)
+        for exclusion in exclusions:
+            if exclusion.event.cause is events.Exclusion.RETAKEN:
+                return exclusion.entry
         decisions = self.facts.select(events.Decided)
         return decisions[-1].entry if decisions else None
 
@@ -279,6 +281,14 @@ class Capture:
         return self.result.tag_read
 
 
+def group_by_pass(captures: Iterable[Capture]) -> list[list[Capture]]:
+    """Group captures by their pass. A single photo is a group of its own."""
+    groups: dict[Hashable, list[Capture]] = {}
+    for capture in captures:
+        groups.setdefault(capture.pass_key, []).append(capture)
+    return list(groups.values())
+
+
 def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
     """Group captures so that analyzing the first of each group gives all of them a result."""
     groups: dict[Hashable, list[Capture]] = {}
@@ -301,12 +311,13 @@ class Scan:
 
     @cached_property
     def state(self) -> ScanState:
-        """The scan's state, which alone decides whether the scan counts.
+        """The progress by the journal alone. `StoredSeason.load_state` adds the scan's outcome.
 
         The first case that applies wins: accepted photos, usable photos that are not accepted yet,
-        a caliper sheet or answers for all fruitlets, photos without a result, and a skip.
+        a caliper sheet or answers for all fruitlets, a count of 0, photos without a result, and a
+        skip. A glance changes none of these.
         """
-        new_results = [each.result for each in self.undecided if each.result]
+        new_results = [view.result for view in self.conclusive if view.result and not view.action]
         has_usable_new_view = any(result.status is not Status.RETAKE for result in new_results)
         if any(each.action is Action.ACCEPT and each.result for each in self.kept):
             has_more_photos = self.is_analyzing or has_usable_new_view
@@ -315,11 +326,53 @@ class Scan:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
         if self.is_calipered or self._is_all_answered():
             return ScanState.BY_CALIPERS
-        if any(each.result is None for each in self.kept):
+        if self.called_bare is not None:
+            return ScanState.BARE
+        if any(not (view.result or view.failure) for view in self.conclusive):
             return ScanState.WAITING
         if any(self._is_still_skipped(skip) for skip in self.facts.select(events.Skipped)):
             return ScanState.SKIPPED
+        if self.kept and not any(view.result for view in self.conclusive):
+            return ScanState.UNKNOWN
         return ScanState.DISCARDED if self.captures else ScanState.TODO
+
+    @cached_property
+    def conclusive(self) -> list[Capture]:
+        """The kept captures that can measure the cluster, unlike those of an interrupted pass.
+
+        They are those of a pass that is complete, has a deliberate photo or was finished by a
+        person, and all single photos and imported pairs. The app accepts no others by itself.
+        """
+        passes = set()
+        for capture in self.kept:
+            end = capture.facts.last(events.PassEnded)
+            is_deliberate = not capture.taken.is_followed
+            if is_deliberate or capture.action is Action.ACCEPT or (end and end.is_complete):
+                passes.add(capture.pass_key)
+        return [capture for capture in self.kept if capture.pass_key in passes]
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it has all that an outcome needs, which does not take a key to finish it.
+
+        Open photos still need a decision if they would replace a caliper sheet, or if they were
+        imported with a warning that nobody has seen.
+        """
+        if self.state is not ScanState.OPEN:
+            return self.state.is_finished
+        imported = (view.result for view in self.undecided if view.taken.source and view.result)
+        has_warning = any(result.status is Status.CONFIRM for result in imported)
+        return not (self.is_calipered or has_warning)
+
+    @cached_property
+    def called_bare(self) -> Entry | None:
+        """The entry of the latest count if that is 0, unless the scan was skipped since."""
+        counts = self.facts.select(events.Counted)
+        if not counts or counts[-1].event.fruitlets != 0:
+            return None
+        entry = counts[-1].entry
+        is_skipped = any(skip.entry.knew(entry) for skip in self.facts.select(events.Skipped))
+        return None if is_skipped else entry
 
     def _is_all_answered(self) -> bool:
         """Return whether the operator marked every fruitlet as missing instead of taking a photo.
@@ -335,7 +388,9 @@ class Scan:
 
     def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
         """Return whether a skip still holds: no photo followed it, or all that did were undone."""
-        later_decisions = (each.decision for each in self.captures if not each.precedes(skip.entry))
+        glances = set(self.kept).difference(self.conclusive)
+        later = (capture for capture in self.captures if not capture.precedes(skip.entry))
+        later_decisions = (capture.decision for capture in later if capture not in glances)
         return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later_decisions)
 
     @cached_property
@@ -353,8 +408,9 @@ class Scan:
         """The captures that were not retaken, and not set aside by a skip or a caliper sheet.
 
         A skip sets aside the captures that came before it, unless they were accepted afterward. A
-        finished caliper sheet sets aside earlier captures only if none is accepted and analyzed.
-        Otherwise, the sheet is a check of the camera.
+        finished caliper sheet sets aside those that were taken without knowing of it, but only if
+        none is accepted and analyzed. Otherwise, the sheet is a check of the camera. A count of 0
+        sets aside all before it.
         """
         skips = [each.entry for each in self.facts.select(events.Skipped)]
         kept = []
@@ -365,16 +421,19 @@ class Scan:
                 is_skipped = any(skip.knew(each.decision) for skip in skips)
             if not is_skipped and each.id not in self.retaken:
                 kept.append(each)
+        if self.called_bare is not None:
+            kept = [capture for capture in kept if not capture.precedes(self.called_bare)]
         if any(each.action is Action.ACCEPT and each.result for each in kept):
             return kept
         for sheet in self.facts.select(events.CalipersFinished):
-            kept = [each for each in kept if not each.precedes(sheet.entry)]
+            later = (capture for capture in kept if capture.entry.knew(sheet.entry))
+            kept = [capture for capture in later if not capture.precedes(sheet.entry)]
         return kept
 
     @property
     def views(self) -> list[Capture]:
         """The analyzed captures that its fruitlet list is made from."""
-        if self.state is ScanState.BY_CALIPERS:
+        if self.state in (ScanState.BY_CALIPERS, ScanState.BARE):
             return []
         return [each for each in self.kept if each.result]
 
@@ -401,8 +460,8 @@ class Scan:
 
     @property
     def is_analyzing(self) -> bool:
-        """Whether a result is still to come. A view whose analysis failed is not waited for."""
-        return any(not (each.result or each.failure) for each in self.undecided)
+        """Whether a result is still to come. A glance or a failed analysis is not awaited."""
+        return any(not (view.result or view.failure or view.action) for view in self.conclusive)
 
     @property
     def is_calipered(self) -> bool:
@@ -442,10 +501,10 @@ class Scan:
             if isinstance(event, events.Counted):
                 count = None
                 if event.fruitlets is not None:
-                    count = ClusterCount(event.fruitlets, event.listed)
+                    count = ClusterCount(event.fruitlets)
             elif isinstance(event, events.CalipersFinished) and self.is_calipered:
                 by_eye = 0 if count is None else count.fruitlets
-                count = ClusterCount(max(self._count_sheet(), by_eye), event.listed)
+                count = ClusterCount(max(self._count_sheet(), by_eye))
         return count
 
     def _count_sheet(self) -> int:
@@ -454,7 +513,7 @@ class Scan:
             if isinstance(each, events.Calipered | events.Added):
                 is_present[each.number] = True
             elif isinstance(each, events.Missing):
-                is_present[each.number] = each.is_still_there
+                is_present[each.number] = each.is_present
         return sum(is_present.values())
 
 
@@ -490,8 +549,8 @@ class Visit:
 
     @property
     def finished(self) -> int:
-        """The number of finished scans."""
-        return sum(scan.state.is_finished for scan in self.scans)
+        """The number of scans that are ready for an outcome, which may still be unknown."""
+        return sum(scan.is_ready for scan in self.scans)
 
     @property
     def calipered(self) -> int:
@@ -622,6 +681,8 @@ class Season:
     """Oldest first."""
     withdrawn: Mapping[EntryId, Capture]
     """The captures whose import was taken back. They are part of no visit, scan or cluster."""
+    left_out: tuple[events.Footage, ...]
+    """The passes that a person left out of an import before they were stored."""
     clusters: Mapping[int, Cluster]
     """The clusters about which anything was recorded, by ascending tag."""
     entries: tuple[Entry, ...]
@@ -680,29 +741,10 @@ class Season:
         measured = []
         for tag_id in self.route:
             scans = self.get_cluster(tag_id).scans.values()
-            if any(scan.day < day and scan.state.is_finished for scan in scans):
+            if any(scan.day < day and scan.is_ready for scan in scans):
                 measured.append(tag_id)
         shuffled = sorted(measured, key=lambda tag_id: Random(tag_id).random())
         return frozenset(shuffled[:CLUSTERS_TO_COUNT])
-
-    def build_route(self, day: date) -> WalkRoute:
-        """Return the route with each cluster's state on a day."""
-        to_count = self.choose_clusters_to_count(day)
-        stops = []
-        for tag_id in self.route:
-            scan = self.get_scan(tag_id, day)
-            count = scan.count
-            stop = Stop(
-                tag_id,
-                self.tree_of.get(tag_id),
-                scan.state,
-                has_photos=bool(scan.captures),
-                is_calipered=scan.is_calipered,
-                is_to_count=tag_id in to_count,
-                counted=None if count is None else count.fruitlets,
-            )
-            stops.append(stop)
-        return WalkRoute(tuple(stops), self.is_planned)
 
     def locate(self, statement: Statement[Event]) -> Correction | None:
         """Return a statement together with the day, tag and capture that it is about.
@@ -711,8 +753,12 @@ class Season:
         about a withdrawn capture, only the withdrawal itself is located.
         """
         event = statement.event
-        captures = self.withdrawn if isinstance(event, events.Withdrawn) else self.captures
-        if isinstance(event, events.CaptureEvent) and (capture := captures.get(event.capture)):
+        capture = None
+        if isinstance(event, events.CaptureEvent):
+            capture = self.captures.get(event.capture)
+        elif isinstance(event, events.PassEvent) and event.captures:
+            capture = self.captures.get(event.captures[0]) or self.withdrawn.get(event.captures[0])
+        if capture is not None:
             return Correction(statement, capture.day, capture.tag_id, capture.id)
         if isinstance(event, events.VisitEvent) and event.visit in self.days:
             tag_id = event.tag_id if isinstance(event, events.ScanEvent) else None

@@ -78,7 +78,7 @@ class Objects:
 
     def path(self, name: str) -> Path:
         """Return the path for a file name."""
-        return self.folder / "objects" / name[:2] / name
+        return self.folder.joinpath("objects", name[:2], name)
 
     def iter_paths(self) -> Iterator[Path]:
         """Iterate over all objects, skipping temporary and unrelated files."""

@@ -1,7 +1,7 @@
 """A season with its files: the views, the fruitlet lists, and the cache that makes them quick.
 
 Tracking a cluster takes about 0.1 s per visit and imports SciPy, so the UI thread must not ask for
-a list. Lists are cached in memory, and `tables.py` keeps those of finished scans in the database.
+a list. Lists are cached in memory, and `tables.py` keeps them in the database.
 The rules that make them are in `journal/lists.py`.
 """
 
@@ -48,13 +48,18 @@ from fieldcam.types import (
     DataKind,
     EntryId,
     SavedCapture,
+    ScanState,
     Status,
+    Stop,
+    WalkRoute,
 )
 from fieldcam.types.images import PassFrame, SavedPass
 from fieldcam.types.passes import PassPart
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, ScanOutcome
 
 CACHED_CLUSTERS = 1000
+CACHED_KEYS = 256
+"""The route needs the key of each of its clusters after every event."""
 
 _cached_lists: dict[str, ClusterLists] = {}
 
@@ -130,19 +135,19 @@ class StoredSeason(Season):
         stated = _list_corrections(capture)
         return _load_view(capture.id, result, stated, capture.correction, is_kept, tag_size_mm)
 
-    def load_scans(self, tag_id: int, open_day: date | None = None) -> list[ScanInput]:
-        """Load the tracker's input: the finished scans, and that of `open_day` if it has begun.
+    def load_scans(self, tag_id: int) -> list[ScanInput]:
+        """Load the tracker's input, which is each scan that has begun.
 
         Views with an unreadable result are left out.
         """
         cluster = self.get_cluster(tag_id)
-        views = self._load_views(cluster, open_day)
-        scans = select_scans(cluster, open_day)
+        views = self._load_views(cluster)
+        scans = select_scans(cluster)
         return [build_scan_input(scan, views, cluster.numbers) for scan in scans]
 
-    def _load_views(self, cluster: Cluster, open_day: date | None) -> dict[EntryId, View]:
+    def _load_views(self, cluster: Cluster) -> dict[EntryId, View]:
         views = {}
-        for scan in select_scans(cluster, open_day):
+        for scan in select_scans(cluster):
             for capture in list_needed_captures(scan):
                 with suppress(CorruptResultError):
                     views[capture.id] = self.load_view(capture)
@@ -152,18 +157,18 @@ class StoredSeason(Season):
         """Return a cluster's fruitlet list and the next step of its scan on any day."""
         if tag_id is None:
             return FruitletList()
-        lists = self.load_lists(tag_id, day)
-        if day in lists.by_day:
-            return lists.by_day[day]
+        lists = self.load_lists(tag_id)
+        if day in lists.all_by_day:
+            return lists.all_by_day[day]
         if all(each < day for each in lists.by_day):
             return lists.upcoming
         return self.track(tag_id, after=day).upcoming
 
-    def load_lists(self, tag_id: int, open_day: date | None = None) -> ClusterLists:
-        """Return the lists of a cluster's finished scans, and of `open_day` if that has begun."""
-        key = self.compute_key(tag_id, open_day)
+    def load_lists(self, tag_id: int) -> ClusterLists:
+        """Return the lists of a cluster's scans, from a cache if possible."""
+        key = self.compute_key(tag_id)
         lists = _cached_lists.get(key) or self._read_stored(tag_id, key)
-        lists = lists or self.track(tag_id, open_day)
+        lists = lists or self.track(tag_id)
         if len(_cached_lists) >= CACHED_CLUSTERS:
             _cached_lists.clear()  # This is safe in any thread.
         if not lists.unreadable:
@@ -173,28 +178,60 @@ class StoredSeason(Season):
     def track(
         self,
         tag_id: int,
-        open_day: date | None = None,
         method: Association = Association.GEOMETRY,
         size_rule: SizeRule | None = None,
         after: date = date.max,
     ) -> ClusterLists:
         """Compute what `load_lists` returns, by any method. `after` is the upcoming scan's day."""
         cluster = self.get_cluster(tag_id)
-        views = self._load_views(cluster, open_day)
-        return compute_lists(cluster, views, open_day, method, size_rule, after)
+        views = self._load_views(cluster)
+        return compute_lists(cluster, views, method, size_rule, after)
 
-    def compute_key(self, tag_id: int, open_day: date | None = None) -> str:
+    def compute_key(self, tag_id: int) -> str:
         """Return a hash of everything that a cluster's lists depend on, including the code."""
         cluster = self.get_cluster(tag_id)
-        parts: list[object] = [get_code_version(), tag_id, cluster.numbers]
-        parts.append([self.get_tag_size_mm(each) for each in cluster.captures])
-        parts.append(sorted(list_used_numbers(cluster)))
-        for scan in select_scans(cluster, open_day):
-            facts = scan.facts, *(each.facts for each in list_needed_captures(scan))
-            statements = [each for part in facts for each in part.statements]
-            parts += scan.day, scan.state, [each.entry.id for each in statements]
-            parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
-        return sha256(msgspec.json.encode(parts)).hexdigest()
+        return _hash_cluster(cluster, tuple(map(self.get_tag_size_mm, cluster.captures)))
+
+    def load_state(self, tag_id: int, day: date) -> ScanState:
+        """Return a scan's progress in the light of its outcome, as the route shows it."""
+        scan = self.get_scan(tag_id, day)
+        if scan.state in (ScanState.SKIPPED, ScanState.WAITING):
+            return scan.state
+        if scan.state is ScanState.TODO and not _may_be_bare(self.get_cluster(tag_id)):
+            return scan.state  # A new day must not have to load every cluster's lists.
+        lists = self.load_lists(tag_id)
+        listed = lists.all_by_day.get(day, FruitletList())
+        if listed.outcome is ScanOutcome.MEASURED:
+            return scan.state
+        outcomes = [known.outcome for known_on, known in lists.by_day.items() if known_on <= day]
+        if outcomes[-1:] == [ScanOutcome.BARE] and not (listed.present or listed.ambiguity):
+            return ScanState.BARE
+        if scan.is_analyzing:
+            return ScanState.WAITING
+        return ScanState.UNKNOWN if scan.is_ready or listed.is_empty else scan.state
+
+    def build_route(self, day: date) -> WalkRoute:
+        """Return the route with each cluster's state on a day."""
+        to_count = self.choose_clusters_to_count(day)
+        stops = []
+        for tag_id in self.route:
+            scan = self.get_scan(tag_id, day)
+            count = scan.count
+            stop = Stop(
+                tag_id,
+                self.tree_of.get(tag_id),
+                self.load_state(tag_id, day),
+                has_photos=bool(scan.captures),
+                is_calipered=scan.is_calipered,
+                is_to_count=tag_id in to_count,
+                counted=None if count is None else count.fruitlets,
+            )
+            stops.append(stop)
+        return WalkRoute(tuple(stops), self.is_planned)
+
+    def count_known_scans(self, day: date) -> int:
+        """Count the clusters that are measured or bare on a visit."""
+        return sum(day in self.load_lists(scan.tag_id).by_day for scan in self.visits[day].scans)
 
     def _read_stored(self, tag_id: int, key: str) -> ClusterLists | None:
         """Return the lists that the database holds for this key, if it has them intact."""
@@ -208,6 +245,24 @@ class StoredSeason(Season):
                 if row["checksum"] == compute_checksum(key, row["lists"] or b""):
                     return msgspec.json.decode(row["lists"], type=ClusterLists)
         return None
+
+
+def _may_be_bare(cluster: Cluster) -> bool:
+    scans = cluster.scans.values()
+    return any(scan.called_bare or scan.facts.last(events.Missing) for scan in scans)
+
+
+@lru_cache(maxsize=CACHED_KEYS)
+def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> str:
+    parts: list[object] = [get_code_version(), cluster.tag_id, cluster.numbers, tag_sizes_mm]
+    parts.append(sorted(list_used_numbers(cluster)))
+    for scan in select_scans(cluster):
+        facts = scan.facts, *(capture.facts for capture in list_needed_captures(scan))
+        entry_ids = [statement.entry.id for part in facts for statement in part.statements]
+        conclusive_ids = [view.id for view in scan.conclusive if view.result]
+        parts += scan.day, scan.state, entry_ids, conclusive_ids
+        parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
+    return sha256(msgspec.json.encode(parts)).hexdigest()
 
 
 def compute_checksum(key: str, lists: bytes) -> str:

@@ -68,7 +68,7 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 
 
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
-    """Yield a row for each fruitlet of a cluster on each visit whose scan is finished."""
+    """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
     for day, listed in season.load_lists(tag_id).by_day.items():
         sheet = season.get_scan(tag_id, day).caliper_sheet
         for each in listed.fruitlets:
@@ -169,7 +169,7 @@ def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
     row = _locate(season, visit.day, None)
     del row["tree"], row["tag"]
     return row | {
-        "clusters": visit.finished,
+        "clusters": season.count_known_scans(visit.day),
         "captures": len(visit.captures),
         "calipered": visit.calipered,
     }

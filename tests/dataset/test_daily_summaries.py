@@ -14,6 +14,7 @@ from fieldcam.commands.navigation import go_to
 from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
 from fieldcam.journal.events import (
+    ClusterConfirmed,
     Decided,
     KingChosen,
     PhotoNoted,
@@ -63,6 +64,7 @@ def test_a_block_is_counted_by_day(walk: StoredWalk) -> None:
     walk.store.append(Skipped(visit, 22))
     walk.take(visit, 12)
     walk.accept(later, 12, 1)
+    walk.store.append(ClusterConfirmed(later, 12))  # One fruit in one photo may be a neighbor's.
     walk.visit(3)
     replaced = walk.take(visit, 12).key
     walk.store.save(raw_pair(99), visit=visit, tag_expected=12, retake_of=replaced)

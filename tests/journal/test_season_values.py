@@ -120,7 +120,7 @@ def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     walk.store.append(Skipped(visit, 22))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11
     walk.store.append(Decided(capture, Action.ACCEPT))
-    assert walk.season.build_route(FIRST_DAY).next_tag(22) is None
+    assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11  # It still shows no fruit.
 
 
 def test_route_lists_planned_then_learned_tags(walk: StoredWalk) -> None:
@@ -171,9 +171,9 @@ def test_count_of_the_last_visit_includes_corrections(
     assert count_before(walk, 3) == 5
 
 
-def test_count_of_the_last_visit_uses_only_earlier_finished_scans(walk: StoredWalk) -> None:
+def test_count_of_the_last_visit_uses_only_earlier_measured_scans(walk: StoredWalk) -> None:
     walk.accept(walk.visit(), 11, fruitlets=3)
-    capture = walk.take(walk.visit(3), 11).key
+    capture = walk.store.save(raw_pair(99), walk.visit(3), tag_expected=11, is_followed=True).key
     walk.read(capture, 11, fruitlets=4)
     assert (count_before(walk, 0), count_before(walk, 7)) == (None, 3)
     walk.store.append(Decided(capture, Action.ACCEPT))

@@ -60,8 +60,9 @@ def test_fruitlets_have_the_sizes_and_rates_of_the_forecast(walk: StoredWalk) ->
         )
 
 
-def test_only_a_finished_scan_has_fruitlets(walk: StoredWalk) -> None:
-    before, capture = select(walk.store, SIZES), walk.take(walk.visit(8), 21).key
+def test_a_glance_has_fruitlets_only_once_a_person_accepts_it(walk: StoredWalk) -> None:
+    before = select(walk.store, SIZES)
+    capture = walk.store.save(raw_pair(99), walk.visit(8), tag_expected=21, is_followed=True).key
     walk.read(capture, 21)
     update_tables(walk.store)
     assert select(walk.store, SIZES) == before

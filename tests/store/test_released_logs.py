@@ -1,5 +1,6 @@
 """The logs that released versions wrote. Add one for each release, and never change one."""
 
+import json
 from datetime import date
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = set()
+UNRELEASED: set[type[events.Event]] = {events.PassEnded, events.PassExcluded}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -41,7 +42,8 @@ def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
     blocks = (each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
     north, south = (fold(entries, block) for block in blocks)
     count = north.get_scan(11, date(2026, 5, 21)).count
-    assert count is not None and (count.fruitlets, count.listed) == (5, 4)
+    assert count is not None and count.fruitlets == 5
+    assert [capture.tag_id for capture in north.withdrawn.values()] == [23]
     views = list(south.captures.values())
     assert [each.result.pass_view for each in views if each.result] == list(range(12))
     assert [each.is_kept for each in views] == [True] + [False] * 11
@@ -49,5 +51,6 @@ def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
-    found = {type(event) for path in LOGS for each in read_log(path) for event in each.events}
-    assert found == set(events.list_kinds()) - UNRELEASED
+    lines = (line for path in LOGS for line in path.read_bytes().splitlines())
+    found = {event["kind"] for line in lines for event in json.loads(line)["entry"]["events"]}
+    assert found == {kind.__name__ for kind in set(events.list_kinds()) - UNRELEASED}

@@ -7,7 +7,7 @@ from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.store.store import Store
 from fieldcam.store.tables import update_tables
 from fieldcam.types import EntryId, Presence
-from fieldcam.types.scans import FruitletList
+from fieldcam.types.scans import FruitletList, ScanOutcome
 from support.walks.stored import select
 
 Rows = dict[int, tuple[Presence, float | None]]
@@ -37,8 +37,8 @@ def read_forecast_input(store: Store, block: EntryId, tag_id: int, day: date) ->
 def read_counted(visit: OpenVisit, tag_id: int = 11) -> Rows:
     """Return the rows that count, after checking that all three places agree on them."""
     now = visit.now
-    is_finished = now.season.get_scan(tag_id, now.day).state.is_finished
-    rows = read_list(now.load_list(tag_id)) if is_finished else {}
+    is_known = now.load_list(tag_id).outcome is not ScanOutcome.UNKNOWN
+    rows = read_list(now.load_list(tag_id)) if is_known else {}
     assert read_table(visit.store, tag_id, now.day) == rows
     # A lost fruitlet that is taken to be a new one is in the forecast under that one's number.
     twice = {each.number for each in now.load_list(tag_id).fruitlets if each.found_as is not None}

@@ -46,7 +46,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Missing(later, 11, number=1, seen_at=(one, (220, 100)), answer=Answer.FALLEN),
         e.Unphotographed(first, 11, number=9),
         e.KingChosen(first, 11, number=2),
-        e.Counted(first, 11, 5, listed=4),
+        e.Counted(first, 11, 5),
         e.Calipered(later, 12, number=1, diameter_mm=14.0),
         e.CalipersFinished(later, 12),
         e.AnalysisFailure(failed.key, "AnalysisError", "The analysis crashed."),
@@ -57,7 +57,8 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.TargetChosen(two, (100, 100)),
         e.Struck(other, (100, 100), 4),
         e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
-        e.Withdrawn(walk.accept(later, 23)),
+        e.PassEnded(walk.block, (one, two), is_complete=True),
+        e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
     ):
         store.append(event)
     warp = PixelWarp((640, 480), ((4.0, -3.0),) + ((0.0, 0.0),) * 35)

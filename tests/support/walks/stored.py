@@ -45,7 +45,7 @@ NEAR_TAG = replace(
     TAG,
     center_px=(150.0, 160.0),
     corners_px=((130.0, 180.0), (170.0, 180.0), (170.0, 140.0), (130.0, 140.0)),
-    translation_mm=(-98.0, -46.0, 440.0),
+    translation_mm=(-104.0, -76.0, 440.0),
 )
 NEIGHBOR_PX = (560.0, 100.0)
 """The tag hangs under the target and far from the other cluster, so a scan chooses the target."""
