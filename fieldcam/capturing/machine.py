@@ -23,7 +23,7 @@ from fieldcam.types.state import CameraState
 SWITCH_S = 1.0
 """How long to aim at a cluster that needs no pass, in order to go there."""
 MAX_PASSES, MAX_FAILURES = 2, 2
-"""The passes per cluster, and the failed photos in a row, after which the operator must ask."""
+"""The complete passes of one stay, and the failed photos in a row, before the operator must ask."""
 MAX_MISSED_PREVIEWS = 10
 """After this many previews without a frame, the camera may point anywhere."""
 
@@ -34,6 +34,8 @@ class PhotoRole(Enum):
     STARTS_PASS = auto()
     JOINS_PASS = auto()
     """It is a later view of the last pass, or an extra look after it."""
+    STARTS_OVER = auto()
+    """It is a deliberate photo, and the first since the camera came to a cluster that is due."""
     SINGLE = auto()
     """It was taken without a live view."""
 
@@ -72,6 +74,7 @@ class PassEnded:
 
     tag_id: int
     views: int
+    is_complete: bool
 
 
 Order = TakePreview | TakePhoto | MoveTo | PassStarted | PassEnded
@@ -124,6 +127,8 @@ class CaptureMachine:
         """The pass that is under way."""
         self._look: Look | None = None
         """The guidance to the scan's extra look, which is a single view after a pass."""
+        self._has_tried = False
+        """Whether this stay at a cluster has had a complete pass or a deliberate photo."""
 
         # Each cluster's history. These accept None, so that `_tag_id` needs no check before use.
         self._passes_by_tag = Counter[int | None]()
@@ -134,8 +139,6 @@ class CaptureMachine:
         # Clusters that are treated specially for a while. Each is None if there is no such cluster.
         self._dismissed: int | None = None
         """The tag that the operator left with a key, while the camera still points at it."""
-        self._false_start: int | None = None
-        """The tag of the last pass, if that ended before the camera moved."""
         self._retaking: int | None = None
         """The tag whose pass the operator discarded, until the next one has begun."""
         self.reopened: int | None = None
@@ -159,6 +162,11 @@ class CaptureMachine:
         return None if self._pass is None else self._pass.orbit.tag_id
 
     @property
+    def is_pass_incomplete(self) -> bool:
+        """Whether a pass is under way that would be interrupted if it ended now."""
+        return self._pass is not None and not self._pass.is_complete
+
+    @property
     def subject(self) -> int | None:
         """The tag of the cluster that the camera points at, or None if that is not known.
 
@@ -174,13 +182,14 @@ class CaptureMachine:
     def role(self) -> PhotoRole:
         """The role of the photo that was just ordered.
 
-        The first view of a pass starts a new one, unless the cluster's last pass was a false start,
-        which it then continues. Any other photo joins the last pass if the live preview is tracking
-        tags.
+        The first view of a pass starts a new one. Unless it starts over, any other photo joins
+        the last pass if the live preview is tracking tags.
         """
-        is_first_view = self._pass is not None and not self._pass.views
-        if is_first_view and self.passing != self._false_start:
+        if self._pass is not None and not self._pass.views:
             return PhotoRole.STARTS_PASS
+        is_first_try = self._pass is None and self._orbit is not None and not self._has_tried
+        if is_first_try and self._route.get_state(self._tag_id).is_due:
+            return PhotoRole.STARTS_OVER
         return PhotoRole.JOINS_PASS if self._has_tag_poses else PhotoRole.SINGLE
 
     @property
@@ -280,7 +289,6 @@ class CaptureMachine:
         """Take another pass of a cluster, even if an earlier one still counts."""
         self.reopen_scan(tag_id)
         self._passes_by_tag[tag_id] = 0
-        self._false_start = None
         self._retaking = tag_id
 
     # What happens elsewhere.
@@ -294,7 +302,7 @@ class CaptureMachine:
             route: The route, with each cluster's state.
             tag_id: The current cluster, or None if there is none.
             listed: That cluster's fruitlet list.
-            analyzing: The tags whose new views await their results.
+            analyzing: The tags whose complete passes or deliberate photos await their results.
         """
         if tag_id != self._retaking:
             self._retaking = None
@@ -341,18 +349,18 @@ class CaptureMachine:
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
             is_of_circled_cluster = True
             self._orbit.note_photo()
+            if not photo.is_followed:
+                self._has_tried = True
         if self._pass is not None and self.passing == photo.tag_id:
             self._pass.note_view()
             if self._pass.views == 1:
-                self._passes_by_tag[photo.tag_id] += 1
-                self._retaking = None
+                self._looks_by_tag[photo.tag_id] = 0
                 self._orders.append(PassStarted(self._pass.orbit.tag_id))
-            if self._pass.is_complete:
+            if self._pass.is_full:
                 self._end_pass()
         elif is_of_circled_cluster:
             if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
                 self._looks_by_tag[photo.tag_id] += 1
-            self._false_start = None
             self._look = None
 
     def note_preview(
@@ -423,6 +431,7 @@ class CaptureMachine:
             if orbit is None or is_at_neighbor:
                 if (guide := self._approach(aimed, seen)) is not None:
                     return guide
+                self._begin_stay(aimed.id)
                 orbit = Orbit(aimed.id, self._aim)
                 self._orbit = orbit
         if orbit is None:
@@ -505,26 +514,34 @@ class CaptureMachine:
         self._failures = 0
         return None
 
+    def _begin_stay(self, tag_id: int) -> None:
+        """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
+        self._has_tried = False
+        if self._route.get_state(tag_id).is_due:
+            self._passes_by_tag[tag_id] = 0
+            self._failures = 0
+            self._closed.discard(tag_id)
+
     def _lacks_views(self, tag_id: int) -> bool:
-        """Return whether a cluster is due, and has no view that counts or awaits its result."""
+        """Return whether a cluster is due, and this stay has neither a result nor a question."""
+        stop = self._route.find_stop(tag_id)
         state = self._route.get_state(tag_id)
-        if not state.is_due or tag_id in self._closed | self._analyzing:
+        # A cluster that was bare on an earlier day needs no scan, but may have one.
+        may_have_fruit = state is ScanState.BARE and stop is not None and stop.counted is None
+        if not (state.is_due or may_have_fruit) or tag_id in self._analyzing:
             return False
-        # Only the current cluster's list is known. For any other, the route's state decides.
-        return tag_id != self._tag_id or not self._listed.used
+        if self._orbit is None or self._orbit.tag_id != tag_id:
+            return state.is_due
+        has_usable_pass = bool(self._listed.used) and not self._listed.is_interrupted
+        return tag_id not in self._closed and not (self._has_tried and has_usable_pass)
 
     def _needs_pass(self, tag_id: int) -> bool:
-        """Return whether a cluster should get a pass.
-
-        It should if the operator discarded its last one. It also should, up to `MAX_PASSES`, if it
-        has no usable view or its last pass ended before the camera moved.
-        """
+        """Return whether a cluster's last pass was discarded, or it lacks one and may have more."""
         if tag_id == self._retaking:
             return True
-        is_settled = self._route.get_state(tag_id).is_settled or tag_id in self._closed
-        had_false_start = tag_id == self._false_start and not is_settled
-        has_pass_left = self._passes_by_tag[tag_id] < MAX_PASSES
-        return (self._lacks_views(tag_id) or had_false_start) and has_pass_left
+        is_here = self._orbit is not None and self._orbit.tag_id == tag_id
+        has_pass_left = not is_here or self._passes_by_tag[tag_id] < MAX_PASSES
+        return self._lacks_views(tag_id) and has_pass_left
 
     def _needs_look(self) -> bool:
         """Return whether the current scan should get one extra view after its pass.
@@ -538,7 +555,11 @@ class CaptureMachine:
         if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks_by_tag[stop.tag_id]:
             return False
         asks_for_view = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
-        return asks_for_view and bool(self._listed.used)
+        return (
+            asks_for_view
+            and bool(self._listed.used)
+            and not (self._listed.is_empty or self._listed.is_interrupted)
+        )
 
     def _fire(self, orbit: Orbit, is_due: bool) -> None:
         """Order a photo of the orbit's cluster if `is_due`, the aim is on it and it is sharp."""
@@ -553,12 +574,16 @@ class CaptureMachine:
         """End any pass that is under way, and report it if it has a view."""
         ended = self._pass
         self._pass = None
-        if ended is not None and ended.views:
+        if ended is None or not ended.views:
+            return
+        tag_id = ended.orbit.tag_id
+        if ended.is_complete:
+            self._passes_by_tag[tag_id] += 1
+            self._has_tried = True
+            self._retaking = None
             # Its views await their results until the caller says otherwise.
-            self._analyzing |= {ended.orbit.tag_id}
-            is_false_start = ended.views == 1  # It ended before the camera moved.
-            self._false_start = ended.orbit.tag_id if is_false_start else None
-            self._orders.append(PassEnded(ended.orbit.tag_id, ended.views))
+            self._analyzing |= {tag_id}
+        self._orders.append(PassEnded(tag_id, ended.views, ended.is_complete))
 
     def _lose_sight(self) -> None:
         """End any pass, and forget where the camera points."""

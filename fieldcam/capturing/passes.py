@@ -6,6 +6,7 @@ camera's clock. The same frames therefore give the same views on any machine.
 
 import math
 from dataclasses import dataclass, field
+from itertools import combinations
 
 import numpy as np
 
@@ -23,6 +24,8 @@ from fieldcam.types.scans import MOVES, PASS_VIEWS, NextStep
 
 ARC_VIEWS, STEP_DEG = 5, 18.0
 """The views of a straight arc of about 80°, and their spacing. Those of a loop are no closer."""
+COMPLETE_DEG = 50.0
+"""Views this far apart complete a pass. An arc of 80° has them even if it loses its last view."""
 MIN_STEP_DEG = 10.0
 """A view that is nearer to an earlier one shows nothing new."""
 STRAIGHTNESS = 0.92
@@ -62,7 +65,7 @@ BACKWARD = np.array([0.0, 0.0, -1.0])
 STOP_DEG, STOP_S = 3.0, 0.7
 """A camera that covers less than this angle in this time has stopped."""
 MAX_PAUSE_S = 1.8
-"""A longer stop ends a pass, even if the camera has not come back."""
+"""A longer stop ends a complete pass. An incomplete one waits for the movement to go on."""
 AWAY_S, UNREAD_S, MAX_LOOP_S = 0.5, 16.0, 25.0
 """How long the camera may point elsewhere, the tag may be unreadable, and a loop may take."""
 
@@ -406,9 +409,15 @@ class Pass:
         return len(self.orbit.views_deg)
 
     @property
-    def is_complete(self) -> bool:
+    def is_full(self) -> bool:
         """Whether the pass has all `PASS_VIEWS` views of a full loop."""
         return self.views >= PASS_VIEWS
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether its views can measure the cluster, like those of half an oval or of an arc."""
+        spans_deg = (math.dist(*pair) for pair in combinations(self.orbit.views_deg, 2))
+        return self.views >= ARC_VIEWS or max(spans_deg, default=0.0) >= COMPLETE_DEG
 
     @property
     def is_view_due(self) -> bool:
@@ -421,7 +430,7 @@ class Pass:
         orbit = self.orbit
         if not self.views:
             return True
-        if self.is_complete:
+        if self.is_full:
             return False
         nearest_view_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
         chord_deg = math.hypot(*orbit.direction_deg)  # The direct distance from the start.
@@ -471,7 +480,8 @@ class Pass:
         # Half of a figure eight has come back too, but with no more views than an arc.
         has_closed_loop = has_come_back and self.views > ARC_VIEWS
         is_leaving = not self.orbit.is_on_target
-        return has_closed_loop or is_leaving or self.orbit.stopped_s >= MAX_PAUSE_S
+        has_paused = self.is_complete and self.orbit.stopped_s >= MAX_PAUSE_S
+        return has_closed_loop or is_leaving or has_paused
 
 
 class Look:

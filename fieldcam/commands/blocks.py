@@ -12,6 +12,7 @@ from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.journal import events
 from fieldcam.journal.season import Season
 from fieldcam.store.folder import LOG_NAME
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader, open_read_only
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute
 
@@ -168,7 +169,7 @@ def _format_trees(labels: Iterable[str]) -> str:
     return f"{noun} {listed}{more}"
 
 
-def find_season(store: StoreReader, name: str) -> Season | None:
+def find_season(store: StoreReader, name: str) -> StoredSeason | None:
     """Return the season of the block with a name, or None if it is new."""
     block = store.load_catalog().find_block(name)
     return None if block is None else store.load_season(block.id)

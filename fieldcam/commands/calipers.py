@@ -5,7 +5,6 @@ from datetime import date
 
 from fieldcam.commands import check_diameter, check_tag_id
 from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet, load_caliper_sheet
-from fieldcam.commands.counts import count_without_sheet, find_compared_length
 from fieldcam.commands.errors import CommandRefusedError, DateChangedError
 from fieldcam.commands.fruitlets import confirm_last_photos
 from fieldcam.commands.navigation import go_to
@@ -179,12 +178,7 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     stored together with the finish, so that one undo reverts both.
     """
     tree = visit.now.location.tree
-    season = visit.now.season
-    scan = season.get_scan(tag_id, visit.now.day)
-    listed = find_compared_length(scan)
-    if listed is None and scan.views:
-        listed = count_without_sheet(season, tag_id, scan.day, season.entries)
-    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id, listed))
+    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
     route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:

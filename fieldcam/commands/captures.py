@@ -7,7 +7,7 @@ from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.commands import CommandOutcome, check_tag_id
 from fieldcam.commands.errors import Alternative, CommandRefusedError
 from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import finish_if_done, store_numbers, to_pixel
+from fieldcam.commands.scans import exclude_passes, finish_if_done, store_numbers, to_pixel
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
@@ -34,7 +34,7 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     now = visit.now
     if (tag_id := now.tag_id) is None:  # The photo's tag is not known, so it is in no scan.
         if last.action is not Action.RETAKE:
-            visit.store.append(events.Decided(last.id, Action.RETAKE))
+            visit.store.append(*exclude_passes(visit, [last]))
         return CommandOutcome("Retake the photo.")
     scan = now.season.get_scan(tag_id, now.day)
     name = cluster_name(tag_id)
@@ -42,8 +42,7 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     discarded = [each for each in scan.list_pass(last) if each in scan.kept]
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
-        stated: list[events.Event] = [events.Decided(each.id, Action.RETAKE) for each in discarded]
-        stated += _discard_left_out(scan.list_pass(last))
+        stated: list[events.Event] = [*exclude_passes(visit, scan.list_pass(last))]
         if is_single:
             added_again = list(_keep_pointed_fruit(visit, tag_id, last))
             if added_again:
@@ -98,10 +97,7 @@ def start_again(visit: OpenVisit) -> CommandOutcome:
         raise CommandRefusedError(f"{name.capitalize()} has nothing to discard today.")
     discarded = " and ".join(amounts)
     visit.confirm(f"Discard today's {discarded} of {name}?")
-    rejected = (events.Decided(each.id, Action.RETAKE) for each in scan.kept)
-    visit.store.append(
-        events.Restarted(visit.id, tag_id), *rejected, *_discard_left_out(scan.captures)
-    )
+    visit.store.append(events.Restarted(visit.id, tag_id), *exclude_passes(visit, scan.captures))
     return CommandOutcome(f"Discarded {discarded}. Scan {name} again.", retaken=tag_id)
 
 

@@ -19,7 +19,7 @@ from fieldcam.journal.lists import list_used_numbers
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence, ScanState
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
-from fieldcam.types.scans import FruitletList, ListedFruitlet
+from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 
 MAX_DIFFERENCE_MM = 3.0
 MAX_DIFFERENCE_FRACTION = 1 / 3
@@ -112,7 +112,7 @@ def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, eve
 
 def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
     """Return whether a visit after the pick's day found fruitlet `number` on the tree."""
-    for day, listed in season.load_lists(pick.tag_id, pick.day).by_day.items():
+    for day, listed in season.load_lists(pick.tag_id).by_day.items():
         row = listed.find(number)
         if day > pick.day and row is not None and row.presence in (Presence.SIZED, Presence.SEEN):
             return True
@@ -440,8 +440,9 @@ def _renumber(
     """
     first_day = since or day
     changed = {}
-    for listed_on, listed in season.load_lists(tag_id, day).by_day.items():
-        if listed_on < first_day:
+    for listed_on, listed in season.load_lists(tag_id).all_by_day.items():
+        is_other_unknown = listed_on != day and listed.outcome is ScanOutcome.UNKNOWN
+        if listed_on < first_day or is_other_unknown:
             continue
         for fruitlet in listed.fruitlets:
             if fruitlet.number in changes:

@@ -1,6 +1,6 @@
-"""Finishing a scan, and storing the numbers of its fruitlet list."""
+"""Ending a pass, finishing a scan, and storing the numbers of its fruitlet list."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import date
 
 from fieldcam._util.text import format_count
@@ -8,13 +8,52 @@ from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import Alternative, CommandRefusedError
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
+from fieldcam.journal.season import Capture, group_by_pass
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Action, DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
-from fieldcam.types.scans import NextStep
+from fieldcam.types.scans import Ambiguity, NextStep, ScanOutcome
 
 SCAN_DONE = "the last step completed the scan"
 """The reason of an entry that finished a scan automatically. It is undone with that step."""
+
+
+def exclude_passes(visit: OpenVisit, captures: Iterable[Capture]) -> list[events.PassExcluded]:
+    """Return the events that mark some captures for a retake, one for each of their passes."""
+    block = visit.now.season.block.id
+    active = (capture for capture in captures if not capture.facts.last(events.PassExcluded))
+    return [
+        events.PassExcluded(block, tuple(view.id for view in views), events.Exclusion.RETAKEN)
+        for views in group_by_pass(active)
+    ]
+
+
+def end_pass(
+    visit: OpenVisit, first_view: EntryId, is_complete: bool, superseded: Collection[Capture]
+) -> None:
+    """Record the end of a pass of the walk, and finish its scan if that needs nothing more.
+
+    Args:
+        visit: The visit.
+        first_view: The ID of the pass's first capture.
+        is_complete: Whether the camera went far enough around the cluster.
+        superseded: The earlier captures that left the scan unknown. A complete pass excludes them,
+            so that a failed or doubted attempt cannot spoil it.
+    """
+    season = visit.now.season
+    first = season.captures[first_view]
+    assert first.tag_id is not None  # A pass starts only at a tag.
+    scan = season.get_scan(first.tag_id, first.day)
+    views = scan.list_pass(first)
+    ended = events.PassEnded(season.block.id, tuple(view.id for view in views), is_complete)
+    replaced = []
+    if is_complete and first in scan.kept:
+        replaced = [capture for capture in superseded if capture.tag_id == first.tag_id]
+    visit.store.append(ended, *exclude_passes(visit, replaced))
+    if first.tag_id == visit.now.tag_id:
+        finish_if_done(visit)
+    else:
+        walk_on(visit, first.tag_id)
 
 
 def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> CommandOutcome:
@@ -52,7 +91,7 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
             raise CommandRefusedError(message, Alternative.RETAKE_OR_SET_TAG)
         visit.confirm("The verdict is RETAKE. Keep this photo anyway?")
         kept_anyway = [last.id]
-    record_finish(visit, tag_id, day, kept_anyway)
+    record_finish(visit, tag_id, day, kept_anyway, is_by_person=True)
     is_today = day == visit.now.day
     if is_today:
         visit.advance(tag_id)
@@ -65,9 +104,12 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
     name = cluster_name(tag_id).capitalize()
     if season.get_scan(tag_id, day).state is ScanState.WAITING:
         return f"{name} will count once its photo is analyzed."
+    listed = season.load_list(tag_id, day)
+    if listed.outcome is ScanOutcome.UNKNOWN:
+        cause = "may show another cluster" if listed.ambiguity else "show no fruit"
+        return f"{name} stays to do, because its photos {cause}."
     if not had_views:
         return f"{name} is finished."
-    listed = season.load_list(tag_id, day)
     on_tree = format_count(listed.on_tree, "fruitlet")
     return f"{name} is finished: {listed.count(Presence.SIZED)} of {on_tree} sized."
 
@@ -92,7 +134,8 @@ def finish_if_done(visit: OpenVisit) -> None:
     listed = now.load_list(tag_id)
     if scan.is_analyzing or listed.next_step is not NextStep.DONE:
         return
-    if scan.state.is_due and not listed.used:  # The operator has accounted for every fruitlet.
+    if scan.state.is_due and not (listed.used and scan.conclusive):
+        # The operator has accounted for every fruitlet.
         visit.store.append(events.CalipersFinished(visit.id, tag_id), why=SCAN_DONE)
     elif record_finish(visit, tag_id, now.day, why=SCAN_DONE):
         visit.move_to(tag_id)  # An accepted capture would otherwise lead on to the next cluster.
@@ -119,7 +162,12 @@ def walk_on(visit: OpenVisit, tag_id: int | None) -> None:
 
 
 def record_finish(
-    visit: OpenVisit, tag_id: int, day: date, kept: Collection[EntryId] = (), why: str = ""
+    visit: OpenVisit,
+    tag_id: int,
+    day: date,
+    kept: Collection[EntryId] = (),
+    why: str = "",
+    is_by_person: bool = False,
 ) -> bool:
     """Accept a scan's views that count, reject the other analyzed ones, and store its numbers.
 
@@ -129,16 +177,23 @@ def record_finish(
         day: The scan's day.
         kept: The captures that the operator accepts although they are unusable or not analyzed.
         why: The reason to store with the entry, which is `SCAN_DONE` for an automatic finish.
+        is_by_person: Whether a person finishes it, which alone can accept an interrupted pass.
 
     Returns:
         Whether anything was written. Nothing is if no capture awaits a decision, or if the scan
             would be left without a view.
     """
     season = visit.now.season
-    accepted = {*season.load_list(tag_id, day).used, *kept}
-    unreadable = season.load_lists(tag_id, day).unreadable
+    scan = season.get_scan(tag_id, day)
+    listed = season.load_list(tag_id, day)
+    if listed.is_interrupted and not is_by_person:
+        return False
+    accepted = {*listed.used, *kept}
+    unreadable = season.load_lists(tag_id).unreadable
     decisions = []
-    for capture in season.get_scan(tag_id, day).undecided:
+    for capture in scan.undecided:
+        if not (is_by_person or capture in scan.conclusive):
+            continue
         if capture.id in accepted:
             follows_verdict = capture.id not in kept
             decisions.append(events.Decided(capture.id, Action.ACCEPT, follows_verdict))
@@ -146,7 +201,10 @@ def record_finish(
             decisions.append(events.Decided(capture.id, Action.RETAKE, follows_verdict=True))
     if not decisions or not accepted:
         return False
-    visit.store.append(*decisions, *store_numbers(season, tag_id, day), why=why)
+    # The matches of a doubted scan must not outlast the doubt.
+    is_doubted = listed.ambiguity in (Ambiguity.WHICH_CLUSTER, Ambiguity.UNLIKE_LAST_VISIT)
+    numbers = [] if is_doubted else store_numbers(season, tag_id, day)
+    visit.store.append(*decisions, *numbers, why=why)
     return True
 
 
@@ -159,7 +217,10 @@ def store_numbers(
     that are already stored get no event. `changed` gives some detections another number than the
     list shows. The caller appends the events.
     """
-    scans = season.load_scans(tag_id, day)
+    known_days = season.load_lists(tag_id).by_day
+    if day not in known_days and any(later > day for later in known_days) and not changed:
+        return []  # Later scans were numbered without this one, so it must take their numbers.
+    scans = season.load_scans(tag_id)
     stored = {ref: number.value for scan in scans for ref, number in scan.numbers.items()}
     wanted = dict(season.load_list(tag_id, day).numbers)
     if changed:

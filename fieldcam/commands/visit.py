@@ -186,7 +186,7 @@ class VisitReader:
         unanalyzed = [each for each in now.visit.captures if each.result is None]
         waiting = [each for each in unanalyzed if not each.failure]
         failed = [each for each in unanalyzed if each.failure and each.id not in now.visit.retaken]
-        unreadable = () if tag_id is None else season.load_lists(tag_id, now.day).unreadable
+        unreadable = () if tag_id is None else season.load_lists(tag_id).unreadable
         return WalkState(
             season=season,
             day=now.day,

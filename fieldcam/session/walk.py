@@ -26,6 +26,7 @@ from fieldcam.capturing.machine import (
     Order,
     PassEnded,
     PassStarted,
+    PhotoRole,
     TakePhoto,
     TakePreview,
 )
@@ -42,9 +43,10 @@ from fieldcam.commands.navigation import (
     move_to_subject,
     plan_shot,
 )
-from fieldcam.commands.scans import finish_if_done
+from fieldcam.commands.scans import end_pass
 from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.errors import FieldcamError
+from fieldcam.journal.season import Capture
 from fieldcam.session import messages
 from fieldcam.session.background import (
     BackgroundSync,
@@ -58,7 +60,7 @@ from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
 from fieldcam.store.store import Store
-from fieldcam.types import EntryId, Preview, cluster_name
+from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
@@ -123,7 +125,13 @@ class LiveWalk:
         self._visit = OpenVisit(store, visit)
         self._inbox: SimpleQueue[_Task | None] = SimpleQueue()
         """The tasks for the walk's thread. None stops that thread."""
-        self._machine = CaptureMachine(self._visit.now.route)
+        self._machine = CaptureMachine(WalkRoute())  # Loading the route may take a while.
+        self._role = PhotoRole.SINGLE
+        """The role of the latest photo."""
+        self._first_view: EntryId = ""
+        """The first capture of the latest pass."""
+        self._superseded: list[Capture] = []
+        """The captures that the latest pass replaces if it becomes complete."""
         self._is_stale = False
         """Whether a task has run since the state was last published."""
         self._camera_error = ""
@@ -233,6 +241,8 @@ class LiveWalk:
         self._sync.close()
         # A press must reach the camera thread before that thread is stopped.
         caught_up = threading.Event()
+        if self._machine.passing is not None:  # Its end must be recorded.
+            self._inbox.put(partial(self._machine.set_live, False))
         self._inbox.put(caught_up)
         if self._thread.is_alive():
             caught_up.wait(CLOSE_TIMEOUT_S)
@@ -375,7 +385,9 @@ class LiveWalk:
                 self._notify(order)
             case PassEnded():
                 self._notify(order)
-                self._store.transact(finish_if_done, self._visit)
+                self._store.transact(
+                    end_pass, self._visit, self._first_view, order.is_complete, self._superseded
+                )
                 system.release_memory()
 
     def _fire(self, photo: TakePhoto) -> None:
@@ -390,9 +402,15 @@ class LiveWalk:
             if photo.is_followed and (day := self._check_date()) is not None:
                 self._notify(messages.DateConfirmationRequested(day))
                 return
-            shot = plan_shot(self._visit.now, self._machine.role)
+            self._role = self._machine.role
+            shot = plan_shot(self._visit.now, self._role)
             if shot.tag_id != photo.tag_id:  # The move to its cluster has failed.
                 return
+            is_new_attempt = self._role in (PhotoRole.STARTS_PASS, PhotoRole.STARTS_OVER)
+            if is_new_attempt and shot.tag_id is not None:
+                now = self._visit.now
+                is_due = now.season.load_state(shot.tag_id, now.day).is_due
+                self._superseded = now.season.get_scan(shot.tag_id, now.day).kept if is_due else []
             self._shutter.fire(replace(shot, is_followed=photo.is_followed))
             is_fired = True
             if shot.tag_id is not None and shot.view == 1:
@@ -409,8 +427,14 @@ class LiveWalk:
         """Give the capture machine the current route, cluster, fruitlet list and pending tags."""
         now = self._visit.now
         self._machine.note_walk(
-            now.route, now.tag_id, now.load_list(now.tag_id), self._results.tags
+            now.route, now.tag_id, now.load_list(now.tag_id), self._list_awaited_tags()
         )
+
+    def _list_awaited_tags(self) -> frozenset[int]:
+        """Return the tags whose results may make a new pass needless, unlike those of a glance."""
+        now = self._visit.now
+        scans = (now.season.get_scan(tag_id, now.day) for tag_id in self._results.tags)
+        return frozenset(scan.tag_id for scan in scans if scan.is_analyzing)
 
     def _call_reporting_any_error(self, task: Callable[[], None]) -> None:
         """Run a task, reporting any error instead of raising it."""
@@ -438,7 +462,7 @@ class LiveWalk:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
         machine = self._machine
         listed = state.fruitlets
-        machine.note_walk(state.route, state.tag_id, listed, self._results.tags)
+        machine.note_walk(state.route, state.tag_id, listed, self._list_awaited_tags())
         published = replace(
             state,
             fruitlets=machine.advice.apply(listed),
@@ -470,10 +494,16 @@ class LiveWalk:
         """Tell the machine and the listener if a photo was saved, and queue it for analysis."""
         photo = self._machine.in_flight
         assert photo is not None  # The camera thread answers each shot once.
+        if isinstance(message, messages.Saved) and self._role is PhotoRole.STARTS_PASS:
+            self._first_view = message.capture.key
         self._machine.note_outcome(isinstance(message, messages.Saved))
         self._handle_camera_message(message)
         if isinstance(message, messages.Saved):
             self._results.submit_view(message.capture.key, photo.tag_id)
+            if self._role is PhotoRole.STARTS_OVER and self._superseded:
+                self._store.transact(
+                    end_pass, self._visit, message.capture.key, True, self._superseded
+                )
 
     def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
         """Update the camera's state for a message from the camera thread, and pass that on."""

@@ -22,7 +22,7 @@ from fieldcam.capturing.machine import (
 from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
-from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep
+from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
 from fieldcam.types.state import CameraState
 
 TAG, NEXT, FOREIGN = 11, 12, 99
@@ -82,8 +82,11 @@ class Operator:
 
     def answer(self, step: NextStep, is_usable: bool = True) -> None:
         """Finish the analysis of the current cluster's views."""
+        outcome = ScanOutcome.MEASURED if is_usable else ScanOutcome.UNKNOWN
         turn_deg = 30 if step.is_move else 0
-        self.lists[self.tag_id] = FruitletList((), step, turn_deg, ("view",) * is_usable)
+        self.lists[self.tag_id] = FruitletList(
+            (), step, turn_deg, ("view",) * is_usable, outcome=outcome
+        )
         state = ScanState.BY_CAMERA if step is NextStep.DONE else ScanState.OPEN
         self.set_state(self.tag_id, state if is_usable else ScanState.DISCARDED)
 
@@ -119,7 +122,7 @@ def test_arc_takes_five_evenly_spaced_views_without_waiting_for_the_analysis(
 ) -> None:
     operator.hand.yaw_deg, operator.hand.depth = -40 * direction, depth
     operator.scan(80 * direction, seconds)
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS, True)]
     assert np.abs(np.diff(operator.angles_deg)) == pytest.approx([19] * 4, abs=2 + 10 / seconds)
 
 
@@ -175,7 +178,7 @@ def test_loop_of_any_shape_and_speed_gets_views_all_along(
     hand.tremor, hand.tag_noise_deg, hand.turn_noise = 0.006, 2.0, 0.15
     operator.circle(LOOPS[shape], seconds)
     operator.play(hand.hold(1))
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos))]
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, len(operator.photos), True)]
     assert 8 <= len(operator.photos) <= PASS_VIEWS and operator.photos[-1][2] > 1 + 0.7 * seconds
     assert measure_gap_deg(operator, LOOPS[shape]) < 32
 
@@ -185,7 +188,7 @@ def test_arc_gets_five_views_in_any_direction(operator: Operator, angle_deg: flo
     way = np.cos(np.radians(angle_deg)), np.sin(np.radians(angle_deg))
     operator.circle(ARC[:, :1] * way, 4)
     operator.play(operator.hand.hold(2))
-    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS)
+    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS, True)
 
 
 def test_arc_in_a_video_is_one_pass_although_no_result_arrives(
@@ -193,13 +196,15 @@ def test_arc_in_a_video_is_one_pass_although_no_result_arrives(
 ) -> None:
     monkeypatch.setattr(operator, "_tell", lambda: None)
     operator.scan()
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS, True)]
 
 
 def test_half_loop_gets_a_view_at_its_end(operator: Operator) -> None:
     operator.circle(HALF_LOOP, 4)
     operator.play(operator.hand.hold(2))
-    assert operator.heard[-1] == PassEnded(TAG, 7) and measure_gap_deg(operator, HALF_LOOP) < 28
+    assert (
+        operator.heard[-1] == PassEnded(TAG, 7, True) and measure_gap_deg(operator, HALF_LOOP) < 28
+    )
 
 
 @pytest.mark.parametrize("trouble", ["unreadable", "flips", "flipped at first", "swings"])
@@ -224,7 +229,7 @@ def test_card_that_swings_before_a_resting_camera_is_no_loop(operator: Operator)
     operator.play(hand.hold(5))
     assert len(operator.photos) == 1
     operator.scan()
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS)]
+    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, ARC_VIEWS, True)]
 
 
 def test_pause_where_a_figure_eight_crosses_itself_does_not_end_it(operator: Operator) -> None:
@@ -241,7 +246,7 @@ def test_pause_of_a_second_does_not_end_a_loop(operator: Operator, pause: int) -
     operator.circle(OVAL[:pause], pause / 60)
     assert operator.play(hand.hold(1.25)) is Guide.CIRCLE
     operator.play(hand.trace(OVAL[pause:], 7 - pause / 60))
-    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS)
+    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS, True)
     assert measure_gap_deg(operator, OVAL) < 28
 
 
@@ -251,7 +256,7 @@ def test_slow_flash_gives_fewer_views_of_the_whole_loop_which_ends_on_coming_bac
     operator.recharge_s = 1.5
     operator.circle()
     operator.play(operator.hand.hold(1))
-    assert operator.heard[-1] in (PassEnded(TAG, 5), PassEnded(TAG, 6))
+    assert operator.heard[-1] in (PassEnded(TAG, 5, True), PassEnded(TAG, 6, True))
     assert measure_gap_deg(operator, OVAL) < 40
 
 
@@ -265,9 +270,13 @@ def test_screen_gets_the_directions_of_the_camera_and_its_views(operator: Operat
 
 
 @pytest.mark.parametrize(("degrees", "views"), [(14, 2), (30, 3), (40, 3)])
-def test_short_arc_is_a_pass(operator: Operator, degrees: float, views: int) -> None:
+def test_short_arc_waits_for_more_and_is_interrupted_by_leaving(
+    operator: Operator, degrees: float, views: int
+) -> None:
     operator.scan(degrees, 2)
-    assert operator.heard == [PassStarted(TAG), PassEnded(TAG, views)]
+    assert operator.heard == [PassStarted(TAG)]
+    operator.play(operator.hand.walk_to(None), operator.hand.hold(1))
+    assert operator.heard[1:] == [PassEnded(TAG, views, False)]
 
 
 @pytest.mark.parametrize("recharge_s", [0.8, 1.5])
@@ -300,15 +309,18 @@ def test_walking_on_early_ends_the_pass(operator: Operator, pan: float, seconds:
     assert operator.tags[taken:] == [NEXT] * ARC_VIEWS
 
 
-@pytest.mark.parametrize("step", [None, NextStep.LEFT])
-def test_false_start_does_not_cost_the_pass(operator: Operator, step: NextStep | None) -> None:
+@pytest.mark.parametrize("glances", [1, 3])
+def test_glances_do_not_cost_the_pass(operator: Operator, glances: int) -> None:
     hand = operator.hand
-    operator.play(hand.hold(1), hand.walk_to(None), hand.hold(1))
-    if step is not None:
-        operator.answer(step)
-    operator.play(hand.walk_to(TAG, -1.0))
+    for _ in range(glances):
+        operator.play(hand.hold(1), hand.walk_to(None), hand.hold(1))
+        operator.set_state(TAG, ScanState.UNKNOWN)
+        operator.play(hand.walk_to(TAG, -1.0))
     operator.scan()
-    assert operator.heard[1::2] == [PassEnded(TAG, 1), PassEnded(TAG, ARC_VIEWS)]
+    assert operator.heard[1::2] == [
+        *[PassEnded(TAG, 1, False)] * glances,
+        PassEnded(TAG, ARC_VIEWS, True),
+    ]
 
 
 @pytest.mark.parametrize("pan", [0.2, 0.3])
@@ -360,7 +372,7 @@ def test_look_is_taken_in_the_direction_that_was_asked_for(
 def test_way_to_a_look_is_counted_from_where_the_hand_ends_its_loop(operator: Operator) -> None:
     hand = operator.hand
     operator.circle(LOOPS["oval from the side and back"][:-30], 6)
-    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS)
+    assert operator.heard[-1] == PassEnded(TAG, PASS_VIEWS, True)
     right_deg, up_deg = operator.directions_deg[-1]
     operator.answer(NextStep.DOWN)
     # The hand returns to the front, and then goes on to the left.
@@ -464,7 +476,7 @@ def test_cluster_chosen_by_key_ends_the_pass_and_outranks_the_old_aim(operator: 
     operator.play(operator.hand.hold(1))
     operator.tag_id = NEXT
     operator.set_state(TAG, ScanState.DISCARDED)
-    assert operator.heard[-1] == PassEnded(TAG, 1)
+    assert operator.heard[-1] == PassEnded(TAG, 1, False)
     operator.scan()
     assert (operator.tags, operator.tag_id) == ([TAG], NEXT)
     operator.play(operator.hand.walk_to(None), operator.hand.walk_to(TAG), operator.hand.hold(1))
@@ -487,7 +499,7 @@ def test_failed_photo_is_no_view_and_is_tried_again(operator: Operator) -> None:
     operator.play(operator.hand.swing(61, 3), operator.hand.hold(2))
     assert len(operator.photos) == ARC_VIEWS + 1
     assert operator.photos[2][2] - operator.photos[1][2] < 0.2
-    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS)
+    assert operator.heard[-1] == PassEnded(TAG, ARC_VIEWS, True)
 
 
 def test_photos_that_keep_failing_are_given_up(operator: Operator) -> None:
@@ -511,7 +523,7 @@ def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
     for _ in range(20):
         operator.machine.note_preview(None)
         operator.obey()
-    assert (operator.heard[-1], operator.machine.subject) == (PassEnded(TAG, 1), None)
+    assert (operator.heard[-1], operator.machine.subject) == (PassEnded(TAG, 1, False), None)
 
 
 def test_uncalibrated_camera_is_not_guided(operator: Operator) -> None:

@@ -1,4 +1,4 @@
-"""A count by eye is kept with the length that the list had at that moment."""
+"""A count by eye is compared with what the camera listed unaided."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -15,7 +15,7 @@ from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.commands.calipers import enter_caliper
-from fieldcam.commands.captures import correct_tag, retake
+from fieldcam.commands.captures import correct_tag
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.commands.fruitlets import Pick, add_by_hand, strike
@@ -24,7 +24,7 @@ from fieldcam.commands.undo import undo_fruitlets, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.journal.events import Decided, ResultChosen
-from fieldcam.types import Action, ClusterCount
+from fieldcam.types import Action
 
 
 @pytest.fixture
@@ -46,21 +46,24 @@ def count(fruitlets: int) -> Request:
     return do(lambda visit: enter_count(visit, TAG_ID, visit.now.day, fruitlets))
 
 
-def read_count(visit: OpenVisit) -> ClusterCount | None:
+def read_count(visit: OpenVisit) -> tuple[int, int | None] | None:
+    """Return the count and the length of the unaided list, or None without a count."""
     season = visit.now.season
-    return build_record(season, load_clusters(season)).counts.get((TAG_ID, visit.now.day))
+    record = build_record(season, load_clusters(season))
+    scan = TAG_ID, visit.now.day
+    if scan not in record.counts:
+        return None
+    assert record.counts[scan].is_chosen
+    return record.counts[scan].fruitlets, record.unaided[scan]
 
 
-def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(
-    made: StoredWalk, visit: OpenVisit
-) -> None:
+def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(visit: OpenVisit) -> None:
     apply(visit, count(7))
     apply(visit, one_more())
-    assert read_count(visit) == ClusterCount(7, 5, is_chosen=True)
+    assert read_count(visit) == (7, 5)
     apply(visit, count(6))
-    apply(visit, do(retake))
-    finish(add_views(made, 4, later(ring()), 10, 45, -25))
-    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    apply(visit, on(1, strike))
+    assert read_count(visit) == (6, 5)
 
 
 @pytest.mark.parametrize("undo", [do(undo_last), do(undo_fruitlets, TAG_ID)])
@@ -68,7 +71,7 @@ def test_a_count_can_be_undone(visit: OpenVisit, undo: Request) -> None:
     for fruitlets in (6, 4, 4):
         apply(visit, count(fruitlets))
     apply(visit, undo)
-    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    assert read_count(visit) == (6, 5)
     apply(visit, undo)
     assert read_count(visit) is None
 
@@ -81,9 +84,12 @@ def test_a_count_syncs(visit: OpenVisit, tmp_path: Path) -> None:
 
 
 def test_a_count_needs_a_list_to_compare_with(made: StoredWalk) -> None:
-    for visit in OpenVisit(made.store, made.visit()), add_views(made, 0, ring(), 0):
-        with pytest.raises(CommandRefusedError):
-            apply(visit, count(6))
+    visit = OpenVisit(made.store, made.visit())
+    with pytest.raises(CommandRefusedError):
+        apply(visit, count(6))
+    made.take(add_views(made, 0, ring(), 0).id, TAG_ID)
+    with pytest.raises(CommandRefusedError):
+        apply(visit, count(6))
 
 
 def test_an_unlikely_count_is_questioned_and_an_impossible_one_refused(visit: OpenVisit) -> None:
@@ -109,12 +115,12 @@ def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
     for number in range(6, 0, -1):
         assert read_count(visit) is None
         apply(visit, do(enter_caliper, 9.0, number), confirmed=True)
-    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    assert read_count(visit) == (6, 5)
     apply(visit, do(go_to, TAG_ID))
     apply(visit, do(enter_caliper, 5.0), confirmed=True)
     apply(visit, on(1, strike))
     counted = read_count(visit)
-    assert counted is not None and counted.listed == 5
+    assert counted is not None and counted[1] == 5
 
 
 @pytest.mark.integration
@@ -136,11 +142,13 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
     for tag_id in chosen[1:]:
         apply(visit, do(enter_count, tag_id, day, 5))
     before = forecast_block(made.season).report.forecast
-    for tag_id in chosen[1:]:
+    for tag_id in set(tags) - {chosen[0]}:
         new = Pick.of_new(made.season, tag_id, day, visit.now.load_list(tag_id))
         apply(visit, do(add_by_hand, new))
     after = forecast_block(made.season).report.forecast
-    assert before.persisting == after.persisting == 29 * 5
+    assert (before.persisting, after.persisting) == (29 * 4, 29 * 5)
+    assert before.tally and after.tally
+    assert (before.tally.check.unrepaired, after.tally.check.unrepaired) == (29, 0)
     assert after.clusters == 29
 
 
@@ -160,10 +168,10 @@ def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
 def test_a_sheet_follows_additions_and_does_not_lower_a_count_by_eye(visit: OpenVisit) -> None:
     apply(visit, count(6))
     fill_sheet(visit)
-    assert read_count(visit) == ClusterCount(6, 5, is_chosen=True)
+    assert read_count(visit) == (6, 5)
     for _ in range(2):
         apply(visit, one_more())
-    assert read_count(visit) == ClusterCount(7, 5, is_chosen=True)
+    assert read_count(visit) == (7, 5)
 
 
 def test_a_new_count_is_not_compared_with_discarded_views(
@@ -173,7 +181,7 @@ def test_a_new_count_is_not_compared_with_discarded_views(
     made.store.append(*(Decided(each.id, Action.RETAKE) for each in visit.now.visit.captures))
     finish(add_views(made, 4, later(ring()), 10, 45, -25))
     apply(visit, count(6))
-    assert read_count(visit) == ClusterCount(6, 6, is_chosen=True)
+    assert read_count(visit) == (6, 6)
 
 
 def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
@@ -187,7 +195,7 @@ def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
         result = encoded(replace(view.result, tag=replace(view.result.tag, id=TAG_ID)))
         found = made.store.save_result(capture.id, result, 1.0, is_comparison=True)
         made.store.append(ResultChosen(capture.id, found.file.name))
-    assert read_count(visit) == ClusterCount(7, 6, is_chosen=True)
+    assert read_count(visit) == (7, 6)
 
 
 def test_nothing_is_to_be_counted_on_the_second_day_of_a_first_visit(made: StoredWalk) -> None:

@@ -17,7 +17,17 @@ from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import mark_missing, strike
 from fieldcam.commands.undo import undo_fruitlets
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import (
+    Answer,
+    Detection,
+    Flag,
+    Presence,
+    Reason,
+    ReasonCode,
+    ScanState,
+    Status,
+    Verdict,
+)
 
 MISSED = 5
 
@@ -78,9 +88,9 @@ def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -
     spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
     visit = add_views(made, 4, spheres)
     apply(visit, on(None, mark_missing, Answer.HIDDEN))
-    assert read_counted(visit)
+    assert visit.now.route.get_state(TAG_ID) is ScanState.BY_CAMERA
     apply(visit, do(undo_fruitlets, TAG_ID))
-    assert read_counted(visit) == {}
+    assert visit.now.route.get_state(TAG_ID) is ScanState.OPEN
 
 
 def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:

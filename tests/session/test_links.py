@@ -9,6 +9,7 @@ import pytest
 from support.factories.clusters import Sphere, later, ring
 from support.requests import apply, do, on
 from support.scans import TAG_ID, add_views, finish
+from support.walks.grown import photograph
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.commands.calipers import enter_caliper, finish_calipers
@@ -55,7 +56,7 @@ def test_filming_another_cluster_twice_gives_no_rates_from_the_first(made: Store
     scan(made, 0, ring())
     assert scan(made, 4, OTHER).now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     scan(made, 5, later(OTHER, 1.02))
-    lists = load_clusters(made.season)[TAG_ID].by_day
+    lists = load_clusters(made.season)[TAG_ID].all_by_day
     first, fourth, _ = lists
     sure = [replace(e, diameter_mm=12.0) for e in lists[first].fruitlets]
     good = {first: lists[first], fourth: replace(lists[first], fruitlets=tuple(sure))}
@@ -63,7 +64,9 @@ def test_filming_another_cluster_twice_gives_no_rates_from_the_first(made: Store
     assert not any(each.growth for each in compute_forecast(record).by_tag[TAG_ID])
 
 
-def test_a_doubt_is_reported_although_the_next_day_has_none(made: StoredWalk) -> None:
+def test_a_doubt_is_reported_although_the_next_day_fits_it(made: StoredWalk) -> None:
+    photograph(made, made.visit(0), 12, (9.0, 8.0, 7.5))
+    photograph(made, made.visit(4), 12, (12.0, 11.0, 10.5))
     scan(made, 0, ring())
     scan(made, 4, OTHER)
     scan(made, 5, later(OTHER, 1.02))

@@ -309,7 +309,7 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
 
 DECISIONS: dict[str, tuple[Request, str]] = {
     "finish": (do(finish_scan), "the decision"),
-    "retake": (do(retake), "the decision"),
+    "retake": (do(retake), "the retake"),
     "strike": (on(1, strike), "the strike"),
     "target": (do(switch_target), "the target choice"),
     "note": (do(write_note, "a leaf"), "the note"),

@@ -116,7 +116,7 @@ def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWal
     visit = go_back(made)
     for number in read_list(visit.now.load_list(TAG_ID)):
         apply(visit, on(number, mark_missing, Answer.FALLEN))
-    assert get_state(visit) is ScanState.BY_CALIPERS
+    assert get_state(visit) is ScanState.BARE
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
 
 
@@ -171,3 +171,14 @@ def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
         made.store.append(answer)
     assert get_state(visit).is_finished is is_finished
     assert len(read_counted(visit)) == (6 if is_finished else 0)
+
+
+def test_another_crews_open_scan_does_not_take_a_sheet_away(
+    made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    with small_store(tmp_path_factory.mktemp("other")) as store:
+        send_all(made.store, store)
+        enter_sheet(visit := go_back(made))
+        add_views(StoredWalk(store, range(500, 600)), 4, later(ring())[:4])
+        send_all(store, made.store)
+    assert get_counted_sizes(visit) == SHEET_MM

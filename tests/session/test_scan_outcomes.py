@@ -1,0 +1,166 @@
+"""A scan is measured, bare or unknown, and only the first two reach the tables and the forecast."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from seasons.equipment import OrchardWalk, Scene
+from seasons.orchard import LEAF, OTHER_CLUSTER, Fruit
+from support.factories.clusters import RING, later, ring
+from support.outcomes import read_counted
+from support.requests import SHOOT, START_PREVIEW, apply, ask, do, on
+from support.scans import TAG_ID, add_views, finish
+from support.walks.grown import photograph
+from support.walks.live import open_walk_harness
+from support.walks.stored import StoredWalk, raw_pair, small_store
+
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.fruitlets import mark_missing
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import confirm_cluster, finish_scan
+from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
+from fieldcam.growth.crop import CropPlan
+from fieldcam.growth.report import compute_growth_report
+from fieldcam.journal.events import Decided
+from fieldcam.tracking.tracks import build_block_record
+from fieldcam.tui.text.walk import build_band
+from fieldcam.types import Action, Answer, Presence, ScanState
+from fieldcam.types.scans import ScanOutcome
+
+SIZES_MM = 9.0, 8.0, 7.5, 8.5
+CLUSTER = tuple(Fruit(tuple(RING[k]), size_mm, 0.7) for k, size_mm in enumerate(SIZES_MM))
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[OrchardWalk]:
+    """A second visit, four days after the cluster was measured."""
+    with open_walk_harness(tmp_path, 4) as harness:
+        finish(add_views(harness.made, 0, ring(SIZES_MM), 0))
+        started = OrchardWalk(harness, {})
+        started.plug(True)
+        started.send(START_PREVIEW)
+        yield started
+
+
+def circle(walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float = 80) -> None:
+    walk.scene = Scene(TAG_ID, walk.state.day, fruit)
+    walk.scan(TAG_ID, degrees)
+    walk.deliver_results()
+    walk.play(walk.hand.walk_to(None), walk.hand.hold(1))
+
+
+def open_visit(walk: OrchardWalk, day: int = 4) -> OpenVisit:
+    return OpenVisit(walk.harness.store, walk.harness.made.visit(day))
+
+
+@pytest.mark.parametrize(
+    ("fruit", "degrees", "headline"),
+    [(CLUSTER, 0, "○ INCOMPLETE"), ((), 80, "? NO FRUIT"), (OTHER_CLUSTER, 80, "? CONFIRM")],
+)
+def test_unknown_scan_stays_to_do_until_a_good_loop(
+    walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float, headline: str
+) -> None:
+    circle(walk, fruit, degrees)
+    concluded = replace(walk.state, fruitlets=walk.state.fruitlets.conclude())
+    assert build_band(concluded, None).headline == headline
+    walk.send(do(go_to, 12))
+    assert walk.state.route.next_tag(22) == TAG_ID and not read_counted(open_visit(walk))
+    circle(walk, CLUSTER)
+    rates = [row.rate_mm_per_day for row in walk.state.fruitlets.fruitlets]
+    assert rates == pytest.approx([0.7] * 4) and read_counted(open_visit(walk))
+
+
+def test_one_photo_needs_no_key_and_replaces_a_doubted_loop(walk: OrchardWalk) -> None:
+    circle(walk, OTHER_CLUSTER)
+    walk.send(ask("set_preview", True, False))
+    walk.scene = Scene(TAG_ID, walk.state.day, CLUSTER[:3])
+    walk.play(walk.hand.walk_to(TAG_ID), walk.hand.hold(0.5))
+    walk.send(SHOOT)
+    walk.expose()
+    walk.deliver_results()
+    assert walk.state.fruitlets.present == 3 and read_counted(open_visit(walk))
+
+
+def test_failed_analysis_leaves_the_cluster_to_do(walk: OrchardWalk) -> None:
+    walk.scene = Scene(TAG_ID, walk.state.day, CLUSTER, is_failing=True)
+    walk.scan(TAG_ID)
+    assert walk.state.scan_state is ScanState.WAITING
+    walk.deliver_results()
+    assert walk.state.route.get_state(TAG_ID).is_due
+
+
+def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
+    circle(walk, OTHER_CLUSTER)
+    walk.send(do(finish_scan))
+    third = finish(add_views(walk.harness.made, 5, later(ring(SIZES_MM))))
+    rates = [row.rate_mm_per_day for row in third.now.load_list(TAG_ID).fruitlets]
+    assert rates == pytest.approx([0.9 / 5] * 4)
+    walk.send(do(confirm_cluster, TAG_ID, walk.state.day))
+    assert open_visit(walk).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
+
+
+@pytest.mark.parametrize("fruit", [None, (), (LEAF,), OTHER_CLUSTER])
+def test_count_of_zero_says_bare_until_fruit_is_seen(
+    walk: OrchardWalk, fruit: tuple[Fruit, ...] | None
+) -> None:
+    if fruit is not None:
+        circle(walk, fruit)
+    visit = open_visit(walk)
+    before = visit.now.route
+    for command in (do(enter_count, TAG_ID, visit.now.day, 0), do(undo_last)):
+        apply(visit, command, confirmed=True)
+    assert visit.now.route == before
+    apply(visit, do(enter_count, TAG_ID, visit.now.day, 0), confirmed=True)
+    assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 4
+    assert open_visit(walk, 8).now.route.get_state(TAG_ID) is ScanState.BARE
+    third = finish(add_views(walk.harness.made, 8, later(ring(SIZES_MM))))
+    assert third.now.route.get_state(TAG_ID).is_due  # The fruit may be a neighbor's.
+    apply(third, do(confirm_cluster, TAG_ID, third.now.day))
+    assert open_visit(walk, 8).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
+    assert open_visit(walk, 12).now.route.get_state(TAG_ID) is ScanState.TODO
+
+
+def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None:
+    circle(walk, ())
+    walk.send(on(1, mark_missing, Answer.HIDDEN))
+    walk.send(do(finish_scan))
+    assert not read_counted(open_visit(walk))
+
+
+def test_advice_waits_while_empty_scans_could_change_it(walk: OrchardWalk) -> None:
+    def advise(target: int) -> tuple[float | None, str]:
+        lists = walk.state.season.load_lists(TAG_ID).all_by_day
+        block = build_block_record("North", dict(enumerate([good] * 56 + [lists] * 14)))
+        report = compute_growth_report(block, plan=CropPlan(100, target))
+        return report.forecast.fruit_per_tree, report.recommendation.code
+
+    made = walk.harness.made
+    photograph(made, made.visit(0), 12, SIZES_MM)
+    photograph(made, made.visit(4), 12, [size_mm + 2.8 for size_mm in SIZES_MM])
+    good = made.season.load_lists(12).by_day
+    walk.send(do(go_to, TAG_ID))
+    circle(walk, ())
+    assert (advise(360), advise(200)) == ((400, "none"), (400, "thin_again"))
+    walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
+    assert advise(360) == (320, "do_not_thin")
+
+
+def test_finished_scan_of_an_older_version_needs_no_end_of_its_pass(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        saved = store.save(
+            raw_pair(), made.visit(), tag_expected=TAG_ID, pass_id=1, is_followed=True
+        )
+        made.read(saved.key, TAG_ID)
+        store.append(Decided(saved.key, Action.ACCEPT, follows_verdict=True))
+        assert len(read_counted(OpenVisit(store, made.visit()))) == 5
+
+
+@pytest.mark.parametrize(("sd_mm", "presence"), [(1.7, Presence.SIZED), (1.9, Presence.SEEN)])
+def test_imprecise_size_is_only_seen(tmp_path: Path, sd_mm: float, presence: Presence) -> None:
+    king, *laterals = ring()
+    with small_store(tmp_path) as store:
+        visit = add_views(StoredWalk(store), 0, [replace(king, sd_mm=sd_mm), *laterals], 0)
+        assert visit.now.load_list(TAG_ID).fruitlets[0].presence is presence
