@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from cyclopts import Parameter
 
-from fieldcam._util.command_line import Json, Switch, create_group
+from fieldcam._util.command_line import Json, Switch, create_group, parse_with
 from fieldcam._util.text import format_count, parse_decimal
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import (
@@ -48,17 +48,26 @@ STATE_LABELS = {
     ScanState.EXTENDED: "new views undecided",
     ScanState.BY_CALIPERS: "measured with calipers",
     ScanState.SKIPPED: "skipped",
+    ScanState.BARE: "bare",
+    ScanState.UNKNOWN: "still to do",
 }
 AMBIGUITY_NOTES = {
-    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so there are no growth rates.",
-    Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so there are no growth"
-    " rates.",
+    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so the scan is not used.",
+    Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so the scan is not"
+    " used.",
     Ambiguity.MIXED_VIEWS: "A view shows the tag beside other fruitlets.",
 }
 UNSIZED_BECAUSE = {
     Presence.SEEN: "no usable view shows enough of its outline",
     Presence.NOT_SEEN: "no usable view shows it",
 }
+
+
+def _parse_tags(text: str) -> tuple[int, ...]:
+    parts = [part.strip() for part in text.split(",")]
+    if not all(part.isdecimal() for part in parts):
+        raise InputError(f'"{text}" is not a list of tags.', "Give their numbers, as in 8,12.")
+    return tuple(map(int, parts))
 
 
 def import_captures(
@@ -71,6 +80,7 @@ def import_captures(
     day: Annotated[Day | None, Parameter(name="--date")] = None,
     replace: Switch = False,
     withdraw: Switch = False,
+    bare: Annotated[tuple[int, ...] | None, parse_with(_parse_tags, "TAG,TAG,...")] = None,
     force: Switch = False,
     accept_confirm: Switch = False,
     tag_size_mm: TagSize = None,
@@ -90,8 +100,10 @@ def import_captures(
             the measured size of its tags. This mode is experimental.
         calibration: The calibration of the stereo camera (default: the data folder's).
         day: The day on which the videos were recorded (default: the date stored in each).
-        replace: Withdraw the earlier import of these files, and import them as the options say now.
+        replace: Import these files as the options say now, in place of their earlier import. This
+            also uses passes that were withdrawn or left out.
         withdraw: Only take back the earlier import of these files. Its photos stay on disk.
+        bare: These clusters have no fruit, if their last scan in these files shows none.
         force: Import a pass despite an odd date or tag size, or although it contradicts or copies
             another.
         accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
@@ -114,12 +126,13 @@ def import_captures(
         tag_size_mm=tag_size_mm,
         accepts_confirm=accept_confirm,
         replaces=replace,
+        bare_tags=frozenset(bare or ()),
         is_forced=force,
     )
     if withdraw:
         withdrawals = withdraw_import(request)
         lines = [each.label for each in withdrawals]
-        lines.append("The photos stay on disk. To use them, import the files again.")
+        lines.append("The photos stay on disk. To use them, import the files with --replace.")
         emit_either(as_json, {"withdrawn": list(map(_describe_withdrawal, withdrawals))}, lines)
     elif block is None:
         raise InputError("The import needs a block.", "Name it, as in --block North.")
@@ -165,7 +178,7 @@ def _import(request: ImportRequest, as_json: bool) -> None:
         remember_camera(request.data, has_camera=False)
     for each in report.warnings:
         narrate(f"Warning: {each}")
-    if request.replaces and not (report.withdrawals or report.held):
+    if request.replaces and not (report.withdrawals or report.held or report.warnings):
         narrate("There was no earlier import to replace.")
     if as_json:
         narrate(notice)
@@ -215,7 +228,7 @@ def _run_with_progress(request: ImportRequest) -> ImportReport:
 def _list_notes(scan: ImportedScan) -> list[str]:
     """Return why a scan lacks views, sizes or growth rates."""
     listed = scan.listed
-    if scan.state in (ScanState.SKIPPED, ScanState.BY_CALIPERS):
+    if scan.state in (ScanState.SKIPPED, ScanState.BY_CALIPERS, ScanState.BARE):
         return []
     notes = [
         f"{format_count(count, 'view')} left out: {reason}"
@@ -223,6 +236,8 @@ def _list_notes(scan: ImportedScan) -> list[str]:
     ]
     if not listed.used:
         return notes
+    if listed.is_empty:
+        return [*notes, f"No fruitlet was found. If it is bare, add --bare {scan.tag_id}."]
     if scan.question:
         notes.append(f"{scan.question} {DECIDE_HINT}")
     if len(listed.used) < FIRST_VISIT_VIEWS:
@@ -247,6 +262,7 @@ def _describe_scan(scan: ImportedScan) -> dict[str, object]:
         "date": scan.day.isoformat(),
         "tag": scan.tag_id,
         "state": scan.state.value,
+        "outcome": scan.listed.outcome.value,
         "views": scan.views,
         "usable_views": len(scan.listed.used),
         "fruitlets": fruitlets,

@@ -13,6 +13,7 @@ from fieldcam.dataset.best_views import Comparison, show_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.requests import Doubt
+from fieldcam.journal.events import Footage, PassExcluded
 from fieldcam.journal.season import Capture
 from fieldcam.store.captures import read_result_file
 from fieldcam.store.folder import RESULT_SUFFIX
@@ -30,6 +31,11 @@ from fieldcam.types.videos import FoundPass, Shot
 
 MOMENT = "#t="
 """What separates a video's path from the time of a view, as in a URL."""
+SAME_MOMENT_S = 0.5
+"""Another version may have chosen other views of a pass, but none that is farther from these."""
+INCOMPLETE = Reason(
+    ReasonCode.TOO_LITTLE_MOVEMENT, "The loop is incomplete. Take the camera around the cluster."
+)
 STEREO_FAULTS = {ReasonCode.MISPAIRED, ReasonCode.SWAPPED_CAMERAS}
 MAX_STEREO_FAULTS = 3
 """If the first views of a video all have one of those faults, the rest would too."""
@@ -80,6 +86,25 @@ class NewPass:
         """Whether it is from a video, and not from a folder of pairs."""
         return self.found.shots[0].video is not None
 
+    @property
+    def footage(self) -> list[Footage]:
+        """The parts of the files that show it: one for each of its videos or pairs."""
+        times_s: dict[str, list[float]] = {}
+        for shot in self.found.shots:
+            times_s.setdefault(shot.video or shot.left, []).append(shot.time_s)
+        return [Footage(key, self.tag_id, min(span), max(span)) for key, span in times_s.items()]
+
+    def overlaps(self, other: Footage) -> bool:
+        """Return whether it shows the same tag in the same part of a file."""
+        for footage in self.footage:
+            gap_s = max(footage.start_s - other.end_s, other.start_s - footage.end_s)
+            if (footage.source, footage.tag_id) == (
+                other.source,
+                other.tag_id,
+            ) and gap_s <= SAME_MOMENT_S:
+                return True
+        return False
+
     @cached_property
     def files(self) -> tuple[SavedCapture, ...]:
         """The files of each view, as the analysis takes them."""
@@ -121,7 +146,7 @@ class NewPass:
 
 @dataclass(frozen=True, eq=False)
 class StoredPass:
-    """A pass that counts, or else the single photos of one scan that have the same origin."""
+    """A pass in the journal, or else the single photos of one scan that have the same origin."""
 
     season: StoredSeason
     captures: tuple[Capture, ...]
@@ -151,6 +176,11 @@ class StoredPass:
     def is_imported(self) -> bool:
         """Whether it can be withdrawn, unlike a pass of a live walk."""
         return self.captures[0].taken.source is not None
+
+    @property
+    def is_retaken(self) -> bool:
+        """Whether it was excluded by a retake."""
+        return all(capture.facts.last(PassExcluded) for capture in self.captures)
 
     @property
     def name(self) -> str:
@@ -203,6 +233,14 @@ def split_source(source: str) -> tuple[str, float | None]:
         if path:
             return path, float(moment)
     return source, None
+
+
+def locate_footage(capture: Capture) -> Footage:
+    """Return the moment of a video, or the pair, that a capture was imported from."""
+    taken = capture.taken
+    _, time_s = split_source(taken.source or "")
+    source = taken.frame.sha256 if taken.frame else taken.left.name
+    return Footage(source, taken.tag_expected or 0, time_s or 0.0, time_s or 0.0)
 
 
 def list_stored_passes(store: StoreReader) -> list[StoredPass]:

@@ -260,18 +260,21 @@ class _Player:
                 case TakePhoto(int(tag_id)):
                     if machine.role is PhotoRole.STARTS_PASS:
                         self._passes = reading.passes
-                        self._passes.append(FoundPass(tag_id, ()))
+                        self._passes.append(FoundPass(tag_id, (), is_complete=False))
                     frame = camera.capture(0)
                     name = self._reader.cache.save(frame.content, frame.suffix)
                     time_s = frame.timestamp_ns / 1e9
                     shot = Shot(name, name, frame.pixel_format, video.sha256, time_s)
                     last = self._passes.pop()
-                    self._passes.append(replace(last, shots=(*last.shots, shot)))
                     machine.note_outcome(is_saved=True)
+                    # The video may end before the pass does. A photo ends only a full pass.
+                    is_complete = not machine.is_pass_incomplete
+                    shots = *last.shots, shot
+                    self._passes.append(replace(last, shots=shots, is_complete=is_complete))
                 case MoveTo(tag_id):
                     self._tag_id = tag_id
                     machine.note_walk(route, tag_id, FruitletList(), frozenset())
-                case PassEnded(tag_id):
+                case PassEnded(tag_id, is_complete=True):
                     # Nobody heard a verdict, so the cluster gets no more until it is left.
                     machine.note_walk(route, tag_id, FruitletList(), frozenset([tag_id]))
 

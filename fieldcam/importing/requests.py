@@ -8,6 +8,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from fieldcam._util.text import format_count
+from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import Comparison
 from fieldcam.tracking.tracks import View
 from fieldcam.types import Reason, SavedCapture, ScanState
@@ -52,6 +53,8 @@ class Decision:
     day: date | None = None
     block: str | None = None
     is_left_out: bool = False
+    is_bare: bool = False
+    """Whether its cluster has no fruit, if it shows none."""
     overruled: frozenset[DoubtKind] = frozenset()
     """The doubts despite which it is used, in place of any stored pass that contradicts it."""
 
@@ -77,11 +80,17 @@ class ImportRequest:
     accepts_confirm: bool = False
     """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
     replaces: bool = False
-    """Whether to withdraw the earlier import of the same files."""
+    """Whether each pass replaces its earlier import, and goes in even if it was excluded."""
+    bare_tags: frozenset[int] = frozenset()
+    """The clusters that have no fruit, if their last scan of this import shows none."""
     is_forced: bool = False
     """Whether a probable mistake is only a warning."""
     decisions: Mapping[str, Decision] = field(default_factory=dict)
-    """By `PassRow.key`. Later imports into the same block remember them."""
+    """By `PassRow.key`. The journal keeps their effects."""
+
+    def get_decision(self, key: str) -> Decision:
+        """Return what the user has said about a pass, which may be nothing."""
+        return self.decisions.get(key, Decision())
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +133,8 @@ class PassRow:
     outcome: Outcome
     note: str = ""
     doubt: Doubt | None = None
+    empty_photo: DisplayedCapture | None = None
+    """A stored view, if its scan found no fruit and a person must say whether it is bare."""
 
 
 def format_sizes(strip: Comparison) -> str:

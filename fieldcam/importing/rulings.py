@@ -1,7 +1,7 @@
 """Whether each pass of an import goes in, is there already, or is held back for a person."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import date
@@ -12,15 +12,15 @@ from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
-from fieldcam.importing.passes import NewPass, Pass, StoredPass, split_source
-from fieldcam.importing.requests import Decision, Doubt, DoubtKind, ImportRequest, Outcome, Rival
+from fieldcam.importing.passes import NewPass, Pass, StoredPass, locate_footage
+from fieldcam.importing.requests import Doubt, DoubtKind, ImportRequest, Outcome, Rival
+from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import TAG_SIZE_MM, Calibration, Status
 
-SAME_MOMENT_S = 0.5
-"""Another version may have chosen other views of a pass, but none that is farther from these."""
 FORCE_HINT = "To insist, add --force."
+EXCLUDED = "It was left out, withdrawn or retaken. To use it after all, add --replace."
 REPLACE_HINT = "To withdraw that import and make this one instead, add --replace."
 
 
@@ -48,8 +48,6 @@ class Judge:
     """By the label of their block."""
     replaced: set[Capture]
     """The captures of the same files, if their import is to be replaced."""
-    decide: Callable[[str], Decision]
-    """Returns what the user has said about the pass with a key."""
     rulings: dict[NewPass, Ruling] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -58,6 +56,10 @@ class Judge:
             for taken in (each.taken for each in stored.captures):
                 self._by_file[taken.left.name].add(stored)
                 self._by_file[taken.frame.sha256 if taken.frame else ""].add(stored)
+        self._excluded = defaultdict[tuple[str, int], list[Footage]](list)
+        for block, season in self.seasons.items():
+            for footage in (*season.left_out, *map(locate_footage, season.withdrawn.values())):
+                self._excluded[block, footage.tag_id].append(footage)
         self._is_copy = cache(is_copy)
         self._find_contradiction = cache(find_contradiction)
 
@@ -70,10 +72,7 @@ class Judge:
             own = []
             for each in stored.captures:
                 taken = each.taken
-                _, time_s = split_source(taken.source or "")
-                times_s = [e.time_s for e in shots if taken.frame and e.video == taken.frame.sha256]
-                is_during = time_s is not None and bool(times_s) and _is_within(time_s, times_s)
-                is_same = is_during and taken.tag_expected == new.tag_id
+                is_same = new.overlaps(locate_footage(each))
                 # The same images in another video are a copy, which may have another date.
                 if is_same or (not taken.frame and (taken.left.name, taken.right.name) in images):
                     own.append(each)
@@ -81,12 +80,23 @@ class Judge:
                 return StoredPass(stored.season, tuple(own))
         return None
 
+    def is_excluded(self, new: NewPass) -> bool:
+        """Return whether the journal keeps a pass out of its block, and nobody now lifts that."""
+        if self.request.replaces or new.key in self.request.decisions:
+            return False
+        own = self.find_own(new)
+        if own is not None and own.block == new.block:
+            return own.is_retaken
+        return any(map(new.overlaps, self._excluded[new.block, new.tag_id]))
+
     def needs_analysis(self, new: NewPass) -> bool:
         """Return whether a pass is not stored yet, or is to take the place of its stored self."""
         if (own := self.find_own(new)) is None:
             return True
-        is_insisted = DoubtKind.IMPORTED in self.decide(new.key).overruled
-        return is_insisted and self._describe_difference(new, own) is not None
+        if own.is_retaken:
+            return not self.is_excluded(new)
+        is_insisted = DoubtKind.IMPORTED in self.request.get_decision(new.key).overruled
+        return is_insisted and self.describe_difference(new, own) is not None
 
     def add(self, new: NewPass) -> None:
         """Rule on one more pass, and again on the others of its tag.
@@ -111,10 +121,16 @@ class Judge:
     def _rule_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Ruling:
         ruling = Ruling(Outcome.MEASURED)
         own = self.find_own(new)
-        if self.decide(new.key).is_left_out:
-            return Ruling(Outcome.SKIPPED, f"You left it out. {FORCE_HINT}", original=own)
-        if own is not None:
-            if (difference := self._describe_difference(new, own)) is None:
+        if self.request.get_decision(new.key).is_left_out:
+            return Ruling(Outcome.SKIPPED, EXCLUDED, original=own)
+        if self.is_excluded(new):
+            if own is not None and own.block != new.block:
+                return Ruling(Outcome.KNOWN, f"It was moved to block {own.block}.", original=own)
+            return Ruling(Outcome.SKIPPED, EXCLUDED, original=own)
+        if own is not None and own.is_retaken:
+            ruling = replace(ruling, ousted=(own,))
+        elif own is not None:
+            if (difference := self.describe_difference(new, own)) is None:
                 return Ruling(Outcome.KNOWN, original=own)
             text = f"It was already imported {difference}. {REPLACE_HINT}"
             ruling = self._weigh(new, ruling, [(DoubtKind.IMPORTED, text, own)])
@@ -141,11 +157,13 @@ class Judge:
                     return replace(ruling, original=other)
         return self._weigh(new, ruling, list(self._doubt_place(new)))
 
-    def _describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
+    def describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
         """Return how a pass was imported before, or None if nothing now contradicts that."""
         first = own.captures[0]
         # Without a given day, one that was given or corrected earlier stands.
-        is_day_given = self.request.day or self.decide(new.key).day or not new.is_filmed
+        is_day_given = (
+            self.request.day or self.request.get_decision(new.key).day or not new.is_filmed
+        )
         if own.block != new.block or (is_day_given and own.day != new.day):
             return f"as {_format_place(own)}"
         if first.taken.tag_expected != new.tag_id:
@@ -173,6 +191,13 @@ class Judge:
         """Yield what speaks against a pass's day and block, or against replacing its import."""
         if self.request.block is None:
             return
+        for other in self.rulings:
+            is_same_scan = (other.tag_id, other.day) == (new.tag_id, new.day)
+            if is_same_scan and self.is_excluded(other) and self._is_copy(new, other):
+                text = (
+                    f"It is a copy of {other.name}, which was left out or withdrawn. {FORCE_HINT}"
+                )
+                yield DoubtKind.COPY, text, None
         if new.doubt is not None:
             yield new.doubt.kind, new.doubt.text, None
         if (season := self.seasons.get(new.block)) is not None:
@@ -209,6 +234,8 @@ class Judge:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
             if other is new or not is_same_scan or other in self.rulings[new].ousted:
                 continue
+            if not (new.found.is_complete and _can_contradict(other, new)):
+                continue
             if (contradiction := self._find_contradiction(*sorted((new, other), key=id))) is None:
                 continue
             names = " and ".join(sorted((new.name, other.name)))
@@ -238,7 +265,7 @@ class Judge:
             is_walked = isinstance(rival, StoredPass) and not rival.is_imported
             can_overrule = kind is not DoubtKind.NO_DATE and not is_walked
             can_force = kind not in (DoubtKind.NO_DATE, DoubtKind.IMPORTED)
-            if can_overrule and kind in self.decide(new.key).overruled:
+            if can_overrule and kind in self.request.get_decision(new.key).overruled:
                 if isinstance(rival, StoredPass):
                     ruling = replace(ruling, ousted=(*ruling.ousted, rival))
             elif can_force and self.request.is_forced:
@@ -255,8 +282,11 @@ _Objection = tuple[DoubtKind, str, Pass | None]
 """A doubt, its text, and the other pass that it is about."""
 
 
-def _is_within(time_s: float, times_s: Sequence[float]) -> bool:
-    return min(times_s) - SAME_MOMENT_S <= time_s <= max(times_s) + SAME_MOMENT_S
+def _can_contradict(other: Pass, new: NewPass) -> bool:
+    """Return False for a glance, and for an unknown scan's pass, which a new loop supersedes."""
+    if isinstance(other, NewPass):
+        return other.found.is_complete
+    return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
 def _show(rival: Pass) -> Rival:

@@ -13,8 +13,6 @@ from pathlib import Path
 from threading import Event
 from typing import TypeVar
 
-import msgspec
-
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
 from fieldcam.calibration.history import find_current_calibration
@@ -25,6 +23,7 @@ from fieldcam.commands.blocks import (
     find_measured_tag_size_mm,
     find_season,
 )
+from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import load_comparison
 from fieldcam.dataset.history import judge_clusters
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
@@ -40,17 +39,20 @@ from fieldcam.importing.files import (
 )
 from fieldcam.importing.lanes import ToolPool, count_lanes
 from fieldcam.importing.passes import (
+    INCOMPLETE,
     NewPass,
     Pass,
     PassAnalyzer,
+    StoredPass,
     ViewOrigin,
     find_flaw,
     list_stored_passes,
+    locate_footage,
 )
 from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
-    Decision,
     FileReport,
+    ImportedScan,
     ImportReport,
     ImportRequest,
     Outcome,
@@ -60,8 +62,14 @@ from fieldcam.importing.requests import (
     Withdrawal,
 )
 from fieldcam.importing.rulings import Judge
-from fieldcam.importing.storing import finish_scan, save_files, store_pass
-from fieldcam.importing.withdrawal import check_whole_passes, find_earlier, withdraw
+from fieldcam.importing.storing import finish_scan, leave_out, save_files, store_pass
+from fieldcam.importing.withdrawal import (
+    check_whole_passes,
+    find_earlier,
+    sum_withdrawals,
+    withdraw,
+    withdraw_bare_answers,
+)
 from fieldcam.io.capture_folders import (
     CaptureFile,
     CaptureFolder,
@@ -70,10 +78,11 @@ from fieldcam.io.capture_folders import (
 )
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Capture, Season
+from fieldcam.journal.season import Capture, Season, group_by_pass
 from fieldcam.phone.passes import REMEDIES
 from fieldcam.report.growth_warnings import format_warning
 from fieldcam.store.folder import CALIBRATION_SUFFIX
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.store.tables import open_with_tables
 from fieldcam.types import (
@@ -97,6 +106,9 @@ POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
 NOT_FILMED = Reason(
     ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the picture."
+)
+DOUBTED = Reason(
+    ReasonCode.WRONG_TAG, "It may be another cluster. Confirm it on the route, or check the tag."
 )
 UNSIZED = Reason(
     ReasonCode.UNSIZED, "Most fruitlets have no size. Hold leaves aside and the card still."
@@ -173,7 +185,9 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
                 )
         if not request.is_forced:
             check_whole_passes(stored, captures)
-        return withdraw(store, captures)
+        withdrawals = withdraw(store, captures)
+        withdraw_bare_answers(store, captures)
+        return withdrawals
 
 
 def _check_block(season: Season | None) -> Iterator[str]:
@@ -188,6 +202,23 @@ def _check_block(season: Season | None) -> Iterator[str]:
             f"The imports of this block have tag sizes from {sizes_mm[0]:g} to {sizes_mm[-1]:g} mm."
             " If the tags are the same, enter their size in Setup, or the growth rates will be off."
         )
+
+
+def _show_scan(row: PassRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan) -> PassRow:
+    """Return a stored pass's row with its scan's pictures. `outcome` is the validator's."""
+    listed = scan.listed
+    row = replace(row, strip=load_comparison(season, scan.tag_id, scan.day, listed))
+    if scan.state is ScanState.BARE:
+        return replace(row, outcome=outcome, note="The cluster is bare.")
+    if listed.is_interrupted:
+        return replace(row, outcome=Outcome.UNUSABLE, note=INCOMPLETE.text)
+    if listed.is_empty:
+        photo = DisplayedCapture.load(season, season.captures[listed.used[0]])
+        note = f"No fruitlet was found. Is the cluster bare? If so, add --bare {scan.tag_id}."
+        return replace(row, outcome=Outcome.UNUSABLE, note=note, empty_photo=photo)
+    if listed.ambiguity is not None:
+        return replace(row, note=DOUBTED.text)
+    return row
 
 
 def _get_label(store: Store | None, name: str) -> str:
@@ -291,7 +322,7 @@ class _Run:
         self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
         seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
-        self._judge = Judge(request, stored, seasons, set(), self._get_decision)
+        self._judge = Judge(request, stored, seasons, set())
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
         self._flaw_of = cache_results(find_flaw)
@@ -303,15 +334,6 @@ class _Run:
         """Stop the work in the background."""
         self._is_stopped.set()
         self._analysis.close()
-
-    def _get_decision(self, key: str) -> Decision:
-        """Return what the user has said about a pass, in this import or in an earlier one."""
-        request = self._request
-        if key in request.decisions or request.is_forced or request.replaces:
-            return request.decisions.get(key, Decision())
-        with suppress(msgspec.DecodeError):
-            return msgspec.json.decode(self._cache.recall((self._block, key)) or b"", type=Decision)
-        return Decision()
 
     def _settle_tag_size(self) -> float | None:
         """Return the tags' measured size, or None if a stereo camera does without it."""
@@ -407,7 +429,7 @@ class _Run:
 
     def _place(self, found: FoundPass, parts: Sequence[Video], calibration: str | None) -> NewPass:
         """Return a video's pass with its day and its block."""
-        decision = self._get_decision(found.key)
+        decision = self._request.get_decision(found.key)
         videos = {each.sha256: each for each in parts}
         first = videos[found.shots[0].video or ""]
         given = decision.day or self._request.day
@@ -453,7 +475,9 @@ class _Run:
                     continue
                 own = self._judge.find_own(pair)
                 place = own and (own.block, own.day, own.tag_id)
-                groups.setdefault((place, pair.calibration), []).append(pair)
+                groups.setdefault(
+                    (place, pair.calibration, self._judge.is_excluded(pair)), []
+                ).append(pair)
             for pairs in groups.values():
                 found = FoundPass(pairs[0].tag_id, tuple(each.found.shots[0] for each in pairs))
                 origins = tuple(each.origins[0] for each in pairs)
@@ -557,66 +581,107 @@ class _Run:
             report.warnings += self._judge.rulings[new].warnings
             if flaw := self._find_flaw(new):
                 self._flaws[self._get_analyzed(new).day, new.tag_id] = flaw
-        report.files = list(self._report_files(rows))
         if self._store is None:
             report.views = {new.key: new.load_views() for new in rows}
             report.retakes = [Retake(*key, flaw) for key, flaw in sorted(self._flaws.items())]
         else:
             self._store_passes(self._store, rows)
+            self._store.transact(self._record_exclusions, self._store)
+            report.withdrawals = sum_withdrawals(report.withdrawals)
+            report.warnings += self._list_unmet_options(self._store)
             report.retakes = list(self._list_retakes(self._store, list(rows.values())))
             report.warnings += _check_block(find_season(self._store, self._block))
-            for key, each in self._request.decisions.items():
-                # An overruled doubt has had its effect, and must not oust a later pass.
-                lasting = msgspec.json.encode(replace(each, overruled=frozenset(), day=None))
-                self._cache.remember((self._block, key), lasting)
+        report.files = list(self._report_files(rows))
         report.warnings = list(dict.fromkeys(report.warnings))
         report.rows = list(rows.values())
         return report
 
     def _store_passes(self, store: Store, rows: dict[NewPass, PassRow]) -> None:
-        """Withdraw what is replaced, store each scan, and give its rows the scan's strip."""
+        """Store each scan in a transaction of its own, and give its rows the scan's outcome."""
         report = self._report
         rulings = self._judge.rulings
-        going_in = [new for new in rows if rulings[new].outcome is Outcome.MEASURED]
-        ousted = [e for new in going_in for stored in rulings[new].ousted for e in stored.captures]
-        # A pass whose replacement is held back stays as it is.
-        held = {(e.path, new.tag_id) for new in rows if rulings[new].doubt for e in new.origins}
-        for path in {origin.path for new in going_in for origin in new.origins}:
-            earlier = self._earlier.get(path, ())
-            ousted += [each for each in earlier if (path, each.taken.tag_expected) not in held]
-        report.withdrawals = withdraw(store, ousted)
-
-        def get_scan(new: NewPass) -> tuple[date, int, str]:
-            placed = rulings[new].original or new
-            return placed.day, placed.tag_id, placed.block
-
-        doubts = [each.doubt for each in rows.values() if each.doubt]
-        rivals = {each.key for doubt in doubts for each in doubt.rivals}
-        counted = [new for new in rows if rulings[new].outcome in (Outcome.MEASURED, Outcome.KNOWN)]
-        for (day, tag_id, block), group in groupby(sorted(counted, key=get_scan), get_scan):
-            passes = list(group)
-            for new in passes:
-                self._store_pass(store, new)
+        scans: dict[tuple[date, int, str], list[NewPass]] = {}
+        for new, ruling in rulings.items():
+            if ruling.outcome in (Outcome.MEASURED, Outcome.KNOWN):
+                placed = ruling.original or new
+                scans.setdefault((placed.day, placed.tag_id, placed.block), []).append(new)
+        last_days = {tag_id: day for day, tag_id, block in sorted(scans) if block == self._block}
+        doubts = [row.doubt for row in rows.values() if row.doubt]
+        rivals = {rival.key for doubt in doubts for rival in doubt.rivals}
+        for (day, tag_id, block), passes in sorted(scans.items()):
+            is_last = block == self._block and day == last_days[tag_id]
+            is_bare = is_last and tag_id in self._request.bare_tags
+            is_bare |= any(self._request.get_decision(new.key).is_bare for new in passes)
+            report.withdrawals += store.transact(self._store_scan, store, passes)
             season = find_season(store, block)
             if season is None or not season.get_scan(tag_id, day).captures:
                 continue  # It is only the copy of a pass that was held back.
-            scan = finish_scan(store, block, tag_id, day, self._request.accepts_confirm)
+            scan = finish_scan(store, block, tag_id, day, self._request.accepts_confirm, is_bare)
             report.scans.append(scan)
-            strip = load_comparison(store.load_season(season.block.id), tag_id, day, scan.listed)
+            season = store.load_season(season.block.id)
             for new in passes:
-                rows[new] = replace(rows[new], strip=strip)
-                questions = [self._analyzers[0].ask(new, shot) for shot in new.found.shots]
+                if rulings[new].outcome is Outcome.MEASURED:
+                    report.added += len(new.origins)
+                else:
+                    report.known += len(new.origins)
+                rows[new] = _show_scan(rows[new], rulings[new].outcome, season, scan)
+                keys = [self._analyzers[0].ask(new, shot) for shot in new.found.shots]
                 if new.key not in rivals:  # Its pictures may still be asked for.
-                    self._cache.discard([*new.found.names, *new.results], questions)
+                    self._cache.discard([*new.found.names, *new.results], keys)
             self._notify(Progress(1.0, tuple(rows.values())))
 
-    def _store_pass(self, store: Store, new: NewPass) -> None:
-        if self._judge.rulings[new].outcome is Outcome.MEASURED:
-            store_pass(store, new, is_size_measured=self._measured_mm is not None)
-            self._report.added += len(new.origins)
-        else:
-            save_files(store, new, filter(store.objects.is_corrupt, new.found.names))
-            self._report.known += len(new.origins)
+    def _store_scan(self, store: Store, passes: Sequence[NewPass]) -> list[Withdrawal]:
+        """Store one scan's new passes, and withdraw exactly those that they replace."""
+        rulings = self._judge.rulings
+        added = [new for new in passes if rulings[new].outcome is Outcome.MEASURED]
+        replaced = [capture for new in added for capture in self._list_replaced(new)]
+        withdrawals = withdraw(store, replaced)
+        for new in passes:
+            if new in added:
+                store_pass(store, new, is_size_measured=self._measured_mm is not None)
+            else:
+                save_files(store, new, filter(store.objects.is_corrupt, new.found.names))
+        return withdrawals
+
+    def _list_replaced(self, new: NewPass) -> list[Capture]:
+        """Return the captures of a pass's earlier import, and of the passes that it overrides."""
+        paths = {origin.path for origin in new.origins}
+        earlier = [capture for path in paths for capture in self._earlier.get(path, ())]
+        replaced = [view for stored in self._judge.rulings[new].ousted for view in stored.captures]
+        for views in group_by_pass(earlier):
+            taken = views[0].taken
+            if taken.frame is not None:
+                is_same = any(new.overlaps(locate_footage(view)) for view in views)
+            else:  # It is a pair, or from a video of version 0.5.0.
+                is_same = not new.is_filmed or taken.tag_expected == new.tag_id
+            if is_same:
+                replaced += views
+        return replaced
+
+    def _record_exclusions(self, store: Store) -> None:
+        """Keep the passes out of the block that the user has left out, or moved to another."""
+        for new, ruling in self._judge.rulings.items():
+            is_left_out = self._request.get_decision(new.key).is_left_out
+            is_moved = new.block != self._block and ruling.outcome is Outcome.MEASURED
+            own = ruling.original
+            if is_left_out and isinstance(own, StoredPass) and own.block == new.block:
+                # Declining to import a stored pass in another way leaves it as it is.
+                if self._judge.describe_difference(new, own) is None:
+                    self._report.withdrawals += withdraw(store, own.captures)
+            elif is_left_out or is_moved:
+                leave_out(store, self._block, new)
+
+    def _list_unmet_options(self, store: Store) -> Iterator[str]:
+        """Yield a warning for each pass that was not replaced, and each tag that is not bare."""
+        for capture in sorted(self._judge.replaced, key=lambda capture: capture.entry.order):
+            if not store.load_capture(capture.id).is_withdrawn:
+                yield (
+                    f"The earlier import of tag {capture.tag_id} on {capture.day} stays, because"
+                    " nothing replaced it."
+                )
+        bare = {scan.tag_id for scan in self._report.scans if scan.state is ScanState.BARE}
+        for tag_id in sorted(self._request.bare_tags - bare):
+            yield f"Tag {tag_id} was not marked as bare, because it has no empty scan here."
 
     def _report_files(self, rows: dict[NewPass, PassRow]) -> Iterator[FileReport]:
         passes: dict[Path, list[PassRow]] = {}
@@ -644,7 +709,7 @@ class _Run:
             # The days of one visit are asked about together, under the last one.
             is_last = not any(0 < (each - day).days < MIN_DAYS for each in days)
             if season is not None and self._request.is_phone and is_last:
-                tags.update(k for k in season.route if not season.get_scan(k, day).state.is_settled)
+                tags.update(k for k in season.route if not season.load_state(k, day).is_settled)
             for tag_id in sorted(tags - held):
                 scan = scans.get((day, tag_id))
                 is_undecided = scan is not None and scan.state is ScanState.OPEN
@@ -652,4 +717,8 @@ class _Run:
                     is_empty = scan is None or not scan.listed.count(Presence.SIZED)
                     otherwise = UNSIZED if tag_id in is_adequate or scan else NOT_FILMED
                     flaw = self._flaws.get((day, tag_id)) if is_empty else None
+                    if scan is not None and scan.listed.is_interrupted:
+                        flaw = INCOMPLETE
+                    elif scan is not None and scan.listed.ambiguity is not None:
+                        flaw = DOUBTED
                     yield Retake(day, tag_id, flaw or otherwise)

@@ -5,7 +5,8 @@ from collections.abc import Iterable
 from datetime import date, timedelta
 
 from fieldcam._util.text import escape_surrogates
-from fieldcam.commands.scans import locate_detection, record_finish
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.scans import exclude_passes, locate_detection, record_finish
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
 from fieldcam.importing.passes import MOMENT, NewPass
@@ -30,20 +31,17 @@ def save_files(store: Store, new: NewPass, names: Iterable[str]) -> dict[str, ev
 
 
 def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
-    """Store a pass with its results, whole or not at all. Its block and visit may be new."""
+    """Store a pass with its results. Call this in a transaction. Its block and visit may be new."""
     store.space.check()
     files = save_files(store, new, {*new.found.names, *filter(None, [new.calibration])})
-    store.transact(_record_pass, store, new, files, is_size_measured)
-
-
-def _record_pass(
-    store: Store, new: NewPass, files: dict[str, events.StoredFile], is_size_measured: bool
-) -> None:
     block = store.ensure_block(events.BlockCreated(new.block))
     visit = store.ensure_visit(block, new.day)
-    earlier_views = len(store.load_season(block).get_scan(new.tag_id, new.day).captures)
+    season = store.load_season(block)
+    scan = season.get_scan(new.tag_id, new.day)
+    earlier_views = len(scan.captures)
     # The logical time is different for each pass that this device stores.
     pass_id = max(each.logical_time for each in store.journal.list_devices().values())
+    pass_id = max(pass_id, season.entries[-1].logical_time)  # That may be of this transaction.
     keys = []
     for index, (shot, origin) in enumerate(zip(new.found.shots, new.origins, strict=True)):
         source = escape_surrogates(str(origin.path.absolute()))
@@ -70,12 +68,28 @@ def _record_pass(
     for key, name in zip(keys, new.results, strict=False):  # A phone's pass has only one.
         result = read_result_file(new.cache.locate(name))
         store.save_result(key, result, result.decoded.timing_ms.get("total", 0.0))
+    if new.is_filmed:
+        # As on a walk, a failed or doubted attempt must not spoil a complete pass.
+        supersedes = new.found.is_complete and season.load_state(new.tag_id, new.day).is_due
+        excluded = exclude_passes(OpenVisit(store, visit), scan.kept if supersedes else ())
+        store.append(events.PassEnded(block, tuple(keys), new.found.is_complete), *excluded)
+
+
+def leave_out(store: Store, block: str, new: NewPass) -> None:
+    """Record that a pass that is not stored in a block must stay out of it."""
+    key = store.ensure_block(events.BlockCreated(block))
+    for footage in new.footage:
+        if footage not in store.load_season(key).left_out:
+            store.append(events.PassExcluded(key, (), events.Exclusion.WITHDRAWN, footage))
 
 
 def finish_scan(
-    store: Store, block: str, tag_id: int, day: date, accepts_confirm: bool
+    store: Store, block: str, tag_id: int, day: date, accepts_confirm: bool, is_bare: bool
 ) -> ImportedScan:
-    """Finish a scan, since no further view can come, unless a photo's warning needs a decision."""
+    """Finish a scan, since no further view can come, unless a photo's warning needs a decision.
+
+    `is_bare` is a person's answer, which applies only if the scan found no fruit.
+    """
     key = store.ensure_block(events.BlockCreated(block))
     visit = OpenVisit(store, store.ensure_visit(key, day))
     if numbers := _inherit_numbers(visit.now.season, tag_id, day):
@@ -84,6 +98,8 @@ def finish_scan(
     statuses = [each.result.status for each in undecided if each.result]
     if accepts_confirm or Status.CONFIRM not in statuses:
         store.transact(record_finish, visit, tag_id, day)
+    if is_bare and visit.now.load_list(tag_id).is_empty:
+        enter_count(visit, tag_id, day, 0)
     season = visit.now.season
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
@@ -99,7 +115,14 @@ def finish_scan(
     reasons = [reason for each in doubtful for reason in season.load_result(each).verdict.reasons]
     question = reasons[0].text if reasons else ""
     return ImportedScan(
-        block, day, tag_id, listed, scan.state, len(scan.captures), left_out, question
+        block,
+        day,
+        tag_id,
+        listed,
+        season.load_state(tag_id, day),
+        len(scan.captures),
+        left_out,
+        question,
     )
 
 

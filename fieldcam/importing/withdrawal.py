@@ -17,7 +17,7 @@ from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.images_raw import read_image_file
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Capture
+from fieldcam.journal.season import Capture, group_by_pass
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 
@@ -25,26 +25,28 @@ from fieldcam.store.store import Store
 def find_earlier(
     store: Store, passes: Iterable[StoredPass], files: Iterable[Path | CaptureFile]
 ) -> dict[Path, list[Capture]]:
-    """Return the captures that count of each video, or of each pair by its left image."""
-    imported: dict[object, list[Capture]] = {}
+    """Return the active captures of each video, and of each pair by its left image's path."""
+    by_hash: dict[str, list[Capture]] = {}
+    by_path: dict[str, list[Capture]] = {}
+    by_images: dict[tuple[str, ...], list[Capture]] = {}
     for each in (capture for stored in passes if stored.is_imported for capture in stored.captures):
         taken = each.taken
         path, time_s = split_source(taken.source or "")
         if taken.frame is not None:
-            imported.setdefault(taken.frame.sha256, []).append(each)
+            by_hash.setdefault(taken.frame.sha256, []).append(each)
         elif time_s is not None:  # Version 0.5.0 stored no hash of a video.
-            imported.setdefault(path, []).append(each)
+            by_path.setdefault(path, []).append(each)
         else:
-            imported.setdefault((taken.left.name, taken.right.name), []).append(each)
+            by_images.setdefault((taken.left.name, taken.right.name), []).append(each)
     found = {}
     for file in files:
         with suppress(InputError):  # An unreadable file was never imported.
             if isinstance(file, Path):
-                found[file] = imported.get(hash_video(file), imported.get(str(file.absolute()), []))
+                found[file] = by_hash.get(hash_video(file), by_path.get(str(file.absolute()), []))
             else:
                 images = map(read_image_file, (file.left, file.right))
                 names = tuple(store.objects.compute_name(e.content, e.suffix) for e in images)
-                found[file.left] = imported.get(names, [])
+                found[file.left] = by_images.get(names, [])
     return found
 
 
@@ -70,9 +72,31 @@ def withdraw(store: Store, captures: Iterable[Capture]) -> list[Withdrawal]:
     def get_visit(each: Capture) -> tuple[str, date]:
         return store.load_season(each.entry.block or "").block.id, each.day
 
-    by_visit = groupby(sorted(set(captures), key=get_visit), key=get_visit)
+    active = {capture for capture in captures if not store.load_capture(capture.id).is_withdrawn}
+    by_visit = groupby(sorted(active, key=get_visit), key=get_visit)
     visits = [(*key, list(own)) for key, own in by_visit]
     return store.transact(lambda: [_withdraw_from_visit(store, *visit) for visit in visits])
+
+
+def withdraw_bare_answers(store: Store, withdrawn: Iterable[Capture]) -> None:
+    """Undo an import's answer that a cluster is bare, if the views that it was about are gone."""
+    scans = {(capture.entry.block, capture.tag_id, capture.day) for capture in withdrawn}
+    for block, tag_id, day in scans:
+        scan = store.load_season(block or "").get_scan(tag_id or 0, day)
+        if scan.called_bare and not (scan.called_bare.is_by_person or scan.captures):
+            store.append(events.Undone(scan.called_bare.id))
+
+
+def sum_withdrawals(withdrawals: Iterable[Withdrawal]) -> list[Withdrawal]:
+    """Return one total for each visit."""
+    totals: dict[tuple[str, date], Withdrawal] = {}
+    for part in withdrawals:
+        visit = part.block, part.day
+        total = totals.get(visit, Withdrawal(*visit, photos=0, corrections=0))
+        totals[visit] = Withdrawal(
+            *visit, total.photos + part.photos, total.corrections + part.corrections
+        )
+    return [totals[visit] for visit in sorted(totals)]
 
 
 def _withdraw_from_visit(
@@ -80,7 +104,13 @@ def _withdraw_from_visit(
 ) -> Withdrawal:
     before = store.load_season(block)
     ordered = sorted(captures, key=lambda each: each.entry.order)
-    store.append(*(events.Withdrawn(each.id) for each in ordered))
+    keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
+    store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
+    # The entry that ended a pass also holds the exclusions of the passes that it superseded.
+    ends = (end.entry for capture in ordered for end in capture.facts.select(events.PassEnded))
+    for entry in dict.fromkeys(ends):
+        if len(entry.events) > 1:
+            store.append(events.Undone(entry.id))
     _undo_stranded_work(store, block, day, ordered)
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)

@@ -54,6 +54,8 @@ class FoundPass:
     """The name of the file that `SavedPass` describes."""
     trail: tuple[tuple[float, ...], ...] = ()
     """The time and the tag's four corners x, y in each of its previews in its first video."""
+    is_complete: bool = True
+    """False for a stereo camera's glance. A phone that moves too little gives no pass at all."""
 
     @property
     def key(self) -> str:

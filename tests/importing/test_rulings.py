@@ -168,7 +168,7 @@ def test_tag_size_goes_with_its_import_and_is_corrected_in_setup(phone: Phone) -
     assert phone.run(wrong, tag_size_mm=35, is_forced=True).warnings
     assert phone.list_sizes()[FIRST, 8] == before[FIRST, 8]
     withdraw_import(phone.request(wrong))
-    phone.run(wrong, tag_size_mm=None)
+    phone.run(wrong, tag_size_mm=None, replaces=True)
     assert phone.list_sizes() == {(FIRST, 8): TRUE_MM, (FIRST, 9): TRUE_MM}
     with open_store(phone.data) as store:
         setup = WalkSetup(store, lambda: FIRST)
