@@ -11,6 +11,7 @@ from textual.containers import Container, Horizontal
 from textual.widgets import TabbedContent, TabPane, Tabs
 
 from fieldcam.commands import fruitlets
+from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.scans import confirm_cluster, finish_scan
 from fieldcam.commands.state import WalkState
@@ -143,6 +144,8 @@ class ClusterScreen(Page):
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
         if listed.ambiguity is not None:
             self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
+        elif listed.is_empty:
+            self.show_notice(Notice(f"{format_question(listed)} Press F if so."))
         self._draw_photos()
 
     def _draw_photos(self) -> None:
@@ -252,11 +255,14 @@ class ClusterScreen(Page):
         """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit.
 
         While the cluster is ambiguous, the key for hidden confirms the cluster instead. For a
-        fruitlet that may be listed twice, the two keys mean the same one and another one.
+        fruitlet that may be listed twice, the two keys mean the same one and another one. If the
+        scan found no fruit, the key for fallen says that the cluster is bare.
         """
         history = self._history
         if history.fruitlets.ambiguity and history.tag_id is not None and answer == Answer.HIDDEN:
             self.walk.do(confirm_cluster, history.tag_id, history.day)
+        elif history.fruitlets.is_empty and history.tag_id is not None and answer == Answer.FALLEN:
+            self.walk.do(enter_count, history.tag_id, history.day, 0)
         elif (pick := self._require_selection()) is None:
             return
         elif self._table.picked is not None and self._table.picked.may_be is not None:

@@ -37,6 +37,7 @@ from fieldcam.tui.start_options import Chosen, Task
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.widgets.basic import BandPanel, Cell, PlainText, Table, set_titles, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
+from fieldcam.tui.widgets.sketch import sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence
 from fieldcam.types.videos import PHONE_NOTICE
@@ -52,7 +53,7 @@ COLORS = {
 }
 CHECK_HINT = "On the route, V shows what was measured in a cluster."
 WAITING = "Esc stops the import. Choosing the same videos again continues it."
-SETTLING = frozenset({"use", "leave_out", "redate", "move"})
+SETTLING = frozenset({"use", "leave_out", "bare", "redate", "move"})
 MOVING = frozenset({DoubtKind.IMPORTED})
 """A pass that is given another day or block leaves the one that it is stored in."""
 OPTION = re.compile(r" --[a-z-]+([ ,]|\.?$)")
@@ -67,7 +68,7 @@ class ImportScreen(FullScreen):
 
     TITLE = "Import"
     about = "This screen measures a phone's videos. The files are not changed."
-    DATA_ACTIONS = frozenset({"use", "leave_out"})
+    DATA_ACTIONS = frozenset({"use", "leave_out", "bare"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Back", tooltip="Back to the start"),
         Binding("up", "select(-1)", "Up", show=False, priority=True, tooltip="The pass above"),
@@ -76,6 +77,7 @@ class ImportScreen(FullScreen):
         Binding("pageup", "read(-1)", "Less", show=False, priority=True, tooltip="Earlier notes"),
         Binding("y", "use", "Use", tooltip="Use this pass, and not the other"),
         Binding("n", "leave_out", "Leave out", tooltip="Leave this pass out"),
+        Binding("f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
         Binding("d", "redate", "Day", tooltip="Give this pass another day"),
         Binding("b", "move", "Block", tooltip="Give this pass another block"),
         Binding("o", "leave(False)", "Route", tooltip="Check the clusters"),
@@ -160,13 +162,10 @@ class ImportScreen(FullScreen):
         lines = [f"Film again: {each.label}" for each in report.retakes]
         if report.scans and not (lines or report.held):
             lines.append("No cluster needs to be filmed again.")
-        for scan in report.scans:
-            if scan.listed.ambiguity is not None:
-                place = f"Tag {scan.tag_id}, {format_day(scan.day)}"
-                lines.append(f"{place}: Is this the right cluster? Check it on the route.")
         lines += [*report.warnings, *(each.label for each in report.withdrawals)]
         self._summary = "\n".join([*lines, *report.format_files(), CHECK_HINT, PHONE_NOTICE])
-        self._selected = report.rows.index(report.held[0]) if report.held else None
+        asking = report.held or [row for row in report.rows if row.empty_photo]
+        self._selected = report.rows.index(asking[0]) if asking else None
         self._show(_build_band(report), report.rows)
         self.query_one(VerticalScroll).scroll_home(animate=False)
 
@@ -204,6 +203,9 @@ class ImportScreen(FullScreen):
         rival = row.doubt.rivals[0] if row and row.doubt and row.doubt.rivals else None
         self.query_one(Table).select(None if row is None else self._index)
         self._draw("own", row.name if row else "", row.strip if row else None)
+        if row is not None and row.empty_photo is not None:
+            self.query_one("#own", Picture).draw(sketch_photo(row.empty_photo, Tone.ASK))
+            set_titles(self.query_one("#own-panel"), row.name, "Is it bare?")
         self._draw("rival", rival.name if rival else "", rival.strip if rival else None)
         self.set_class(self.query_one("#own", Picture).can_show_strip, "-strip")
         self.set_class(rival is not None, "-rival")
@@ -247,7 +249,15 @@ class ImportScreen(FullScreen):
             return False
         if action == "use":
             return row.doubt.can_overrule if row.doubt else row.outcome is Outcome.SKIPPED
-        return action != "leave_out" or row.doubt is not None
+        if action == "bare":
+            return row.empty_photo is not None
+        is_in_question = bool(row.doubt or row.empty_photo or row.strip.listed.ambiguity)
+        return action != "leave_out" or is_in_question
+
+    @work(exclusive=True, group="settle")
+    async def action_bare(self) -> None:
+        """Say that the selected pass found no fruit because its cluster has none."""
+        await self._settle(partial(replace, is_bare=True))
 
     @work(exclusive=True, group="settle")
     async def action_use(self) -> None:
@@ -345,6 +355,9 @@ def _build_band(report: ImportReport) -> Band:
     if report.held:
         sentence = "Select each, read why it is held back, and answer with a key below."
         return Band(Tone.ASK, f"? {len(report.held)} HELD", sentence)
+    if empty := [row for row in report.rows if row.empty_photo]:
+        sentence = "No fruit was found. Press F if the cluster is bare, or N and film it again."
+        return Band(Tone.ASK, f"? {len(empty)} EMPTY", sentence)
     if not (report.scans or report.retakes):
         return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")
     sizes = [each.listed.count(Presence.SIZED) for each in report.scans]

@@ -45,6 +45,8 @@ SYMBOLS = {
     ScanState.EXTENDED: ("✓", "$success"),
     ScanState.BY_CALIPERS: ("✓", "$success"),
     ScanState.SKIPPED: ("-", "$secondary"),
+    ScanState.BARE: ("✓", "$success"),
+    ScanState.UNKNOWN: ("✗", "$error"),
 }
 QUESTION = "?", "$warning"
 MAX_ROW_HEIGHT = 4
@@ -152,6 +154,8 @@ class RouteScreen(Page):
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
                 tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
+                if stop.state is ScanState.BARE:
+                    tally = "\n  bare"
                 name = f"{stop.tag_id}#" if stop.tag_id in to_count else str(stop.tag_id)
                 cells.append((f"{symbol} {name:<3}{tally}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
@@ -218,9 +222,9 @@ def _choose_symbol(
     """Return a cluster's symbol and color. `is_adequate` is None if it is not finished."""
     if is_adequate is False:
         return SYMBOLS[ScanState.DISCARDED]
-    if stop.state.is_finished and stop.tag_id in questions:
+    if stop.tag_id in questions:
         return QUESTION
-    if is_adequate and stop.state in (ScanState.TODO, ScanState.DISCARDED):
+    if is_adequate and stop.state.is_due:
         return SYMBOLS[ScanState.BY_CAMERA]  # It was finished on another day of this visit.
     return SYMBOLS[stop.state]
 

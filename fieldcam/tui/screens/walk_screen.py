@@ -10,7 +10,7 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from fieldcam.commands import captures, fruitlets, navigation, scans
+from fieldcam.commands import captures, counts, fruitlets, navigation, scans
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.best_views import Comparison, load_comparison
@@ -62,7 +62,7 @@ class WalkScreen(RoutePage):
     TITLE = "Walk"
     about = (
         "Aim at a tag from the front. At the tone, draw one oval around the cluster."
-        "\nWhen it is done, aim at the next tag. Walking on also answers a question."
+        "\nWhen it is done, aim at the next tag. A question can wait until later."
     )
     skip_hint = "scan it instead."
     DATA_ACTIONS = frozenset(
@@ -225,7 +225,7 @@ class WalkScreen(RoutePage):
     def _show_scan(self, state: WalkState, band: Band) -> None:
         panel = self.query_one(ScanPanel)
         comparison = None
-        if band.is_result and panel.can_show_strip:
+        if band.is_result and panel.can_show_strip and not state.fruitlets.is_empty:
             self._request_comparison(state)
             comparison = self.comparison
         panel.show(state, band, self._frame, self.last, comparison)
@@ -339,7 +339,12 @@ class WalkScreen(RoutePage):
         picked = self.query_one(ScanPanel).table.picked
         first = state.fruitlets.unsettled[:1]
         row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
-        if has_question(state) and state.fruitlets.ambiguity and answer is Answer.FALLEN:
+        is_about_bare = has_question(state) and state.fruitlets.is_empty and picked is None
+        if is_about_bare and answer is Answer.FALLEN and state.tag_id is not None:
+            self.walk.do(counts.enter_count, state.tag_id, state.day, 0)
+        elif is_about_bare:
+            self.walk.do(captures.retake)
+        elif has_question(state) and state.fruitlets.ambiguity and answer is Answer.FALLEN:
             self.walk.do(captures.switch_target)
         elif has_question(state) and state.fruitlets.ambiguity and state.tag_id is not None:
             self.walk.do(scans.confirm_cluster, state.tag_id, state.day)

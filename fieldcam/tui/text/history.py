@@ -35,11 +35,11 @@ def format_list_title(history: ClusterHistory) -> str:
 
 
 def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
-    """Return a scan's cells under `DAY_HEADINGS`. It has a list once it is finished."""
+    """Return a scan's cells under `DAY_HEADINGS`. It has a list if it is measured or bare."""
     when = format_day(scan.day)
     photos = str(len(scan.captures))
     if listed is None:
-        return when, photos, "", "", "not finished"
+        return when, photos, "", "", "unknown"
     rows = [e for e in listed.fruitlets if e.is_listed]
     present = (Presence.SIZED, Presence.SEEN)
     absent = Counter(each.presence for each in rows if each.presence not in present)

@@ -54,9 +54,19 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
     if has_question(state):
         text = format_question(listed)
-        return Band(Tone.ASK, "? CONFIRM", text, "", Tune.QUESTION, text, is_result=True)
+        headline = "? NO FRUIT" if listed.is_empty else "? CONFIRM"
+        return Band(Tone.ASK, headline, text, "", Tune.QUESTION, text, is_result=True)
     if state.scan_state is ScanState.SKIPPED:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
+    if state.scan_state is ScanState.BARE:
+        sentence = f"This cluster has no fruit. {_format_next(state)}"
+        return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare")
+    if listed.is_interrupted:
+        sentence = (
+            f"Circle tag {state.tag_id} again, or press {get_key_label('Enter')} to keep"
+            f" its {format_count(len(listed.used), 'view')}."
+        )
+        return Band(Tone.ASK, "○ INCOMPLETE", sentence)
     # A scan that was left unfinished resumes when the operator comes back.
     is_finished = state.scan_state.is_at_rest and guide is Guide.NOTHING
     if (
@@ -64,7 +74,7 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         and state.scan_state is ScanState.OPEN
         and listed.next_step is NextStep.DONE
     ):
-        sentence = f"It counts once you press {get_key_label('Enter')} or walk on."
+        sentence = f"Press {get_key_label('Enter')} or walk on to finish it."
         return Band(Tone.PLAIN, "○ NOT FINISHED", sentence)
     if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
         return _announce_done(state)
@@ -75,15 +85,14 @@ def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
         )
         speech = "check the count"
         return Band(Tone.ASK, "? CONFIRM", sentence, "", Tune.QUESTION, speech, is_result=True)
-    if listed.next_step is NextStep.CONFIRM:
-        sentence = "No fruitlet was found. Walk on if the cluster has none."
-        return Band(Tone.ASK, "? NO FRUIT", sentence, "", Tune.QUESTION, "no fruit")
     return _ask_for_view(state, cue)
 
 
 def has_question(state: WalkState) -> bool:
     """Return whether the scan asks about its cluster or a fruitlet."""
     listed = state.fruitlets
+    if listed.is_empty:
+        return state.scan_state is not ScanState.WAITING
     is_in_doubt = bool(listed.ambiguity or listed.lookalike or listed.unsettled)
     return listed.next_step is NextStep.CONFIRM and is_in_doubt
 
@@ -92,6 +101,8 @@ def format_question(listed: FruitletList) -> str:
     """Ask about the cluster, or else about the first fruitlet that needs an answer."""
     if listed.ambiguity is not None:
         return f"{AMBIGUITIES[listed.ambiguity]} Are the numbered fruitlets the right ones?"
+    if listed.is_empty:
+        return "No fruitlet was found. Is the cluster bare?"
     if (by_hand := listed.lookalike) is not None:
         return f"Is number {by_hand.number}, sized by hand, the same fruit as {by_hand.may_be}?"
     asked = listed.unsettled[0]
@@ -172,7 +183,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
     if cue is None:
         return None
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
-    is_flawed = state.fruitlets.next_step is NextStep.RETAKE and state.shown is not None
+    is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
     match cue.guide:
         case Guide.HOLD if is_flawed and state.shown and not state.shown.capture.action:
             return None  # The flaw is what the operator needs to know.
@@ -186,7 +197,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
             return Band(Tone.BUSY, f"● {name.upper()}", "Keep aiming at it to go to its cluster.")
         case Guide.FOREIGN_TAG:
             return Band(Tone.ASK, "! OTHER TAG", f"{name} is not on this route.")
-        case Guide.HOLD if state.fruitlets.used:
+        case Guide.HOLD if state.fruitlets.used and not state.scan_state.is_due:
             return Band(Tone.BUSY, "● HOLD STILL", "The photo is taken by itself.", "● HOLD")
         case Guide.HOLD:
             return Band(Tone.BUSY, "● HOLD STILL", "Circle when you hear the tone.", "● HOLD")
@@ -287,6 +298,8 @@ def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
     """Return what the keys for fallen and hidden mean in answer to a list's question."""
     if listed.ambiguity is not None:
         return "Another cluster", "The right ones"
+    if listed.is_empty:
+        return "Bare", "It has fruit"
     if listed.lookalike is not None:
         return "The same", "Another one"
     is_seen = any(each.refs for each in listed.unsettled[:1])

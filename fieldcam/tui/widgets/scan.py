@@ -232,7 +232,7 @@ class ScanPanel(Horizontal):
         self._show_map(cue.coverage if cue else None)
         if comparison is not None and chosen is None and not is_leaving:
             asked = None
-            if has_question(state) and listed.ambiguity is None:
+            if has_question(state) and not (listed.ambiguity or listed.is_empty):
                 asked = (listed.lookalike or listed.unsettled[0]).number
             strip = StripSketch(comparison, asked, photo)
             self.add_class("-strip")
