@@ -6,7 +6,7 @@ import sys
 import traceback
 from concurrent.futures import ProcessPoolExecutor
 
-from seasons.simulation import simulate
+from seasons.simulation import check_season
 
 
 def parse_seeds(text: str) -> range:
@@ -21,7 +21,7 @@ def parse_seeds(text: str) -> range:
 def run_seed(seed: int) -> tuple[bool, str]:
     """Return whether a season was compared with a flawless one, and its failure or ""."""
     try:
-        return simulate(seed), ""
+        return check_season(seed), ""
     except AssertionError as error:
         return False, "\n".join([str(error), *error.__notes__])
     except Exception:

@@ -6,7 +6,9 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
+from unittest.mock import patch
 
+import pytest
 from support.factories.clusters import FIRST_DAY, Pose
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.requests import SHOOT, Command, ask, do
@@ -17,16 +19,19 @@ from support.walks.stored import StoredWalk, forget_caches, small_store
 from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, undo
 from fieldcam.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.commands.fruitlets import Pick
+from fieldcam.errors import StorageFullError
 from fieldcam.importing.requests import Decision, Progress
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session import messages
+from fieldcam.store.folder import DiskSpace
 from fieldcam.types import Answer, Presence
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from seasons.checks import check_folder, check_stop
 from seasons.equipment import OrchardPhone, OrchardWalk, Scene
-from seasons.orchard import LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
+from seasons.orchard import HIDING_INDICES, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
+FULL_DISK = StorageFullError("Only 3 MB are free.")
 FAILURES = messages.TaskFailed | messages.WalkCrashed | messages.StorageFailed
 
 
@@ -58,9 +63,8 @@ class Crew:
         if walk is not None:
             walk.harness.live.close()
             walk.harness.store.close()
-            forget_caches()
             failures = [event for event in walk.events if isinstance(event, FAILURES)]
-            assert not failures, failures
+            assert all(failure.error is FULL_DISK for failure in failures), failures
 
     def tell(self, tag_id: int | None, action: str) -> None:
         place = "" if tag_id is None else f", tag {tag_id}"
@@ -85,7 +89,8 @@ class Crew:
         orchard = self.orchard
         shown = orchard.list_fruit(tag_id, self.day)
         if len(shown) > 3 and orchard.happens(Behavior.HIDDEN_FRUITLET, 0.4):
-            hidden = shown.pop(orchard.rng.randrange(len(shown)))
+            hidden = orchard.clusters[tag_id][orchard.rng.choice(HIDING_INDICES)]
+            shown = [fruit for fruit in shown if fruit != hidden]
             orchard.hidden.setdefault((tag_id, self.day), set()).add(hidden)
             self.tell(tag_id, f"the fruitlet of {hidden.get_size_mm(self.day):.1f} mm is hidden")
         elif shown and orchard.happens(Behavior.LEAF):
@@ -125,6 +130,17 @@ class Crew:
         self.walk.deliver_results()
         while self._unanswered:
             self._answer(self._unanswered.pop(0))
+        self.quit()
+
+    def answer_after_sync(self, tag_id: int) -> None:
+        """Say whether a fruitlet that was sized by hand is one that another crew photographed."""
+        listed = self._load_list(tag_id)
+        if (row := listed.lookalike) is not None:
+            other = listed.find(row.may_be or 0)
+            assert other is not None
+            is_same = other.diameter_mm == pytest.approx(row.diameter_mm)
+            self.tell(tag_id, "answers a question after the sync")
+            self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, row), is_same)
         self.quit()
 
     def _load_list(self, tag_id: int) -> FruitletList:
@@ -258,6 +274,7 @@ class WalkingCrew(Crew):
         if self.orchard.happens(Behavior.RESTART, 0.15):
             self.tell(None, "restarts the app")
             self.quit()
+            forget_caches()
 
     def _scan(self, scene: Scene) -> None:
         """Circle a cluster, or take the paper's one or two photos."""
@@ -294,6 +311,10 @@ class WalkingCrew(Crew):
                     self.walk.plug(False)
                     self.walk.plug(True)
                 self._wait()
+        if orchard.happens(Behavior.FULL_DISK, 0.1):
+            self.tell(tag_id, "the disk is full for one loop")
+            with patch.object(DiskSpace, "check", side_effect=FULL_DISK):
+                self._scan(partial)
         scene = self.draw_bad_scene(tag_id)
         if scene is None and orchard.happens(Behavior.FAILED_ANALYSIS):
             self.tell(tag_id, "the analysis will fail")
@@ -318,7 +339,9 @@ class WalkingCrew(Crew):
         orchard = self.orchard
         if orchard.happens(Behavior.RETAKE):
             self._scan(self.look(tag_id))
-            self._give_at(tag_id, orchard.rng.choice((captures.retake, captures.start_again)))
+            # Retake would discard only the last of two single photos.
+            is_retake = Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.8
+            self._give_at(tag_id, captures.retake if is_retake else captures.start_again)
             self._check(tag_id)
         self._scan(self.look(tag_id))
         self.expect_good_loop(tag_id)
@@ -341,7 +364,8 @@ class WalkingCrew(Crew):
         for row in load_caliper_sheet(self.walk.state.season, tag_id, self.day).rows[:-1]:
             shown = listed.find(row.number)
             fruit = self.recognize(tag_id, row.number)
-            fruit = fruit or self.orchard.identify(tag_id, self.day, shown and shown.diameter_mm)
+            if fruit is None and shown is not None:
+                fruit = self.orchard.identify(tag_id, self.day, shown.diameter_mm)
             if fruit in left:
                 left.remove(fruit)
                 entries.append((fruit.get_size_mm(self.day), row.number))
@@ -374,7 +398,7 @@ class FilmingCrew(Crew):
             scene = self.draw_bad_scene(tag_id)
             is_postponed = orchard.happens(Behavior.NEXT_DAY, 0.5 if scene else 0.1)
             if scene is not None:
-                self._import_bad_clip(scene, is_rejected=bool(scene.fruit) and not is_postponed)
+                self._import_bad_clip(scene, is_rejected=orchard.rng.random() < 0.5)
             if not is_postponed:
                 due.append(tag_id)
         clips = {}

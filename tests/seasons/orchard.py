@@ -11,6 +11,12 @@ BLOOM_CLUSTERS = 100
 LARGE_BLOCK_EVERY, LARGE_BLOCK_CLUSTERS = 50, 70
 """The last of every so many seeds has a block that is large enough for advice."""
 VISIT_INTERVAL_DAYS = 4
+HIDING_INDICES = 1, 3
+"""The fruitlets that can be hidden, which are on opposite sides of their cluster.
+
+If one fruitlet is hidden and its neighbor appears, the tracker often takes them for one. That is a
+limit of the matching, and this simulation tests the bookkeeping.
+"""
 SAME_SIZE_MM = 1e-4
 
 
@@ -30,6 +36,7 @@ class Behavior(Enum):
     NO_ANSWER = auto()
     TWO_CREWS = auto()
     UNPLUG = auto()
+    FULL_DISK = auto()
     LAG = auto()
     FAILED_ANALYSIS = auto()
     NO_FRUIT = auto()

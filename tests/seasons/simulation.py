@@ -14,13 +14,13 @@ from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
 from fieldcam.journal.events import SettingChanged
 from fieldcam.types import Setting
-from seasons.checks import check_folder, check_forecast
+from seasons.checks import check_folder, check_forecast, read_table
 from seasons.crews import FilmingCrew, WalkingCrew
 from seasons.equipment import OrchardPhone, Scene
 from seasons.orchard import BLOOM_CLUSTERS, Behavior, Expected, Orchard
 
 
-def simulate(seed: int) -> bool:
+def check_season(seed: int) -> bool:
     """Run a season, and return whether its estimate was compared with a flawless season's.
 
     Raises:
@@ -75,13 +75,13 @@ def _run(orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: P
     office.admit(*(crew.laptop for crew in crews))
     crews[0].laptop.send(inbox)
     office.ingest(inbox)
-    tables = []
-    for machine in (office, *(crew.laptop for crew in crews)):
-        forget_caches()
-        with machine.opened() as store:
-            tables.append(check_folder(orchard, store))
-            assert tables[-1] == tables[0], f"5: {machine.path.name} differs from the office"
-            is_compared = check_forecast(orchard, store, tables[-1])
+    forget_caches()
+    with office.opened() as store:
+        table = check_folder(orchard, store)
+        is_compared = check_forecast(orchard, store, table)
+    for crew in crews:
+        with crew.laptop.opened() as store:
+            assert read_table(store) == table, f"5: {crew.laptop.path.name} differs from the office"
     return is_compared
 
 
@@ -101,9 +101,15 @@ def _work(
             crew.repeat_other_crew(tags[0])
         crew.end_day()
     if len(crews) > 1:
-        for crew in crews:
-            crew.laptop.send(inbox)
-        for crew in crews:
-            crew.laptop.pull(inbox)
+        _sync(crews, inbox)
+        crews[0].answer_after_sync(tags[0])
+        _sync(crews, inbox)
     with crews[0].laptop.opened() as store:
         check_folder(orchard, store)
+
+
+def _sync(crews: Sequence[WalkingCrew | FilmingCrew], inbox: Path) -> None:
+    for crew in crews:
+        crew.laptop.send(inbox)
+    for crew in crews:
+        crew.laptop.pull(inbox)

@@ -1,0 +1,15 @@
+"""A few simulated seasons. `make simulate` runs a range of them."""
+
+import pytest
+from seasons.orchard import LARGE_BLOCK_EVERY
+from seasons.simulation import check_season
+
+
+@pytest.mark.parametrize("seed", [0, 2, 3])
+def test_season_keeps_the_invariants(seed: int) -> None:
+    check_season(seed)
+
+
+@pytest.mark.integration
+def test_repaired_block_gets_the_advice_of_a_flawless_season() -> None:
+    assert check_season(LARGE_BLOCK_EVERY - 1)
