@@ -268,7 +268,7 @@ def data(tmp_path: Path) -> Path:
 
 
 @pytest.fixture(autouse=True)
-def one_lane(monkeypatch: pytest.MonkeyPatch) -> None:
+def one_worker(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make imports ask their fake analyzers in the same order on any computer."""
     monkeypatch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from fieldcam.capturing.machine import PhotoRole
 from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
 from fieldcam.commands.scans import walk_on
-from fieldcam.commands.visit import FIRST_TREE, OpenVisit, Standpoint
+from fieldcam.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.journal import events
 from fieldcam.types import Action, EntryId, cluster_name
 from fieldcam.types.scans import NextStep
@@ -88,7 +88,7 @@ def go_to_next_tree(visit: OpenVisit) -> str:
     return f"You are at tree {tree}. Each new tag is added to the route."
 
 
-def _choose_next_tree(now: Standpoint) -> str:
+def _choose_next_tree(now: VisitState) -> str:
     """Return the label of the next tree, or an unused number if the current one is the last.
 
     Raises:
@@ -140,7 +140,7 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
         visit.advance(current)
 
 
-def check_photo_is_due(now: Standpoint) -> None:
+def check_photo_is_due(now: VisitState) -> None:
     """Raise ConfirmationRequiredError if a press of the shutter is probably a mistake.
 
     It is if no cluster is left and the route takes no new tags, or if the current scan is finished
@@ -167,7 +167,7 @@ def check_photo_is_due(now: Standpoint) -> None:
         )
 
 
-def plan_shot(now: Standpoint, role: PhotoRole = PhotoRole.SINGLE) -> PhotoRequest:
+def plan_shot(now: VisitState, role: PhotoRole = PhotoRole.SINGLE) -> PhotoRequest:
     """Return the capture request for the operator's current position.
 
     The request has the next view number of the scan, and names any photo that it replaces. `role`

@@ -45,7 +45,7 @@ class Location(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False)
-class Standpoint:
+class VisitState:
     """A visit as this machine's operator sees it, for one state of the season."""
 
     season: StoredSeason
@@ -160,17 +160,17 @@ class VisitReader:
     store: StoreReader
     id: EntryId
     _block: EntryId = field(init=False)
-    _latest: Standpoint | None = field(default=None, init=False)
+    _latest: VisitState | None = field(default=None, init=False)
 
     def __post_init__(self) -> None:
         self._block = self.store.find_block_of(self.id) or ""  # "" is the ID of no block.
 
     @property
-    def now(self) -> Standpoint:
+    def now(self) -> VisitState:
         """The visit as the journal has it at this moment. It is cached until an event is stored."""
         season = self.store.load_season(self._block)
         if self._latest is None or self._latest.season is not season:
-            self._latest = Standpoint(season, season.days[self.id], self.store.own_devices)
+            self._latest = VisitState(season, season.days[self.id], self.store.own_devices)
         return self._latest
 
     def build_state(self) -> WalkState:
@@ -324,7 +324,7 @@ def estimate_capture_bytes(store: StoreReader) -> float | None:
     return capture_bytes or None
 
 
-def _summarize(now: Standpoint) -> WalkSummary:
+def _summarize(now: VisitState) -> WalkSummary:
     """Compute the totals of the visit, which the screen shows once no cluster is left."""
     overridden = []
     for capture in now.visit.captures:
@@ -359,7 +359,7 @@ def format_tags(tags: Sequence[int]) -> str:
     return f"{noun} {named}{more}"
 
 
-def _iter_warnings(now: Standpoint, capture: Capture) -> Iterator[str]:
+def _iter_warnings(now: VisitState, capture: Capture) -> Iterator[str]:
     """Yield warnings about the displayed capture's tag, such as a wrong or repeated one."""
     wrong_tag = capture.wrong_tag
     if wrong_tag is not None:

@@ -15,7 +15,7 @@ from fieldcam.camera.recording import Playback
 from fieldcam.capturing.analysis import AnalysisFailed
 from fieldcam.commands.scans import walk_on
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit, Standpoint
+from fieldcam.commands.visit import OpenVisit, VisitState
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
@@ -115,7 +115,7 @@ def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
                     raise error
 
 
-def _compare_scan(now: Standpoint, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
+def _compare_scan(now: VisitState, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
     listed = now.load_list(tag_id)
     at = identify_detections(now, recorded.video, recorded.started_at, tag_id)
     first = next(each for each in load_truth(VISITS[0].video).passes if each.tag_id == tag_id)
@@ -141,7 +141,7 @@ def _compare_scan(now: Standpoint, recorded: RecordedVisit, tag_id: int) -> Comp
 
 
 def identify_detections(
-    now: Standpoint, video: Path, started_at: datetime, tag_id: int
+    now: VisitState, video: Path, started_at: datetime, tag_id: int
 ) -> dict[DetectionRef, TrueFruitlet | None]:
     """Return the true fruitlet at the position of each detection of a rendered scan."""
     truth = load_truth(video)

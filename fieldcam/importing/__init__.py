@@ -2,5 +2,5 @@
 
 It finds the files (`files`), chooses their views (`reading`) and analyzes each pass (`passes`).
 Each pass is then compared with the others of its tag (`comparison`), which decides whether it goes
-in (`rulings`). Only then is anything written to the journal (`storing`).
+in (`validation`). Only then is anything written to the journal (`storing`).
 """

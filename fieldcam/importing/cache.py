@@ -25,7 +25,7 @@ WAIT_S = 0.2
 
 @dataclass(frozen=True, slots=True)
 class Cache:
-    """Files under their hashes, and answers under the hash of their question."""
+    """Files under their hashes, and values under the hash of their key."""
 
     objects: Objects
     stored: Objects
@@ -48,24 +48,24 @@ class Cache:
             self.objects.save(content, suffix)
         return name
 
-    def recall(self, question: object) -> bytes | None:
-        """Return the answer that was kept for a question with the same `repr`, if there is one."""
+    def get(self, key: object) -> bytes | None:
+        """Return the value that is stored under a key with the same `repr`, if there is one."""
         with suppress(OSError):
-            return self._locate_answer(question).read_bytes()
+            return self._locate_value(key).read_bytes()
         return None
 
-    def remember(self, question: object, answer: bytes) -> None:
-        """Keep the answer to a question."""
-        write_durably(self._locate_answer(question), answer)
+    def put(self, key: object, value: bytes) -> None:
+        """Store a value under a key."""
+        write_durably(self._locate_value(key), value)
 
-    def discard(self, names: Iterable[str], questions: Iterable[object] = ()) -> None:
-        """Delete files and answers that are no longer needed. Stored files are not touched."""
-        for path in (*map(self.objects.path, names), *map(self._locate_answer, questions)):
+    def discard(self, names: Iterable[str], keys: Iterable[object] = ()) -> None:
+        """Delete files and values that are no longer needed. Stored files are not touched."""
+        for path in (*map(self.objects.path, names), *map(self._locate_value, keys)):
             with suppress(OSError):
                 path.unlink()
 
-    def _locate_answer(self, question: object) -> Path:
-        name = sha256(repr((__version__, question)).encode()).hexdigest()
+    def _locate_value(self, key: object) -> Path:
+        name = sha256(repr((__version__, key)).encode()).hexdigest()
         return self.objects.folder / "answers" / name
 
 

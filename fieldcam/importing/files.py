@@ -67,10 +67,10 @@ class Video:
         day = recording_day(self.start_on(given))
         if stated_at is None and given is None:
             text = f"{name} does not state when it was recorded. {DATE_HINT}"
-            return Doubt(DoubtKind.NO_DATE, text, can_overrule=False)
+            return Doubt(DoubtKind.NO_DATE, text, can_override=False)
         if day > latest:
             text = f"Its date, {day}, is in the future. Check this computer's clock. {DATE_HINT}"
-            return Doubt(DoubtKind.NO_DATE, text, can_overrule=False)
+            return Doubt(DoubtKind.NO_DATE, text, can_override=False)
         if stated_at is None:
             return None
 

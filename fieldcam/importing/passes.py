@@ -299,8 +299,8 @@ class PassAnalyzer:
     ) -> str:
         """Return the name of a view's result. It is searched only where the cluster was found."""
         shot = new.found.shots[index]
-        question = self.ask(new, shot)
-        name = (new.cache.recall(question) or b"").decode(errors="replace")
+        key = self.build_cache_key(new, shot)
+        name = (new.cache.get(key) or b"").decode(errors="replace")
         if name and new.cache.has(name):
             return name
         expected = Expectation(new.tag_id, cluster_mm=cluster_mm, is_followed=new.is_filmed)
@@ -312,10 +312,10 @@ class PassAnalyzer:
                 if attempt == MAX_ATTEMPTS or isinstance(error, WorkerStoppedError):
                     raise
         name = new.cache.save(result.content, RESULT_SUFFIX)
-        new.cache.remember(question, name.encode())
+        new.cache.put(key, name.encode())
         return name
 
-    def ask(self, new: NewPass, shot: Shot) -> object:
+    def build_cache_key(self, new: NewPass, shot: Shot) -> object:
         """Return all that a view's result depends on, under which it is cached."""
         camera = new.calibration and (new.calibration, new.tag_size_mm)  # A phone's is rescaled.
         return shot.left, shot.right, new.tag_id, camera, self.models

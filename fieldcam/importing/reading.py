@@ -123,9 +123,9 @@ class Reader:
             InputError: If it shows a tag but does not fit the camera, or it crashes the decoder.
         """
         calibration = self.calibration and self.calibration.read_bytes()
-        question = [each.sha256 for each in parts], calibration, self.tag_size_mm, self.route
+        key = [each.sha256 for each in parts], calibration, self.tag_size_mm, self.route
         with suppress(msgspec.DecodeError):
-            known = msgspec.json.decode(self.cache.recall(question) or b"", type=list[VideoReading])
+            known = msgspec.json.decode(self.cache.get(key) or b"", type=list[VideoReading])
             names = (name for each in known for found in each.passes for name in found.names)
             if all(map(self.cache.has, names)):
                 return known
@@ -140,7 +140,7 @@ class Reader:
                 if is_idle or not reading.has_tag:
                     reading.notes += self._explain_no_pass(video, reading, is_mirrored)
                 reading.notes += _explain_damage(video, reading)
-        self.cache.remember(question, msgspec.json.encode(readings))
+        self.cache.put(key, msgspec.json.encode(readings))
         return readings
 
     def _find_any_tag(self, parts: Sequence[Video]) -> bool | None:
@@ -230,7 +230,7 @@ class _Player:
                 cue = self._machine.note_preview(seen, self._offset_s + preview.time_s)
                 if cue and seen.aimed and cue.guide in MISSED_BECAUSE:
                     self.guides[-1][seen.aimed.id] = cue.guide
-                self._obey(self._machine, camera, video, reading)
+                self._execute(self._machine, camera, video, reading)
             reading.is_damaged = camera.is_damaged()
         reading.has_tag = any(each.tags for each in previews.values())
         reading.end_s = max(previews, default=0.0)
@@ -246,7 +246,7 @@ class _Player:
         next(machine.pop_orders())  # It asks for its first preview.
         return machine
 
-    def _obey(
+    def _execute(
         self, machine: CaptureMachine, camera: RecordedCamera, video: Video, reading: VideoReading
     ) -> None:
         """Carry out the machine's orders, until it asks for the next preview."""

@@ -47,7 +47,7 @@ class DoubtKind(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Decision:
+class UserAnswer:
     """What the user has said about one pass."""
 
     day: date | None = None
@@ -55,7 +55,7 @@ class Decision:
     is_left_out: bool = False
     is_bare: bool = False
     """Whether its cluster has no fruit, if it shows none."""
-    overruled: frozenset[DoubtKind] = frozenset()
+    overridden: frozenset[DoubtKind] = frozenset()
     """The doubts despite which it is used, in place of any stored pass that contradicts it."""
 
 
@@ -85,16 +85,16 @@ class ImportRequest:
     """The clusters that have no fruit, if their last scan of this import shows none."""
     is_forced: bool = False
     """Whether a probable mistake is only a warning."""
-    decisions: Mapping[str, Decision] = field(default_factory=dict)
+    user_answers: Mapping[str, UserAnswer] = field(default_factory=dict)
     """By `PassRow.key`. The journal keeps their effects."""
 
-    def get_decision(self, key: str) -> Decision:
+    def get_answer(self, key: str) -> UserAnswer:
         """Return what the user has said about a pass, which may be nothing."""
-        return self.decisions.get(key, Decision())
+        return self.user_answers.get(key, UserAnswer())
 
 
 @dataclass(frozen=True, slots=True)
-class Rival:
+class Conflict:
     """The other pass that a doubt is about."""
 
     name: str
@@ -110,8 +110,8 @@ class Doubt:
     kind: DoubtKind
     text: str
     """Any sentence in it that names an option is only for the command line."""
-    rivals: tuple[Rival, ...] = ()
-    can_overrule: bool = True
+    conflicts: tuple[Conflict, ...] = ()
+    can_override: bool = True
 
     def has_same_cause(self, other: "Doubt") -> bool:
         """Return whether one answer may fit both. Another cluster can look like another day."""

@@ -37,7 +37,6 @@ from fieldcam.importing.files import (
     find_files,
     name_files,
 )
-from fieldcam.importing.lanes import ToolPool, count_lanes
 from fieldcam.importing.passes import (
     INCOMPLETE,
     NewPass,
@@ -49,6 +48,7 @@ from fieldcam.importing.passes import (
     list_stored_passes,
     locate_footage,
 )
+from fieldcam.importing.pool import WorkerPool, count_workers
 from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
     FileReport,
@@ -61,8 +61,8 @@ from fieldcam.importing.requests import (
     Retake,
     Withdrawal,
 )
-from fieldcam.importing.rulings import Judge
 from fieldcam.importing.storing import finish_scan, leave_out, save_files, store_pass
+from fieldcam.importing.validation import Validator
 from fieldcam.importing.withdrawal import (
     check_whole_passes,
     find_earlier,
@@ -100,7 +100,7 @@ from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoReading
 from fieldcam.vision.model_registry import find_models
 
 _Result = TypeVar("_Result")
-_Begun = tuple[list[VideoReading], dict[NewPass, Future[NewPass]]]
+_PendingRead = tuple[list[VideoReading], dict[NewPass, Future[NewPass]]]
 """What each part of a recording shows, and the analysis of each of its passes."""
 POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
@@ -126,7 +126,7 @@ def run_import(
         request: The import.
         notify: Is called several times a second. It may raise to stop the import, which goes on
             from there when it is run again.
-        service: What analyzes the views. The default is a new worker process for each lane.
+        service: What analyzes the views. The default is a new worker process for each worker.
 
     Raises:
         InputError: If no file is a video that can be opened, or the tags' size is in question.
@@ -144,7 +144,7 @@ def run_import(
         cache = stack.enter_context(open_cache(request.data, lambda: notify(Progress(0.0, ()))))
         services = [] if service is None else [service]
         config = WorkerConfig(None, data=request.data)
-        for _ in range(0 if services else count_lanes(len(videos))):
+        for _ in range(0 if services else count_workers(len(videos))):
             services.append(stack.enter_context(analysis.start_analysis(config, request.data)))
         run = stack.enter_context(closing(_Run(request, store, cache, services, files, notify)))
         if folder is None:
@@ -158,7 +158,7 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
     """Take back the import of a request's files. If it names a block, they must be of that block.
 
     Raises:
-        InputError: If none of them has an import that counts, or only a part of a pass would go.
+        InputError: If none of them has an active import, or only a part of a pass would go.
     """
     folder = _find_pair_folder(request)
     files: Sequence[Path | CaptureFile]
@@ -318,11 +318,11 @@ class _Run:
         )
         models = find_models(request.data).hashes
         self._analyzers = [PassAnalyzer(each, models, self._wait_for_worker) for each in services]
-        self._analysis = ToolPool(self._analyzers)
+        self._analysis = WorkerPool(self._analyzers)
         self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
         seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
-        self._judge = Judge(request, stored, seasons, set())
+        self._validator = Validator(request, stored, seasons, set())
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
         self._flaw_of = cache_results(find_flaw)
@@ -352,7 +352,7 @@ class _Run:
         return request.tag_size_mm
 
     def measure_videos(self, videos: Sequence[Video]) -> None:
-        """Analyze and rule on the passes of each recording, while the next ones are read."""
+        """Analyze and validate the passes of each recording, while the next ones are read."""
         request = self._request
         calibration = None
         if not request.is_phone:
@@ -388,21 +388,25 @@ class _Run:
         with ExitStack() as stack:
             for reader in readers:
                 stack.callback(reader.decoder.close)
-            reading = stack.enter_context(closing(ToolPool(readers)))
+            reading = stack.enter_context(closing(WorkerPool(readers)))
             stack.callback(self._is_stopped.set)
-            futures = [reading.submit(partial(self._begin, e, name or None)) for e in recordings]
+            futures = [
+                reading.submit(partial(self._start_reading, e, name or None)) for e in recordings
+            ]
             for parts, future in zip(recordings, futures, strict=True):
                 share = sum(each.info.duration_s or 1.0 for each in parts) / total_s
                 self._measure_recording(parts, future, share)
 
-    def _begin(self, parts: Sequence[Video], calibration: str | None, reader: Reader) -> _Begun:
+    def _start_reading(
+        self, parts: Sequence[Video], calibration: str | None, reader: Reader
+    ) -> _PendingRead:
         """Read a recording, and queue the analysis of its passes. This runs in the background."""
         readings = reader.read(parts)
         passes = [self._place(e, parts, calibration) for each in readings for e in each.passes]
         return readings, {each: self._queue_analysis(each) for each in passes}
 
     def _measure_recording(
-        self, parts: Sequence[Video], future: Future[_Begun], share: float
+        self, parts: Sequence[Video], future: Future[_PendingRead], share: float
     ) -> None:
         done = self._done + share
         analyses: dict[NewPass, Future[NewPass]] = {}
@@ -429,18 +433,18 @@ class _Run:
 
     def _place(self, found: FoundPass, parts: Sequence[Video], calibration: str | None) -> NewPass:
         """Return a video's pass with its day and its block."""
-        decision = self._request.get_decision(found.key)
+        answer = self._request.get_answer(found.key)
         videos = {each.sha256: each for each in parts}
         first = videos[found.shots[0].video or ""]
-        given = decision.day or self._request.day
+        given = answer.day or self._request.day
         origins = []
         for shot in found.shots:
             video = videos[shot.video or ""]
             taken_at = video.start_on(given) + timedelta(seconds=shot.time_s)
             origins.append(ViewOrigin(video.path, taken_at))
-        block = _get_label(self._store, decision.block) if decision.block else self._block
+        block = _get_label(self._store, answer.block) if answer.block else self._block
         # Another block's tags may be from another printer.
-        elsewhere = None if block == self._block else self._judge.seasons.get(block)
+        elsewhere = None if block == self._block else self._validator.seasons.get(block)
         return NewPass(
             found,
             tuple(origins),
@@ -450,11 +454,11 @@ class _Run:
             calibration,
             find_measured_tag_size_mm(elsewhere) or self._tag_size_mm,
             self._cache,
-            None if decision.day else first.doubt_date(given),
+            None if answer.day else first.doubt_date(given),
         )
 
     def measure_folder(self, folder: CaptureFolder) -> None:
-        """Analyze and rule on the pairs of each tag and day, as on one pass."""
+        """Analyze and validate the pairs of each tag and day, as one pass."""
         paths = [each.left for each in folder.captures] + [each.path for each in folder.problems]
         top = self._request.sources[0]
         self._files.names = {each: each.relative_to(top).as_posix() for each in sorted(paths)}
@@ -473,10 +477,10 @@ class _Run:
                     text = str(error).replace(f"{file.left.parent}{os.sep}", "")
                     self._files.note(file.left, Outcome.UNUSABLE, text)
                     continue
-                own = self._judge.find_own(pair)
+                own = self._validator.find_stored(pair)
                 place = own and (own.block, own.day, own.tag_id)
                 groups.setdefault(
-                    (place, pair.calibration, self._judge.is_excluded(pair)), []
+                    (place, pair.calibration, self._validator.is_excluded(pair)), []
                 ).append(pair)
             for pairs in groups.values():
                 found = FoundPass(pairs[0].tag_id, tuple(each.found.shots[0] for each in pairs))
@@ -503,10 +507,10 @@ class _Run:
 
     def _find_replaced(self, files: Sequence[Path | CaptureFile]) -> None:
         if self._store is not None and self._request.replaces:
-            self._earlier = find_earlier(self._store, self._judge.stored, files)
-            self._judge.replaced.update(each for own in self._earlier.values() for each in own)
+            self._earlier = find_earlier(self._store, self._validator.stored, files)
+            self._validator.replaced.update(each for own in self._earlier.values() for each in own)
             if not self._request.is_forced:
-                check_whole_passes(self._judge.stored, self._judge.replaced)
+                check_whole_passes(self._validator.stored, self._validator.replaced)
 
     def _queue_analysis(self, new: NewPass) -> Future[NewPass]:
         """Return a future for a pass with its results, or as it is if it is stored already."""
@@ -514,12 +518,12 @@ class _Run:
         def analyze(analyzer: PassAnalyzer) -> NewPass:
             if self._store is not None:
                 self._store.space.check()
-            return analyzer.analyze(new) if self._judge.needs_analysis(new) else new
+            return analyzer.analyze(new) if self._validator.needs_analysis(new) else new
 
         return self._analysis.submit(analyze)
 
     def _measure(self, new: NewPass, pending: Future[NewPass]) -> None:
-        """Rule on a pass once it is analyzed, and account for the views whose analysis failed."""
+        """Validate a pass once it is analyzed, and account for the views whose analysis failed."""
         try:
             analyzed = self._wait(pending)
         except WorkerStoppedError:
@@ -531,7 +535,7 @@ class _Run:
             return
         for each in set(new.origins).difference(analyzed.origins):
             self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed.")
-        self._judge.add(analyzed)
+        self._validator.add(analyzed)
         self._show_progress()
 
     def _wait_for_worker(self, future: Future[_Result]) -> _Result:
@@ -548,37 +552,39 @@ class _Run:
     def _show_progress(self) -> None:
         # The videos are read ahead, which takes less time than their analysis.
         done = (max(sum(self._read.copy().values()), self._done) + 3 * self._done) / 4
-        self._notify(Progress(min(done, 1.0), tuple(map(self._describe, self._judge.rulings))))
+        self._notify(
+            Progress(min(done, 1.0), tuple(map(self._describe, self._validator.decisions)))
+        )
 
     def _describe(self, new: NewPass) -> PassRow:
-        ruling = self._judge.rulings[new]
+        decision = self._validator.decisions[new]
         row = PassRow(
             new.key,
             new.name,
             new.block,
             self._get_analyzed(new).strip,
-            ruling.outcome,
-            ruling.note,
-            ruling.doubt,
+            decision.outcome,
+            decision.note,
+            decision.doubt,
         )
         if flaw := self._find_flaw(new):
             return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
         return row
 
     def _get_analyzed(self, new: NewPass) -> Pass:
-        return new if new.results else self._judge.rulings[new].original or new
+        return new if new.results else self._validator.decisions[new].original or new
 
     def _find_flaw(self, new: NewPass) -> Reason | None:
-        if self._judge.rulings[new].outcome in (Outcome.MEASURED, Outcome.KNOWN):
+        if self._validator.decisions[new].outcome in (Outcome.MEASURED, Outcome.KNOWN):
             return self._flaw_of(self._get_analyzed(new))
         return None
 
     def finish(self) -> ImportReport:
         """Store the passes that go in, and return the report."""
         report = self._report
-        rows = {new: self._describe(new) for new in self._judge.rulings}
+        rows = {new: self._describe(new) for new in self._validator.decisions}
         for new in rows:
-            report.warnings += self._judge.rulings[new].warnings
+            report.warnings += self._validator.decisions[new].warnings
             if flaw := self._find_flaw(new):
                 self._flaws[self._get_analyzed(new).day, new.tag_id] = flaw
         if self._store is None:
@@ -599,19 +605,19 @@ class _Run:
     def _store_passes(self, store: Store, rows: dict[NewPass, PassRow]) -> None:
         """Store each scan in a transaction of its own, and give its rows the scan's outcome."""
         report = self._report
-        rulings = self._judge.rulings
+        decisions = self._validator.decisions
         scans: dict[tuple[date, int, str], list[NewPass]] = {}
-        for new, ruling in rulings.items():
-            if ruling.outcome in (Outcome.MEASURED, Outcome.KNOWN):
-                placed = ruling.original or new
+        for new, decision in decisions.items():
+            if decision.outcome in (Outcome.MEASURED, Outcome.KNOWN):
+                placed = decision.original or new
                 scans.setdefault((placed.day, placed.tag_id, placed.block), []).append(new)
         last_days = {tag_id: day for day, tag_id, block in sorted(scans) if block == self._block}
         doubts = [row.doubt for row in rows.values() if row.doubt]
-        rivals = {rival.key for doubt in doubts for rival in doubt.rivals}
+        conflicts = {conflict.key for doubt in doubts for conflict in doubt.conflicts}
         for (day, tag_id, block), passes in sorted(scans.items()):
             is_last = block == self._block and day == last_days[tag_id]
             is_bare = is_last and tag_id in self._request.bare_tags
-            is_bare |= any(self._request.get_decision(new.key).is_bare for new in passes)
+            is_bare |= any(self._request.get_answer(new.key).is_bare for new in passes)
             report.withdrawals += store.transact(self._store_scan, store, passes)
             season = find_season(store, block)
             if season is None or not season.get_scan(tag_id, day).captures:
@@ -620,20 +626,20 @@ class _Run:
             report.scans.append(scan)
             season = store.load_season(season.block.id)
             for new in passes:
-                if rulings[new].outcome is Outcome.MEASURED:
+                if decisions[new].outcome is Outcome.MEASURED:
                     report.added += len(new.origins)
                 else:
                     report.known += len(new.origins)
-                rows[new] = _show_scan(rows[new], rulings[new].outcome, season, scan)
-                keys = [self._analyzers[0].ask(new, shot) for shot in new.found.shots]
-                if new.key not in rivals:  # Its pictures may still be asked for.
+                rows[new] = _show_scan(rows[new], decisions[new].outcome, season, scan)
+                keys = [self._analyzers[0].build_cache_key(new, shot) for shot in new.found.shots]
+                if new.key not in conflicts:  # Its pictures may still be asked for.
                     self._cache.discard([*new.found.names, *new.results], keys)
             self._notify(Progress(1.0, tuple(rows.values())))
 
     def _store_scan(self, store: Store, passes: Sequence[NewPass]) -> list[Withdrawal]:
         """Store one scan's new passes, and withdraw exactly those that they replace."""
-        rulings = self._judge.rulings
-        added = [new for new in passes if rulings[new].outcome is Outcome.MEASURED]
+        decisions = self._validator.decisions
+        added = [new for new in passes if decisions[new].outcome is Outcome.MEASURED]
         replaced = [capture for new in added for capture in self._list_replaced(new)]
         withdrawals = withdraw(store, replaced)
         for new in passes:
@@ -647,7 +653,9 @@ class _Run:
         """Return the captures of a pass's earlier import, and of the passes that it overrides."""
         paths = {origin.path for origin in new.origins}
         earlier = [capture for path in paths for capture in self._earlier.get(path, ())]
-        replaced = [view for stored in self._judge.rulings[new].ousted for view in stored.captures]
+        replaced = [
+            view for stored in self._validator.decisions[new].replaced for view in stored.captures
+        ]
         for views in group_by_pass(earlier):
             taken = views[0].taken
             if taken.frame is not None:
@@ -660,20 +668,20 @@ class _Run:
 
     def _record_exclusions(self, store: Store) -> None:
         """Keep the passes out of the block that the user has left out, or moved to another."""
-        for new, ruling in self._judge.rulings.items():
-            is_left_out = self._request.get_decision(new.key).is_left_out
-            is_moved = new.block != self._block and ruling.outcome is Outcome.MEASURED
-            own = ruling.original
+        for new, decision in self._validator.decisions.items():
+            is_left_out = self._request.get_answer(new.key).is_left_out
+            is_moved = new.block != self._block and decision.outcome is Outcome.MEASURED
+            own = decision.original
             if is_left_out and isinstance(own, StoredPass) and own.block == new.block:
                 # Declining to import a stored pass in another way leaves it as it is.
-                if self._judge.describe_difference(new, own) is None:
+                if self._validator.describe_difference(new, own) is None:
                     self._report.withdrawals += withdraw(store, own.captures)
             elif is_left_out or is_moved:
                 leave_out(store, self._block, new)
 
     def _list_unmet_options(self, store: Store) -> Iterator[str]:
         """Yield a warning for each pass that was not replaced, and each tag that is not bare."""
-        for capture in sorted(self._judge.replaced, key=lambda capture: capture.entry.order):
+        for capture in sorted(self._validator.replaced, key=lambda capture: capture.entry.order):
             if not store.load_capture(capture.id).is_withdrawn:
                 yield (
                     f"The earlier import of tag {capture.tag_id} on {capture.day} stays, because"

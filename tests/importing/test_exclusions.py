@@ -10,7 +10,7 @@ from support.factories.clusters import RING
 from support.fake_clips import FIRST, SECOND
 
 from fieldcam.cli.main import main
-from fieldcam.importing.requests import Decision, Outcome, Progress
+from fieldcam.importing.requests import Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.types.scans import ScanOutcome
 
@@ -53,7 +53,7 @@ def test_excluded_pass_stays_out_until_it_is_replaced(phone: OrchardPhone, way: 
     if way == "withdrawn":
         withdraw_import(phone.request(clip))
     else:
-        phone.run(clip, decisions={row.key: Decision(is_left_out=True)})
+        phone.run(clip, user_answers={row.key: UserAnswer(is_left_out=True)})
     shutil.rmtree(phone.data / "incoming")
     assert phone.run(is_forced=True).files[-1].outcome is Outcome.SKIPPED
     assert (SECOND, 8) not in phone.list_sizes()

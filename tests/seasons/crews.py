@@ -20,7 +20,7 @@ from fieldcam.commands import calipers, captures, counts, fruitlets, navigation,
 from fieldcam.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.errors import StorageFullError
-from fieldcam.importing.requests import Decision, Progress
+from fieldcam.importing.requests import Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session import messages
 from fieldcam.store.folder import DiskSpace
@@ -424,7 +424,7 @@ class FilmingCrew(Crew):
         clip = self._film([scene])
         (key,) = self._import(clip)
         if is_rejected and self.orchard.rng.random() < 0.5:
-            self._import(clip, decisions={key: Decision(is_left_out=True)})
+            self._import(clip, user_answers={key: UserAnswer(is_left_out=True)})
         elif is_rejected:
             self._withdraw(clip)
 

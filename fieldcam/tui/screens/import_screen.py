@@ -19,13 +19,13 @@ from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
 from fieldcam.dataset.best_views import Comparison
 from fieldcam.importing.requests import (
-    Decision,
     DoubtKind,
     ImportReport,
     ImportRequest,
     Outcome,
     PassRow,
     Progress,
+    UserAnswer,
     format_sizes,
 )
 from fieldcam.report.growth_warnings import format_day
@@ -103,7 +103,7 @@ class ImportScreen(FullScreen):
         with Container(id="findings"):
             yield titled(Table("passes"), "Clusters")
             with Vertical(id="strips"):
-                for name in ("own", "rival"):
+                for name in ("own", "conflict"):
                     with titled(Container(id=f"{name}-panel"), ""):
                         yield create_picture(self.appearance, name)
         with titled(VerticalScroll(id="report"), "Notes (PgDn for more)"):
@@ -200,18 +200,20 @@ class ImportScreen(FullScreen):
 
     def _show_selected(self) -> None:
         row = self._row
-        rival = row.doubt.rivals[0] if row and row.doubt and row.doubt.rivals else None
+        conflict = row.doubt.conflicts[0] if row and row.doubt and row.doubt.conflicts else None
         self.query_one(Table).select(None if row is None else self._index)
         self._draw("own", row.name if row else "", row.strip if row else None)
         if row is not None and row.empty_photo is not None:
             self.query_one("#own", Picture).draw(sketch_photo(row.empty_photo, Tone.ASK))
             set_titles(self.query_one("#own-panel"), row.name, "Is it bare?")
-        self._draw("rival", rival.name if rival else "", rival.strip if rival else None)
+        self._draw(
+            "conflict", conflict.name if conflict else "", conflict.strip if conflict else None
+        )
         self.set_class(self.query_one("#own", Picture).can_show_strip, "-strip")
-        self.set_class(rival is not None, "-rival")
+        self.set_class(conflict is not None, "-conflict")
         text = self._summary
-        if rival is not None:
-            text = f"Sizes in {rival.name}: {format_sizes(rival.strip) or 'none'}\n{text}"
+        if conflict is not None:
+            text = f"Sizes in {conflict.name}: {format_sizes(conflict.strip) or 'none'}\n{text}"
         if row is not None and row.note:
             text = f"{row.note}\n{text}"
         self.query_one("#lines", PlainText).update(drop_options(text))
@@ -248,7 +250,7 @@ class ImportScreen(FullScreen):
         if (row := self._row) is None or self._report is None:
             return False
         if action == "use":
-            return row.doubt.can_overrule if row.doubt else row.outcome is Outcome.SKIPPED
+            return row.doubt.can_override if row.doubt else row.outcome is Outcome.SKIPPED
         if action == "bare":
             return row.empty_photo is not None
         is_in_question = bool(row.doubt or row.empty_photo or row.strip.listed.ambiguity)
@@ -264,20 +266,20 @@ class ImportScreen(FullScreen):
         """Use the selected pass despite its doubt, in place of those that it contradicts."""
         if (row := self._row) is None:
             return
-        rivals = row.doubt.rivals if row.doubt else ()
-        if rivals:
-            names = " and ".join(each.name for each in rivals)
+        conflicts = row.doubt.conflicts if row.doubt else ()
+        if conflicts:
+            names = " and ".join(each.name for each in conflicts)
             question = (
                 f"Use this pass of {format_day(row.strip.day)} in place of that of {names}? If that"
                 " is imported, it is withdrawn with your corrections to it."
             )
             if not await self.app.push_screen_wait(ConfirmDialog(question)):
                 return
-        for rival in rivals:
-            self._decide(rival.key, partial(replace, is_left_out=True))
+        for conflict in conflicts:
+            self._set_answer(conflict.key, partial(replace, is_left_out=True))
         kinds = {row.doubt.kind} if row.doubt else set()
-        self._decide(
-            row.key, lambda e: replace(e, is_left_out=False, overruled=e.overruled | kinds)
+        self._set_answer(
+            row.key, lambda e: replace(e, is_left_out=False, overridden=e.overridden | kinds)
         )
         self._start()
 
@@ -292,7 +294,7 @@ class ImportScreen(FullScreen):
         parse = partial(answers.parse_day, today=self._today)
         dialog = FormDialog("On which day was it filmed?", [Field("Day")], parse)
         if (day := await self.app.push_screen_wait(dialog)) is not None:
-            await self._settle(partial(replace, day=day, is_left_out=False, overruled=MOVING))
+            await self._settle(partial(replace, day=day, is_left_out=False, overridden=MOVING))
 
     @work(exclusive=True, group="settle")
     async def action_move(self) -> None:
@@ -300,9 +302,9 @@ class ImportScreen(FullScreen):
         parse = partial(answers.parse_name, what="The block")
         dialog = FormDialog("Which block is it of? It may be a new one.", [Field("Block")], parse)
         if (block := await self.app.push_screen_wait(dialog)) is not None:
-            await self._settle(partial(replace, block=block, is_left_out=False, overruled=MOVING))
+            await self._settle(partial(replace, block=block, is_left_out=False, overridden=MOVING))
 
-    async def _settle(self, change: Callable[[Decision], Decision]) -> None:
+    async def _settle(self, change: Callable[[UserAnswer], UserAnswer]) -> None:
         """Apply an answer to the selected pass and, if wanted, to those filmed before or after."""
         if (row := self._row) is None or self._report is None:
             return
@@ -313,13 +315,13 @@ class ImportScreen(FullScreen):
             chosen = await self.app.push_screen_wait(ChoiceDialog(question, list(scopes)))
         if chosen is not None:
             for each in list(scopes.values())[chosen]:
-                self._decide(each.key, change)
+                self._set_answer(each.key, change)
             self._start()
 
-    def _decide(self, key: str, change: Callable[[Decision], Decision]) -> None:
-        decisions = self._request.decisions
-        decision = change(decisions.get(key, Decision()))
-        self._request = replace(self._request, decisions={**decisions, key: decision})
+    def _set_answer(self, key: str, change: Callable[[UserAnswer], UserAnswer]) -> None:
+        user_answers = self._request.user_answers
+        answer = change(user_answers.get(key, UserAnswer()))
+        self._request = replace(self._request, user_answers={**user_answers, key: answer})
 
     def _find_last_day(self) -> date | None:
         scans = self._report.scans if self._report else ()
@@ -335,10 +337,10 @@ class ImportScreen(FullScreen):
 def _list_scopes(row: PassRow, held: Sequence[PassRow]) -> dict[str, list[PassRow]]:
     """Return the passes that one answer may be for, such as a second block, by their label."""
     alike = []
-    rivals = {}
+    conflicts = {}
     for each in held:
         if each.doubt and row.doubt and each.doubt.has_same_cause(row.doubt):
-            rivals[each.key] = {rival.key for rival in each.doubt.rivals} - {each.key}
+            conflicts[each.key] = {conflict.key for conflict in each.doubt.conflicts} - {each.key}
             if each.strip.day == row.strip.day:
                 alike.append(each)
     at = alike.index(row)
@@ -346,7 +348,7 @@ def _list_scopes(row: PassRow, held: Sequence[PassRow]) -> dict[str, list[PassRo
     for word, passes in (("earlier", alike[: at + 1]), ("later", alike[at:])):
         # Two passes that contradict each other cannot both move, or they still would.
         keys = {each.key for each in passes}
-        if len(passes) > 1 and all(keys.isdisjoint(rivals[key]) for key in keys):
+        if len(passes) > 1 and all(keys.isdisjoint(conflicts[key]) for key in keys):
             scopes[f"This and the {word} held ones of its day ({len(passes)})"] = passes
     return scopes
 

@@ -15,7 +15,7 @@ from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import Standpoint, VisitReader
+from fieldcam.commands.visit import VisitReader, VisitState
 from fieldcam.errors import CameraUnpluggedError
 from fieldcam.journal import season
 from fieldcam.session.messages import Changed, Message, Saved
@@ -227,7 +227,7 @@ class WalkHarness:
         return self.listener.next(Changed).state
 
     @property
-    def now(self) -> Standpoint:
+    def now(self) -> VisitState:
         return VisitReader(self.store, self.visit).now
 
     @property

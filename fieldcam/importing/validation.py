@@ -13,7 +13,7 @@ from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
 from fieldcam.importing.passes import NewPass, Pass, StoredPass, locate_footage
-from fieldcam.importing.requests import Doubt, DoubtKind, ImportRequest, Outcome, Rival
+from fieldcam.importing.requests import Conflict, Doubt, DoubtKind, ImportRequest, Outcome
 from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
@@ -25,7 +25,7 @@ REPLACE_HINT = "To withdraw that import and make this one instead, add --replace
 
 
 @dataclass(frozen=True, slots=True)
-class Ruling:
+class Decision:
     """What becomes of a pass."""
 
     outcome: Outcome
@@ -33,14 +33,14 @@ class Ruling:
     doubt: Doubt | None = None
     original: Pass | None = None
     """The pass that stands for it, if it is known."""
-    ousted: tuple[StoredPass, ...] = ()
+    replaced: tuple[StoredPass, ...] = ()
     """The stored passes that are withdrawn if it goes in."""
     warnings: tuple[str, ...] = ()
 
 
 @dataclass(eq=False)
-class Judge:
-    """The rulings on the passes of one import, which may change with each further pass."""
+class Validator:
+    """The decisions on the passes of one import, which may change with each further pass."""
 
     request: ImportRequest
     stored: Sequence[StoredPass]
@@ -48,7 +48,7 @@ class Judge:
     """By the label of their block."""
     replaced: set[Capture]
     """The captures of the same files, if their import is to be replaced."""
-    rulings: dict[NewPass, Ruling] = field(default_factory=dict)
+    decisions: dict[NewPass, Decision] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self._by_file = defaultdict[str, set[StoredPass]](set)
@@ -63,7 +63,7 @@ class Judge:
         self._is_copy = cache(is_copy)
         self._find_contradiction = cache(find_contradiction)
 
-    def find_own(self, new: NewPass) -> StoredPass | None:
+    def find_stored(self, new: NewPass) -> StoredPass | None:
         """Return the stored captures that are this very pass, unless they are being replaced."""
         shots = new.found.shots
         images = {(each.left, each.right) for each in shots}
@@ -82,69 +82,69 @@ class Judge:
 
     def is_excluded(self, new: NewPass) -> bool:
         """Return whether the journal keeps a pass out of its block, and nobody now lifts that."""
-        if self.request.replaces or new.key in self.request.decisions:
+        if self.request.replaces or new.key in self.request.user_answers:
             return False
-        own = self.find_own(new)
+        own = self.find_stored(new)
         if own is not None and own.block == new.block:
             return own.is_retaken
         return any(map(new.overlaps, self._excluded[new.block, new.tag_id]))
 
     def needs_analysis(self, new: NewPass) -> bool:
-        """Return whether a pass is not stored yet, or is to take the place of its stored self."""
-        if (own := self.find_own(new)) is None:
+        """Return whether a pass is not stored yet, or must replace its earlier import."""
+        if (own := self.find_stored(new)) is None:
             return True
         if own.is_retaken:
             return not self.is_excluded(new)
-        is_insisted = DoubtKind.IMPORTED in self.request.get_decision(new.key).overruled
+        is_insisted = DoubtKind.IMPORTED in self.request.get_answer(new.key).overridden
         return is_insisted and self.describe_difference(new, own) is not None
 
     def add(self, new: NewPass) -> None:
-        """Rule on one more pass, and again on the others of its tag.
+        """Validate one more pass, and again the others of its tag.
 
         It must be analyzed if it `needs_analysis`. Of two copies, the earlier is the original.
         """
-        self.rulings[new] = Ruling(Outcome.HELD)
-        passes = [each for each in self.rulings if each.tag_id == new.tag_id]
+        self.decisions[new] = Decision(Outcome.HELD)
+        passes = [each for each in self.decisions if each.tag_id == new.tag_id]
         originals: list[NewPass] = []
         for each in passes:
-            ruling = self.rulings[each] = self._rule_alone(each, originals)
-            if ruling.outcome in (Outcome.MEASURED, Outcome.HELD) and ruling.original is None:
+            decision = self.decisions[each] = self._validate_alone(each, originals)
+            if decision.outcome in (Outcome.MEASURED, Outcome.HELD) and decision.original is None:
                 originals.append(each)
-        distinct = [each for each in originals if self.rulings[each].outcome is Outcome.MEASURED]
+        distinct = [each for each in originals if self.decisions[each].outcome is Outcome.MEASURED]
         # Only passes that would otherwise go in can contradict each other.
         for each in distinct:
             others: list[Pass] = [*self._list_stored(each), *distinct]
-            self.rulings[each] = self._weigh(
-                each, self.rulings[each], self._contradict(each, others)
+            self.decisions[each] = self._apply_objections(
+                each, self.decisions[each], self._list_contradictions(each, others)
             )
 
-    def _rule_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Ruling:
-        ruling = Ruling(Outcome.MEASURED)
-        own = self.find_own(new)
-        if self.request.get_decision(new.key).is_left_out:
-            return Ruling(Outcome.SKIPPED, EXCLUDED, original=own)
+    def _validate_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Decision:
+        decision = Decision(Outcome.MEASURED)
+        own = self.find_stored(new)
+        if self.request.get_answer(new.key).is_left_out:
+            return Decision(Outcome.SKIPPED, EXCLUDED, original=own)
         if self.is_excluded(new):
             if own is not None and own.block != new.block:
-                return Ruling(Outcome.KNOWN, f"It was moved to block {own.block}.", original=own)
-            return Ruling(Outcome.SKIPPED, EXCLUDED, original=own)
+                return Decision(Outcome.KNOWN, f"It was moved to block {own.block}.", original=own)
+            return Decision(Outcome.SKIPPED, EXCLUDED, original=own)
         if own is not None and own.is_retaken:
-            ruling = replace(ruling, ousted=(own,))
+            decision = replace(decision, replaced=(own,))
         elif own is not None:
             if (difference := self.describe_difference(new, own)) is None:
-                return Ruling(Outcome.KNOWN, original=own)
+                return Decision(Outcome.KNOWN, original=own)
             text = f"It was already imported {difference}. {REPLACE_HINT}"
-            ruling = self._weigh(new, ruling, [(DoubtKind.IMPORTED, text, own)])
-            if ruling.outcome is Outcome.HELD:
-                return replace(ruling, original=own)
+            decision = self._apply_objections(new, decision, [(DoubtKind.IMPORTED, text, own)])
+            if decision.outcome is Outcome.HELD:
+                return replace(decision, original=own)
 
         others: list[Pass] = [*self._list_stored(new), *earlier]
         for other in others:
-            if ruling.ousted or not self._is_copy(new, other):
+            if decision.replaced or not self._is_copy(new, other):
                 continue
             if self.request.replaces and isinstance(other, StoredPass):
-                ruling = replace(ruling, ousted=(other,))
+                decision = replace(decision, replaced=(other,))
             elif (other.block, other.day) == (new.block, new.day):
-                return Ruling(Outcome.KNOWN, f"It is a copy of {other.name}.", original=other)
+                return Decision(Outcome.KNOWN, f"It is a copy of {other.name}.", original=other)
             else:
                 text = (
                     f"It is a copy of {other.name}, which is for {_format_place(other)}. A copy"
@@ -152,18 +152,16 @@ class Judge:
                 )
                 if isinstance(other, StoredPass):
                     text += " To use it in place of that one, add --replace."
-                ruling = self._weigh(new, ruling, [(DoubtKind.COPY, text, other)])
-                if ruling.outcome is Outcome.HELD:
-                    return replace(ruling, original=other)
-        return self._weigh(new, ruling, list(self._doubt_place(new)))
+                decision = self._apply_objections(new, decision, [(DoubtKind.COPY, text, other)])
+                if decision.outcome is Outcome.HELD:
+                    return replace(decision, original=other)
+        return self._apply_objections(new, decision, list(self._check_placement(new)))
 
     def describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
         """Return how a pass was imported before, or None if nothing now contradicts that."""
         first = own.captures[0]
         # Without a given day, one that was given or corrected earlier stands.
-        is_day_given = (
-            self.request.day or self.request.get_decision(new.key).day or not new.is_filmed
-        )
+        is_day_given = self.request.day or self.request.get_answer(new.key).day or not new.is_filmed
         if own.block != new.block or (is_day_given and own.day != new.day):
             return f"as {_format_place(own)}"
         if first.taken.tag_expected != new.tag_id:
@@ -183,15 +181,15 @@ class Judge:
 
     def _list_stored(self, new: NewPass) -> list[StoredPass]:
         """Return the other passes of a tag in all blocks, without those that are being replaced."""
-        own = self.find_own(new)
+        own = self.find_stored(new)
         gone = self.replaced.union(own.captures if own else ())
         return [e for e in self.stored if e.tag_id == new.tag_id and gone.isdisjoint(e.captures)]
 
-    def _doubt_place(self, new: NewPass) -> Iterator["_Objection"]:
+    def _check_placement(self, new: NewPass) -> Iterator["_Objection"]:
         """Yield what speaks against a pass's day and block, or against replacing its import."""
         if self.request.block is None:
             return
-        for other in self.rulings:
+        for other in self.decisions:
             is_same_scan = (other.tag_id, other.day) == (new.tag_id, new.day)
             if is_same_scan and self.is_excluded(other) and self._is_copy(new, other):
                 text = (
@@ -228,11 +226,11 @@ class Judge:
             if day not in emptied or visit.calipered or not self.replaced.issuperset(visit.captures)
         ]
 
-    def _contradict(self, new: NewPass, others: Sequence[Pass]) -> list["_Objection"]:
+    def _list_contradictions(self, new: NewPass, others: Sequence[Pass]) -> list["_Objection"]:
         found: list[_Objection] = []
         for other in others:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
-            if other is new or not is_same_scan or other in self.rulings[new].ousted:
+            if other is new or not is_same_scan or other in self.decisions[new].replaced:
                 continue
             if not (new.found.is_complete and _can_contradict(other, new)):
                 continue
@@ -257,25 +255,27 @@ class Judge:
                 found.append((DoubtKind.OTHER_DAY, text, other))
         return found
 
-    def _weigh(self, new: NewPass, ruling: Ruling, objections: Sequence["_Objection"]) -> Ruling:
-        """Return a ruling after some objections, of which the user may have overruled some."""
-        for kind, text, rival in objections:
-            if ruling.outcome is Outcome.HELD:
+    def _apply_objections(
+        self, new: NewPass, decision: Decision, objections: Sequence["_Objection"]
+    ) -> Decision:
+        """Return a decision after some objections, of which the user may have overridden some."""
+        for kind, text, conflict in objections:
+            if decision.outcome is Outcome.HELD:
                 break
-            is_walked = isinstance(rival, StoredPass) and not rival.is_imported
-            can_overrule = kind is not DoubtKind.NO_DATE and not is_walked
+            is_walked = isinstance(conflict, StoredPass) and not conflict.is_imported
+            can_override = kind is not DoubtKind.NO_DATE and not is_walked
             can_force = kind not in (DoubtKind.NO_DATE, DoubtKind.IMPORTED)
-            if can_overrule and kind in self.request.get_decision(new.key).overruled:
-                if isinstance(rival, StoredPass):
-                    ruling = replace(ruling, ousted=(*ruling.ousted, rival))
+            if can_override and kind in self.request.get_answer(new.key).overridden:
+                if isinstance(conflict, StoredPass):
+                    decision = replace(decision, replaced=(*decision.replaced, conflict))
             elif can_force and self.request.is_forced:
-                ruling = replace(ruling, warnings=(*ruling.warnings, text))
+                decision = replace(decision, warnings=(*decision.warnings, text))
             else:
-                rivals = tuple(_show(e) for other, _, e in objections if e and other is kind)
+                conflicts = tuple(_show(e) for other, _, e in objections if e and other is kind)
                 if can_force and kind is not DoubtKind.COPY:
                     text += f" {FORCE_HINT}"
-                ruling = Ruling(Outcome.HELD, text, Doubt(kind, text, rivals, can_overrule))
-        return ruling
+                decision = Decision(Outcome.HELD, text, Doubt(kind, text, conflicts, can_override))
+        return decision
 
 
 _Objection = tuple[DoubtKind, str, Pass | None]
@@ -289,8 +289,8 @@ def _can_contradict(other: Pass, new: NewPass) -> bool:
     return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
-def _show(rival: Pass) -> Rival:
-    return Rival(rival.name, rival.key, rival.strip)
+def _show(conflict: Pass) -> Conflict:
+    return Conflict(conflict.name, conflict.key, conflict.strip)
 
 
 def _format_place(placed: Pass) -> str:

@@ -18,8 +18,8 @@ from fieldcam._util import system
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.importing.lanes import count_lanes
-from fieldcam.importing.requests import Decision, DoubtKind, ImportReport, Outcome, Progress
+from fieldcam.importing.pool import count_workers
+from fieldcam.importing.requests import DoubtKind, ImportReport, Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.recovery import verify_folder
@@ -94,10 +94,10 @@ def test_pass_that_contradicts_a_stored_one_is_held_or_takes_its_place(phone: Ph
     phone.run(phone.film("1.mov", FIRST, Loop()))
     later = phone.film("2.mov", FIRST, GROWN)
     (held,) = phone.run(later).held
-    assert held.doubt and [each.name for each in held.doubt.rivals] == ["1.mov"]
+    assert held.doubt and [each.name for each in held.doubt.conflicts] == ["1.mov"]
     assert phone.list_sizes() == {(FIRST, 8): TRUE_MM}
     report = phone.run(
-        later, decisions={held.key: Decision(overruled=frozenset([held.doubt.kind]))}
+        later, user_answers={held.key: UserAnswer(overridden=frozenset([held.doubt.kind]))}
     )
     assert len(report.withdrawals) == 1 and min(phone.list_sizes()[FIRST, 8]) > 8.9
 
@@ -129,7 +129,7 @@ def test_doubtful_date_holds_only_its_own_pass(phone: Phone, day: date | None) -
     phone.film("2.mov", day, GROWN)
     phone.film("3.mov", FIRST, Loop(9))
     (held,) = phone.run().held
-    assert not phone.run(decisions={held.key: Decision(day=SECOND)}).held
+    assert not phone.run(user_answers={held.key: UserAnswer(day=SECOND)}).held
     assert set(phone.list_sizes()) == {(FIRST, 8), (FIRST, 9), (SECOND, 8)}
     assert set(list_outcomes(phone.run()).values()) == {"known"} and len(phone.analyzed) == 3
 
@@ -232,11 +232,11 @@ def test_copy_with_the_same_frames_can_replace_its_misdated_original(phone: Phon
     phone.run()
     (held,) = phone.run().held
     assert held.doubt is not None
-    decisions = {
-        held.key: Decision(overruled=frozenset([DoubtKind.COPY])),
-        held.doubt.rivals[0].key: Decision(is_left_out=True),
+    user_answers = {
+        held.key: UserAnswer(overridden=frozenset([DoubtKind.COPY])),
+        held.doubt.conflicts[0].key: UserAnswer(is_left_out=True),
     }
-    phone.run(decisions=decisions)
+    phone.run(user_answers=user_answers)
     assert list(phone.list_sizes()) == [(FIRST, 8)]
     assert list_outcomes(phone.run()) == {"early.mov": "skipped", "real.mov": "known"}
 
@@ -251,8 +251,8 @@ def test_stored_pass_moves_to_another_block_with_its_tag_size_and_stays(phone: P
     phone.run(phone.film("south/1.mov", FIRST, Loop()), block="South", tag_size_mm=26.6)
     clip = phone.film("2.mov", SECOND, Loop(hand=1))
     (row,) = phone.run(clip).rows
-    moving = Decision(block="South", overruled=frozenset([DoubtKind.IMPORTED]))
-    phone.run(clip, decisions={row.key: moving})
+    moving = UserAnswer(block="South", overridden=frozenset([DoubtKind.IMPORTED]))
+    phone.run(clip, user_answers={row.key: moving})
     south = phone.list_sizes("South")
     assert south[SECOND, 8] == pytest.approx(south[FIRST, 8], abs=0.06) and not phone.list_sizes()
     assert list_outcomes(phone.run(clip)) == {"2.mov": "known"}
@@ -273,18 +273,18 @@ def test_replacing_one_visit_with_another_tag_size_gets_a_warning(phone: Phone) 
 
 
 @pytest.mark.parametrize(
-    ("cores", "free_gb", "videos", "lanes"),
+    ("cores", "free_gb", "videos", "workers"),
     [(1, 8, 70, 1), (2, 8, 70, 1), (8, 8, 70, 4), (8, 4, 70, 2), (8, 1, 70, 1), (8, 8, 3, 3)],
 )
-def test_lanes_fit_the_cores_the_memory_and_the_videos(
-    monkeypatch: pytest.MonkeyPatch, cores: int, free_gb: int, videos: int, lanes: int
+def test_workers_fit_the_cores_the_memory_and_the_videos(
+    monkeypatch: pytest.MonkeyPatch, cores: int, free_gb: int, videos: int, workers: int
 ) -> None:
     monkeypatch.setattr(system, "count_cores", lambda: cores)
     monkeypatch.setattr(system, "measure_free_memory_bytes", lambda: free_gb << 30)
-    assert count_lanes(videos) == lanes
+    assert count_workers(videos) == workers
 
 
-def test_several_lanes_analyze_at_once_and_rule_in_order(
+def test_several_workers_analyze_at_once_and_rule_in_order(
     phone: Phone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     together = Barrier(3, timeout=60)
@@ -295,7 +295,7 @@ def test_several_lanes_analyze_at_once_and_rule_in_order(
         return analyze(self, saved, expectation)
 
     monkeypatch.setattr(Phone, "analyze", meet)
-    monkeypatch.setattr("fieldcam.importing.run.count_lanes", lambda videos: 3)
+    monkeypatch.setattr("fieldcam.importing.run.count_workers", lambda videos: 3)
     phone.film("1.mov", FIRST, Loop())
     phone.film("2.mov", SECOND, GROWN)
     phone.film("3.mov", SECOND + timedelta(days=1), GROWN)

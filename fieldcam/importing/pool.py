@@ -1,0 +1,48 @@
+"""Spreading an import over the computer's cores.
+
+A worker is one subprocess that reads videos and one that analyzes passes, which together keep two
+cores busy. The results are used in the order of the videos, so the number of workers changes nothing.
+"""
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from queue import SimpleQueue
+from typing import Generic, TypeVar
+
+from fieldcam._util import system
+
+_Worker = TypeVar("_Worker")
+_Result = TypeVar("_Result")
+WORKER_CORES, WORKER_BYTES = 2, 1_500_000_000
+
+
+def count_workers(videos: int) -> int:
+    """Return how many workers the cores and the free memory allow, and some videos can use."""
+    by_memory = system.measure_free_memory_bytes() // WORKER_BYTES
+    return max(min(system.count_cores() // WORKER_CORES, by_memory, videos), 1)
+
+
+class WorkerPool(Generic[_Worker]):
+    """Threads that run tasks in order, and lend each task one of some workers."""
+
+    def __init__(self, workers: Sequence[_Worker]) -> None:
+        self._threads = ThreadPoolExecutor(len(workers))
+        self._free = SimpleQueue[_Worker]()
+        for each in workers:
+            self._free.put(each)
+
+    def submit(self, task: Callable[[_Worker], _Result]) -> Future[_Result]:
+        """Queue a task, which gets a worker that no other is using."""
+
+        def run() -> _Result:
+            worker = self._free.get()
+            try:
+                return task(worker)
+            finally:
+                self._free.put(worker)
+
+        return self._threads.submit(run)
+
+    def close(self) -> None:
+        """Drop the tasks that have not begun, and wait for the others."""
+        self._threads.shutdown(cancel_futures=True)
