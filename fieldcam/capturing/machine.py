@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.capturing.passes import Aim, Look, Orbit, Pass
+from fieldcam.capturing.passes import Aim, Look, Orbit, ViewSelector
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.scans import FruitletList, NextStep
@@ -123,7 +123,7 @@ class CaptureMachine:
         self._aim = Aim()
         self._orbit: Orbit | None = None
         """The path around the current cluster, while the camera is there."""
-        self._pass: Pass | None = None
+        self._pass: ViewSelector | None = None
         """The pass that is under way."""
         self._look: Look | None = None
         """The guidance to the scan's extra look, which is a single view after a pass."""
@@ -458,7 +458,7 @@ class CaptureMachine:
         if (guide := _judge_range(tag, seen)) is not None:
             return guide
         if self._may_fire_unasked and can_fire and self._aim.is_steady and orbit.is_on_target:
-            self._pass = Pass(orbit)
+            self._pass = ViewSelector(orbit)
         return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
 
     def _steer_to_look(self, orbit: Orbit, can_fire: bool) -> Guide:

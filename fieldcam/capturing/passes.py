@@ -362,7 +362,7 @@ class Orbit:
         return Coverage(self.direction_deg, tuple(self.views_deg), wanted_deg)
 
 
-class Pass:
+class ViewSelector:
     """The choice of views along one movement of the hand, whose shape is not known in advance.
 
     A path that is still straight may be an arc, so it gets a view every `STEP_DEG`. Once it bends,

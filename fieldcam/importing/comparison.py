@@ -7,7 +7,7 @@ from operator import attrgetter
 
 import numpy as np
 
-from fieldcam.importing.passes import NewPass, Pass
+from fieldcam.importing.passes import NewPass, StoredPass
 from fieldcam.tracking.fusion import fuse_views, match_surveys
 from fieldcam.types import Floats, Presence
 from fieldcam.types.scans import FIRST_VISIT_VIEWS
@@ -32,7 +32,9 @@ class Contradiction:
     """The largest change of a fruitlet's size, or None if they show different clusters."""
 
 
-def find_contradiction(one: Pass, other: Pass) -> Contradiction | None:
+def find_contradiction(
+    one: NewPass | StoredPass, other: NewPass | StoredPass
+) -> Contradiction | None:
     """Return why two passes cannot be parts of one scan, or None if they can, in either order."""
     if not all(each.strip.listed.count(Presence.SIZED) for each in (one, other)):
         return None
@@ -53,7 +55,7 @@ def find_contradiction(one: Pass, other: Pass) -> Contradiction | None:
     return None if match.is_same or is_thin else Contradiction(None)
 
 
-def is_copy(new: NewPass, other: Pass) -> bool:
+def is_copy(new: NewPass, other: NewPass | StoredPass) -> bool:
     """Return whether a new pass repeats the path of another's camera.
 
     No hand moves twice in the same way. Trimming a video shifts its times, and cropping or scaling

@@ -24,7 +24,7 @@ from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Expectation, Exposure, Presence, Reason, ReasonCode, SavedCapture, Status
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.passes import PassPart
+from fieldcam.types.passes import FittedView
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot
@@ -73,7 +73,7 @@ class NewPass:
 
     @property
     def key(self) -> str:
-        """As in `PassRow`."""
+        """As in `ImportRow`."""
         return self.found.key
 
     @property
@@ -136,7 +136,7 @@ class NewPass:
         if not results or results[0].whole_pass is None:
             return {View(k.key, e.decoded): k for k, e in zip(self.files, results, strict=False)}
         whole = results[0].whole_pass.correct_tag_size(self.tag_size_mm)
-        return {View.from_part(e.key, PassPart(whole, k)): e for k, e in enumerate(self.files)}
+        return {View.from_part(e.key, FittedView(whole, k)): e for k, e in enumerate(self.files)}
 
     @cached_property
     def strip(self) -> Comparison:
@@ -168,7 +168,7 @@ class StoredPass:
 
     @property
     def key(self) -> str:
-        """As in `PassRow`."""
+        """As in `ImportRow`."""
         taken = self.captures[0].taken
         return f"{taken.frame.sha256 if taken.frame else None} {taken.left.name}"
 
@@ -206,10 +206,7 @@ class StoredPass:
         return _show_pass(self)
 
 
-Pass = NewPass | StoredPass
-
-
-def find_flaw(checked: Pass) -> Reason | None:
+def find_flaw(checked: NewPass | StoredPass) -> Reason | None:
     """Return why a pass gives no size, if its last view says so."""
     if checked.strip.listed.count(Presence.SIZED):
         return None
@@ -217,7 +214,7 @@ def find_flaw(checked: Pass) -> Reason | None:
     return verdicts[-1].reasons[0] if verdicts and verdicts[-1].status is Status.RETAKE else None
 
 
-def _show_pass(shown: Pass) -> Comparison:
+def _show_pass(shown: NewPass | StoredPass) -> Comparison:
     views = shown.load_views()
     return show_views(shown.tag_id, shown.day, _list_alone(views, shown.day).conclude(), views)
 

@@ -86,7 +86,7 @@ class ImportRequest:
     is_forced: bool = False
     """Whether a probable mistake is only a warning."""
     user_answers: Mapping[str, UserAnswer] = field(default_factory=dict)
-    """By `PassRow.key`. The journal keeps their effects."""
+    """By `ImportRow.key`. The journal keeps their effects."""
 
     def get_answer(self, key: str) -> UserAnswer:
         """Return what the user has said about a pass, which may be nothing."""
@@ -99,7 +99,7 @@ class Conflict:
 
     name: str
     key: str
-    """As in `PassRow`."""
+    """As in `ImportRow`."""
     strip: Comparison
 
 
@@ -120,7 +120,7 @@ class Doubt:
 
 
 @dataclass(frozen=True, slots=True)
-class PassRow:
+class ImportRow:
     """One pass of an import. Its outcome may change until the import ends."""
 
     key: str
@@ -149,7 +149,7 @@ class Progress:
 
     done: float
     """A fraction of the whole."""
-    rows: tuple[PassRow, ...]
+    rows: tuple[ImportRow, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -225,19 +225,19 @@ class ImportReport:
     """What an import has done."""
 
     files: list[FileReport] = field(default_factory=list)
-    rows: list[PassRow] = field(default_factory=list)
+    rows: list[ImportRow] = field(default_factory=list)
     scans: list[ImportedScan] = field(default_factory=list)
     retakes: list[Retake] = field(default_factory=list)
     withdrawals: list[Withdrawal] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     views: dict[str, dict[View, SavedCapture]] = field(default_factory=dict)
-    """If nothing is stored, each pass's views with their files, by `PassRow.key`."""
+    """If nothing is stored, each pass's views with their files, by `ImportRow.key`."""
     added: int = 0
     known: int = 0
     """Both are numbers of views."""
 
     @property
-    def held(self) -> list[PassRow]:
+    def held(self) -> list[ImportRow]:
         """The passes that were held back."""
         return [each for each in self.rows if each.outcome is Outcome.HELD]
 

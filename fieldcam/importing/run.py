@@ -40,7 +40,6 @@ from fieldcam.importing.files import (
 from fieldcam.importing.passes import (
     INCOMPLETE,
     NewPass,
-    Pass,
     PassAnalyzer,
     StoredPass,
     ViewOrigin,
@@ -55,8 +54,8 @@ from fieldcam.importing.requests import (
     ImportedScan,
     ImportReport,
     ImportRequest,
+    ImportRow,
     Outcome,
-    PassRow,
     Progress,
     Retake,
     Withdrawal,
@@ -204,7 +203,9 @@ def _check_block(season: Season | None) -> Iterator[str]:
         )
 
 
-def _show_scan(row: PassRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan) -> PassRow:
+def _show_scan(
+    row: ImportRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan
+) -> ImportRow:
     """Return a stored pass's row with its scan's pictures. `outcome` is the validator's."""
     listed = scan.listed
     row = replace(row, strip=load_comparison(season, scan.tag_id, scan.day, listed))
@@ -556,9 +557,9 @@ class _Run:
             Progress(min(done, 1.0), tuple(map(self._describe, self._validator.decisions)))
         )
 
-    def _describe(self, new: NewPass) -> PassRow:
+    def _describe(self, new: NewPass) -> ImportRow:
         decision = self._validator.decisions[new]
-        row = PassRow(
+        row = ImportRow(
             new.key,
             new.name,
             new.block,
@@ -571,7 +572,7 @@ class _Run:
             return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
         return row
 
-    def _get_analyzed(self, new: NewPass) -> Pass:
+    def _get_analyzed(self, new: NewPass) -> NewPass | StoredPass:
         return new if new.results else self._validator.decisions[new].original or new
 
     def _find_flaw(self, new: NewPass) -> Reason | None:
@@ -602,7 +603,7 @@ class _Run:
         report.rows = list(rows.values())
         return report
 
-    def _store_passes(self, store: Store, rows: dict[NewPass, PassRow]) -> None:
+    def _store_passes(self, store: Store, rows: dict[NewPass, ImportRow]) -> None:
         """Store each scan in a transaction of its own, and give its rows the scan's outcome."""
         report = self._report
         decisions = self._validator.decisions
@@ -691,8 +692,8 @@ class _Run:
         for tag_id in sorted(self._request.bare_tags - bare):
             yield f"Tag {tag_id} was not marked as bare, because it has no empty scan here."
 
-    def _report_files(self, rows: dict[NewPass, PassRow]) -> Iterator[FileReport]:
-        passes: dict[Path, list[PassRow]] = {}
+    def _report_files(self, rows: dict[NewPass, ImportRow]) -> Iterator[FileReport]:
+        passes: dict[Path, list[ImportRow]] = {}
         for new, row in rows.items():
             for path in {each.path for each in new.origins}:
                 passes.setdefault(path, []).append(row)
@@ -705,7 +706,7 @@ class _Run:
             of_file = dict.fromkeys(self._files.notes.get(path, ()))
             yield FileReport(name, outcome, tuple(of_file), tuple(notes))
 
-    def _list_retakes(self, store: Store, rows: Sequence[PassRow]) -> Iterator[Retake]:
+    def _list_retakes(self, store: Store, rows: Sequence[ImportRow]) -> Iterator[Retake]:
         """Yield the clusters without a usable pass, or with sizes for under half of their fruit."""
         season = find_season(store, self._block)
         scans = {(e.day, e.tag_id): e for e in self._report.scans if e.block == self._block}

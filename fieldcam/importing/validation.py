@@ -12,7 +12,7 @@ from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
-from fieldcam.importing.passes import NewPass, Pass, StoredPass, locate_footage
+from fieldcam.importing.passes import NewPass, StoredPass, locate_footage
 from fieldcam.importing.requests import Conflict, Doubt, DoubtKind, ImportRequest, Outcome
 from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
@@ -31,7 +31,7 @@ class Decision:
     outcome: Outcome
     note: str = ""
     doubt: Doubt | None = None
-    original: Pass | None = None
+    original: NewPass | StoredPass | None = None
     """The pass that stands for it, if it is known."""
     replaced: tuple[StoredPass, ...] = ()
     """The stored passes that are withdrawn if it goes in."""
@@ -113,7 +113,7 @@ class Validator:
         distinct = [each for each in originals if self.decisions[each].outcome is Outcome.MEASURED]
         # Only passes that would otherwise go in can contradict each other.
         for each in distinct:
-            others: list[Pass] = [*self._list_stored(each), *distinct]
+            others: list[NewPass | StoredPass] = [*self._list_stored(each), *distinct]
             self.decisions[each] = self._apply_objections(
                 each, self.decisions[each], self._list_contradictions(each, others)
             )
@@ -137,7 +137,7 @@ class Validator:
             if decision.outcome is Outcome.HELD:
                 return replace(decision, original=own)
 
-        others: list[Pass] = [*self._list_stored(new), *earlier]
+        others: list[NewPass | StoredPass] = [*self._list_stored(new), *earlier]
         for other in others:
             if decision.replaced or not self._is_copy(new, other):
                 continue
@@ -226,7 +226,9 @@ class Validator:
             if day not in emptied or visit.calipered or not self.replaced.issuperset(visit.captures)
         ]
 
-    def _list_contradictions(self, new: NewPass, others: Sequence[Pass]) -> list["_Objection"]:
+    def _list_contradictions(
+        self, new: NewPass, others: Sequence[NewPass | StoredPass]
+    ) -> list["_Objection"]:
         found: list[_Objection] = []
         for other in others:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
@@ -278,20 +280,20 @@ class Validator:
         return decision
 
 
-_Objection = tuple[DoubtKind, str, Pass | None]
+_Objection = tuple[DoubtKind, str, NewPass | StoredPass | None]
 """A doubt, its text, and the other pass that it is about."""
 
 
-def _can_contradict(other: Pass, new: NewPass) -> bool:
+def _can_contradict(other: NewPass | StoredPass, new: NewPass) -> bool:
     """Return False for a glance, and for an unknown scan's pass, which a new loop supersedes."""
     if isinstance(other, NewPass):
         return other.found.is_complete
     return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
-def _show(conflict: Pass) -> Conflict:
+def _show(conflict: NewPass | StoredPass) -> Conflict:
     return Conflict(conflict.name, conflict.key, conflict.strip)
 
 
-def _format_place(placed: Pass) -> str:
+def _format_place(placed: NewPass | StoredPass) -> str:
     return f"the visit of {placed.day} in block {placed.block}"

@@ -74,7 +74,7 @@ class OutlinedView:
 
     time_s: float
     attitude_deg: tuple[float, float, float]
-    """As in `PhonePass`."""
+    """As in `ViewSelection`."""
     size_px: tuple[int, int]
     tag: TagPose | None
     """The cluster's tag with refitted corners. Its pose is for the guessed camera."""

@@ -66,7 +66,7 @@ REMEDIES = {
 
 
 @dataclass(frozen=True, slots=True)
-class PhonePass:
+class ViewSelection:
     """The views that were chosen of one stay at a cluster."""
 
     tag_id: int
@@ -87,7 +87,7 @@ def guess_camera(size_px: tuple[int, int]) -> Calibration:
 
 def find_passes(
     times_s: Sequence[float], seen: Sequence[PreviewResult], sketches: Floats | None = None
-) -> list[PhonePass]:
+) -> list[ViewSelection]:
     """Return the passes of a video in order, given its previews as `guess_camera` sees them.
 
     Each preview belongs to at most one pass. A tag that was aimed at, but only during the passes of
@@ -114,7 +114,7 @@ def find_passes(
     passes = [replace(_choose_views(tag_id, stay, seen), stay=stay) for tag_id, stay in stays]
     neighbors = {tag_id for _, stay in stays for tag_id in _list_central_tags(seen, stay)}
     for tag_id in sorted(neighbors - {tag_id for tag_id, _ in stays}):
-        passes.append(PhonePass(tag_id, {}, ReasonCode.SEVERAL_TAGS))
+        passes.append(ViewSelection(tag_id, {}, ReasonCode.SEVERAL_TAGS))
     return passes
 
 
@@ -198,7 +198,7 @@ def _list_stays(
             yield tag_id, range(indices[0], indices[-1] + 1)
 
 
-def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -> PhonePass:
+def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -> ViewSelection:
     seen = [previews[index] for index in stay]
     tags = [each.find_tag(tag_id) for each in seen]
     camera = seen[0].calibration
@@ -207,7 +207,7 @@ def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -
     px_per_mm = np.interp(range(len(seen)), list(read), list(read.values()))
     is_near = px_per_mm >= MIN_PX_PER_MM
     if is_near.sum() < MIN_AIMED_FRAMES:
-        return PhonePass(tag_id, {}, ReasonCode.TOO_FAR)
+        return ViewSelection(tag_id, {}, ReasonCode.TOO_FAR)
     usual = np.sort(px_per_mm[is_near])[is_near.sum() // 2]
     is_in_scale = is_near & (np.abs(np.log(px_per_mm / usual)) <= math.log(SAME_SCALE))
     worths = np.array([_judge_frame(each, tag_id) for each in seen])
@@ -216,12 +216,12 @@ def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -
     chosen = _spread_views(bearings, worths * is_in_scale)
     if chosen:
         vectors_deg = attitudes.as_rotvec(degrees=True).round(2).tolist()
-        return PhonePass(tag_id, {stay[k]: tuple(vectors_deg[k]) for k in sorted(chosen)})
+        return ViewSelection(tag_id, {stay[k]: tuple(vectors_deg[k]) for k in sorted(chosen)})
     if _spread_views(bearings, worths * is_near):
-        return PhonePass(tag_id, {}, ReasonCode.ZOOMED)
+        return ViewSelection(tag_id, {}, ReasonCode.ZOOMED)
     if _spread_views(bearings, worths):
-        return PhonePass(tag_id, {}, ReasonCode.TOO_FAR)
-    return PhonePass(tag_id, {}, ReasonCode.TOO_LITTLE_MOVEMENT)
+        return ViewSelection(tag_id, {}, ReasonCode.TOO_FAR)
+    return ViewSelection(tag_id, {}, ReasonCode.TOO_LITTLE_MOVEMENT)
 
 
 def _judge_frame(seen: PreviewResult, tag_id: int) -> float:

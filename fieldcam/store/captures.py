@@ -24,7 +24,7 @@ from fieldcam.types import (
     SideBySideFrame,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.passes import PassPart, PassResult
+from fieldcam.types.passes import FittedView, PassResult
 from fieldcam.types.serialization import EncodedResult, parse_result
 
 CACHED_RESULTS = 32
@@ -150,7 +150,7 @@ def read_result(path: Path, pass_view: int | None = None) -> AnalysisResult:
 
 def read_pass_part(
     path: Path, pass_view: int | None, of_pass: tuple[Path, ...], tag_size_mm: float
-) -> PassPart:
+) -> FittedView:
     """Load a phone's view as a part of its pass, or raise as `read_result` does.
 
     Args:
@@ -161,15 +161,15 @@ def read_pass_part(
     """
     read_result(path, pass_view)
     whole = read_result_file(path).whole_pass
-    part = PassPart(whole, pass_view or 0) if whole else _read_old_pass(of_pass)[path]
-    return PassPart(_scale_pass(part.whole, tag_size_mm), part.view)
+    part = FittedView(whole, pass_view or 0) if whole else _read_old_pass(of_pass)[path]
+    return FittedView(_scale_pass(part.whole, tag_size_mm), part.view)
 
 
 _scale_pass = lru_cache(maxsize=CACHED_RESULTS)(PassResult.correct_tag_size)
 
 
 @lru_cache(maxsize=CACHED_RESULTS)
-def _read_old_pass(paths: tuple[Path, ...]) -> dict[Path, PassPart]:
+def _read_old_pass(paths: tuple[Path, ...]) -> dict[Path, FittedView]:
     readable = {}
     for path in paths:
         with suppress(CorruptResultError):  # That view is reported when it is asked for.

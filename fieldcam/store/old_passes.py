@@ -12,7 +12,14 @@ import msgspec
 import numpy as np
 
 from fieldcam.types import Detection
-from fieldcam.types.passes import CameraPlace, OutlineRef, PassFruit, PassPart, PassResult, PassView
+from fieldcam.types.passes import (
+    CameraPlace,
+    FittedView,
+    OutlineRef,
+    PassFruit,
+    PassResult,
+    PassView,
+)
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM, Vector
 from fieldcam.types.serialization import EncodedResult
 
@@ -36,7 +43,7 @@ class _Copy(msgspec.Struct):
     joint_fit: _Fit | None = None
 
 
-def convert_old_pass(results: Mapping[_Key, EncodedResult]) -> dict[_Key, PassPart]:
+def convert_old_pass(results: Mapping[_Key, EncodedResult]) -> dict[_Key, FittedView]:
     """Return the views of a pass as parts of one result, or of one for each time it was fitted.
 
     Raises:
@@ -46,10 +53,10 @@ def convert_old_pass(results: Mapping[_Key, EncodedResult]) -> dict[_Key, PassPa
     for key, result in results.items():
         copy = msgspec.json.decode(result.content, type=_Copy)
         fits.setdefault(copy.joint_fit.id if copy.joint_fit else None, {})[key] = copy
-    parts: dict[_Key, PassPart] = {}
+    parts: dict[_Key, FittedView] = {}
     for copies in fits.values():
         whole = _convert_fit([(results[key], copy) for key, copy in copies.items()])
-        parts |= {key: PassPart(whole, index) for index, key in enumerate(copies)}
+        parts |= {key: FittedView(whole, index) for index, key in enumerate(copies)}
     return parts
 
 

@@ -54,7 +54,7 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.images import PassFrame, SavedPass
-from fieldcam.types.passes import PassPart
+from fieldcam.types.passes import FittedView
 from fieldcam.types.scans import FruitletList, ScanOutcome
 
 CACHED_CLUSTERS = 1000
@@ -125,7 +125,7 @@ class StoredSeason(Season):
         assert capture.result is not None
         path = self.folder.objects.path
         own = path(capture.result.file.name)
-        result: Path | PassPart = own
+        result: Path | FittedView = own
         tag_size_mm = self.get_tag_size_mm(capture) or TAG_SIZE_MM
         if capture.taken.is_phone:
             of_pass = (each.result for each in self.list_analyzed_with(capture))
@@ -290,7 +290,7 @@ def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
 @lru_cache(maxsize=CACHED_RESULTS)
 def _load_view(
     capture: EntryId,
-    result: Path | PassPart,
+    result: Path | FittedView,
     corrections: Sequence[Statement[events.Event]],
     recalibrated: events.Recalibrated | None,
     is_kept: bool,

@@ -29,7 +29,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
-from fieldcam.types.passes import PassPart
+from fieldcam.types.passes import FittedView
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
@@ -143,11 +143,11 @@ class View:
     """Whether the operator kept it, so that it counts whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
-    part: PassPart | None = None
+    part: FittedView | None = None
     """For a phone's view, the result of its whole pass, of which `result` shows one frame."""
 
     @classmethod
-    def from_part(cls, key: str, part: PassPart) -> Self:
+    def from_part(cls, key: str, part: FittedView) -> Self:
         """Return one view of a phone's pass, under the ID `key`."""
         return cls(key, part.whole.view_results[part.view], part=part)
 

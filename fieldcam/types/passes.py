@@ -151,7 +151,7 @@ class PassResult:
         return replace(self, views=tuple(views), fruit=fruit, settings=settings)
 
 
-class PassPart(NamedTuple):
+class FittedView(NamedTuple):
     """One view of a pass's result."""
 
     whole: PassResult

@@ -21,7 +21,7 @@ from fieldcam.calibration.rectification import as_gray
 from fieldcam.errors import VideoError
 from fieldcam.io.loops import LoopEncoder
 from fieldcam.io.video import Burst, VideoReader
-from fieldcam.phone.passes import MAX_UNREAD_S, PhonePass, find_passes, guess_camera
+from fieldcam.phone.passes import MAX_UNREAD_S, ViewSelection, find_passes, guess_camera
 from fieldcam.store.folder import Objects
 from fieldcam.types import PixelFormat
 from fieldcam.types.aiming import PreviewResult
@@ -158,7 +158,7 @@ def _release_photos(held: deque[_Waiting]) -> None:
 
 
 def _save_pass(
-    found: PhonePass, waiting: dict[int, _Waiting], sha256: str, objects: Objects
+    found: ViewSelection, waiting: dict[int, _Waiting], sha256: str, objects: Objects
 ) -> FoundPass:
     """Save the views of a pass, and the loop from its first view to its last."""
     first = min(found.attitudes_deg)

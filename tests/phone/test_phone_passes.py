@@ -9,7 +9,7 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.phone.passes import (
     MAX_VIEWS,
-    PhonePass,
+    ViewSelection,
     estimate_attitudes,
     find_passes,
     guess_camera,
@@ -35,7 +35,7 @@ def film(attitudes: Rotation, tag_id: int = 8, range_mm: float = 250) -> list[Ta
     return [make_tag(attitudes[k], tag_id, range_mm) for k in range(len(attitudes))]
 
 
-def find(tags: Sequence[TagPose | None]) -> list[PhonePass]:
+def find(tags: Sequence[TagPose | None]) -> list[ViewSelection]:
     seen = [PreviewResult(() if tag is None else (tag,), CAMERA) for tag in tags]
     return find_passes([k / 8 for k in range(len(tags))], seen)
 
@@ -58,7 +58,7 @@ def test_neighbor_that_shows_while_the_tag_is_hidden_gets_a_reason_and_no_view()
     tags[20:30] = film(circle(), 9)[20:30]
     found, neighbor = find(tags)
     assert found.tag_id == 8 and not set(found.attitudes_deg) & set(range(20, 30))
-    assert neighbor == PhonePass(9, {}, ReasonCode.SEVERAL_TAGS)
+    assert neighbor == ViewSelection(9, {}, ReasonCode.SEVERAL_TAGS)
 
 
 @pytest.mark.parametrize("afterward", [0, 1, 2, 7])
@@ -106,7 +106,7 @@ def test_approach_to_the_cluster_gives_no_views() -> None:
 def test_unusable_pass_has_a_reason_and_no_views(
     tags: list[TagPose | None], flaw: ReasonCode
 ) -> None:
-    assert find(tags) == [PhonePass(8, {}, flaw)]
+    assert find(tags) == [ViewSelection(8, {}, flaw)]
 
 
 def test_attitudes_survive_a_twisting_card_a_flipped_pose_and_a_gap() -> None:

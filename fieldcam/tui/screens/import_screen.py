@@ -22,8 +22,8 @@ from fieldcam.importing.requests import (
     DoubtKind,
     ImportReport,
     ImportRequest,
+    ImportRow,
     Outcome,
-    PassRow,
     Progress,
     UserAnswer,
     format_sizes,
@@ -88,7 +88,7 @@ class ImportScreen(FullScreen):
         super().__init__()
         self._request = request
         self._today = today
-        self._rows: Sequence[PassRow] = ()
+        self._rows: Sequence[ImportRow] = ()
         self._selected: int | None = None
         """None follows the newest row."""
         self._report: ImportReport | None = None
@@ -169,13 +169,13 @@ class ImportScreen(FullScreen):
         self._show(_build_band(report), report.rows)
         self.query_one(VerticalScroll).scroll_home(animate=False)
 
-    def _show(self, band: Band, rows: Sequence[PassRow]) -> None:
+    def _show(self, band: Band, rows: Sequence[ImportRow]) -> None:
         self.query_one(BandPanel).show(band)
         self._rows = rows
         self.query_one(Table).fill(HEADINGS, map(self._format_row, rows))
         self._show_selected()
 
-    def _format_row(self, row: PassRow) -> list[Cell]:
+    def _format_row(self, row: ImportRow) -> list[Cell]:
         outcome = row.outcome
         if outcome is Outcome.KNOWN and (row.name, row.key) in self._measured:
             outcome = Outcome.MEASURED
@@ -195,7 +195,7 @@ class ImportScreen(FullScreen):
         return last if self._selected is None else min(self._selected, last)
 
     @property
-    def _row(self) -> PassRow | None:
+    def _row(self) -> ImportRow | None:
         return self._rows[self._index] if self._rows else None
 
     def _show_selected(self) -> None:
@@ -334,7 +334,7 @@ class ImportScreen(FullScreen):
             self.post_message(Chosen(task, self._request.block, day))
 
 
-def _list_scopes(row: PassRow, held: Sequence[PassRow]) -> dict[str, list[PassRow]]:
+def _list_scopes(row: ImportRow, held: Sequence[ImportRow]) -> dict[str, list[ImportRow]]:
     """Return the passes that one answer may be for, such as a second block, by their label."""
     alike = []
     conflicts = {}
