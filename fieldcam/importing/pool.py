@@ -1,7 +1,7 @@
 """Spreading an import over the computer's cores.
 
 A worker is one subprocess that reads videos and one that analyzes passes, which together keep two
-cores busy. The results are used in the order of the videos, so the number of workers changes nothing.
+cores busy. The results are used in the order of the videos, whatever the number of workers.
 """
 
 from collections.abc import Callable, Sequence

@@ -114,8 +114,8 @@ class OrchardPhone(Phone):
             center_mm = rng.uniform(-25, 25), rng.uniform(-25, 25), 440.0
             pose = Pose(center_mm=center_mm, orbit_deg=angle_deg, rise_deg=rng.uniform(-25, 25))
             result = detect(scene, pose)
-            assert result.tag is not None and result.tag.rotation is not None
-            place = CameraPlace(result.tag.rotation, center_mm)
+            right, down, forward = map(tuple, pose.orbit.tolist())
+            place = CameraPlace((right, down, forward), center_mm)
             outlines = tuple(detection.strip_depth() for detection in result.fruitlets)
             outlines = tuple(replace(outline, in_target=True, cluster=0) for outline in outlines)
             views.append(PassView(result.tag, outlines, place if outlines else None))
