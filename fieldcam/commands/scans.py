@@ -45,7 +45,7 @@ def end_pass(
     assert first.tag_id is not None  # A pass starts only at a tag.
     scan = season.get_scan(first.tag_id, first.day)
     views = scan.list_pass(first)
-    ended = events.PassEnded(season.block.id, tuple(view.id for view in views), is_complete)
+    ended = events.PassRecorded(season.block.id, tuple(view.id for view in views), is_complete)
     replaced = []
     if is_complete and first in scan.kept:
         replaced = [capture for capture in superseded if capture.tag_id == first.tag_id]

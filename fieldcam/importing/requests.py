@@ -94,7 +94,7 @@ class ImportRequest:
 
 
 @dataclass(frozen=True, slots=True)
-class Conflict:
+class ImportConflict:
     """The other pass that a doubt is about."""
 
     name: str
@@ -110,7 +110,7 @@ class Doubt:
     kind: DoubtKind
     text: str
     """Any sentence in it that names an option is only for the command line."""
-    conflicts: tuple[Conflict, ...] = ()
+    conflicts: tuple[ImportConflict, ...] = ()
     can_override: bool = True
 
     def has_same_cause(self, other: "Doubt") -> bool:

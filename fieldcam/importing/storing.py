@@ -72,7 +72,7 @@ def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
         # As on a walk, a failed or doubted attempt must not spoil a complete pass.
         supersedes = new.found.is_complete and season.load_state(new.tag_id, new.day).is_due
         excluded = exclude_passes(OpenVisit(store, visit), scan.kept if supersedes else ())
-        store.append(events.PassEnded(block, tuple(keys), new.found.is_complete), *excluded)
+        store.append(events.PassRecorded(block, tuple(keys), new.found.is_complete), *excluded)
 
 
 def leave_out(store: Store, block: str, new: NewPass) -> None:

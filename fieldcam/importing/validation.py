@@ -13,7 +13,7 @@ from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
 from fieldcam.importing.passes import NewPass, StoredPass, locate_footage
-from fieldcam.importing.requests import Conflict, Doubt, DoubtKind, ImportRequest, Outcome
+from fieldcam.importing.requests import Doubt, DoubtKind, ImportConflict, ImportRequest, Outcome
 from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
@@ -291,8 +291,8 @@ def _can_contradict(other: NewPass | StoredPass, new: NewPass) -> bool:
     return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
-def _show(conflict: NewPass | StoredPass) -> Conflict:
-    return Conflict(conflict.name, conflict.key, conflict.strip)
+def _show(conflict: NewPass | StoredPass) -> ImportConflict:
+    return ImportConflict(conflict.name, conflict.key, conflict.strip)
 
 
 def _format_place(placed: NewPass | StoredPass) -> str:

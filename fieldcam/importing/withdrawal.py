@@ -107,7 +107,7 @@ def _withdraw_from_visit(
     keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
     store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
     # The entry that ended a pass also holds the exclusions of the passes that it superseded.
-    ends = (end.entry for capture in ordered for end in capture.facts.select(events.PassEnded))
+    ends = (end.entry for capture in ordered for end in capture.facts.select(events.PassRecorded))
     for entry in dict.fromkeys(ends):
         if len(entry.events) > 1:
             store.append(events.Undone(entry.id))

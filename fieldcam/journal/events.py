@@ -483,8 +483,8 @@ class PassEvent(BlockEvent, frozen=True):
     captures: tuple[Id, ...]
 
 
-class PassEnded(PassEvent, frozen=True):
-    """A pass of a walk or a video has all of its views. A pass without an end is interrupted."""
+class PassRecorded(PassEvent, frozen=True):
+    """A pass of a walk or a video has ended. A pass without this event is interrupted."""
 
     is_complete: bool
     """Whether the camera went far enough around the cluster, unlike in a glance."""

@@ -75,7 +75,7 @@ def compute_lists(
     from fieldcam.tracking.tracker import track_fruitlets
 
     inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
-    tracking = track_fruitlets(inputs, size_rule=size_rule, used=list_used_numbers(cluster))
+    tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule, list_used_numbers(cluster))
     if method is not Association.GEOMETRY:  # A baseline cannot judge a scan, so it gets the same.
         baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
         tracking = replace(baseline, outcomes=tracking.outcomes, unknown=tracking.unknown)

@@ -345,7 +345,7 @@ class Scan:
         """
         passes = set()
         for capture in self.kept:
-            end = capture.facts.last(events.PassEnded)
+            end = capture.facts.last(events.PassRecorded)
             is_deliberate = not capture.taken.is_followed
             if is_deliberate or capture.action is Action.ACCEPT or (end and end.is_complete):
                 passes.add(capture.pass_key)

@@ -65,11 +65,11 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     ),
     Code.EMPTY_SCANS: (
         "No fruit was found at tag {items}.",
-        "Say on the Cluster screen whether it is bare, or scan it again.",
+        "Say whether it is bare, or scan it again.",
     ),
     Code.COUNTS_DIFFER: (
         "By the counts, the lists are off by about {fruitlets}.",
-        "Add missed fruitlets and strike false ones on the Cluster screen.",
+        "Add missed fruitlets and strike false ones.",
     ),
     Code.BARE_TREE: (
         "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",
@@ -193,7 +193,7 @@ QUESTIONS = {
     ),
     Question.DIFFERENCE: QuestionText(
         "Missed or false, by the counts ({fruitlets})",
-        "The counts differ from the lists. Repair the lists on the Cluster screen, or say whether"
+        "The counts differ from the lists. Repair the lists, or say whether"
         " the missed or false fruitlets would set.",
     ),
 }

@@ -154,7 +154,8 @@ def test_withdrawal_leaves_only_the_files_and_can_be_imported_again(
         assert command.query(f"SELECT * FROM {table}") == []
     assert command.list_files()[1] == images and verify_folder(command.data).is_ok
     assert "already withdrawn" in command.refuse(days[0], "--withdraw")
-    assert command.run(days[0], "--block", "North")["added"] == 1
+    assert "--replace" in command.refuse(days[0], "--block", "North")
+    assert command.run(days[0], "--block", "North", "--replace")["added"] == 1
     assert command.query("SELECT * FROM fruitlets") == fruitlets != []
 
 
@@ -399,7 +400,7 @@ def test_sizes_by_hand_go_with_the_last_view_of_their_scan(
             apply(visit, request)
     (withdrawn,) = command.run(days[1], "--withdraw")["withdrawn"]
     assert withdrawn["corrections"] == 2
-    command.run(days[1], "--block", "North")
+    command.run(days[1], "--block", "North", "--replace")
     assert command.query("SELECT * FROM fruitlets WHERE measured_by = 'calipers'") == []
 
 

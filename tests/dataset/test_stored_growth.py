@@ -125,12 +125,13 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
     assert document["unanalyzed_captures"].startswith("Photos of 3 clusters are not analyzed (2")
 
 
-def test_undecided_captures_are_reported(capsys: Capture, field: Path) -> None:
+def test_interrupted_scans_are_reported(capsys: Capture, field: Path) -> None:
     with small_store(field) as store:
         walk = StoredWalk(store)
         visit = walk.visit(LATER_DAYS)
         for tag in (12, 21, 21, 22):
-            walk.read(walk.take(visit, tag).key, tag)
+            saved = store.save(raw_pair(tag), visit, tag_expected=tag, is_followed=True)
+            walk.read(saved.key, tag)
         turned_down = walk.take(visit, 23).key
         walk.read(turned_down, 23)
         store.append(Decided(turned_down, Action.RETAKE))

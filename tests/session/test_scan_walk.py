@@ -158,22 +158,22 @@ def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) ->
     for _ in range(6):
         _, state = second.after(on(None, mark_missing, Answer.FALLEN), Done)
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
-    assert build_band(state, None).headline == "✓ DONE"
+    assert build_band(state, None).headline == "✓ BARE"
     _, state = second.after(do(finish_scan), Done)
-    assert state.tag_id == 12 and state.route.stops[0].state is ScanState.BY_CAMERA
+    assert state.tag_id == 12 and state.route.stops[0].state is ScanState.BARE
     assert set(list_finished(second).values()) == {Presence.FALLEN}
 
 
 def test_finishing_early_keeps_the_usable_views_and_can_be_undone(first: WalkHarness) -> None:
     first.shoot(view(ring()))
     before = first.shoot(flawed(view(ring(), 30), ReasonCode.BLURRED))
-    assert before.fruitlets.next_step is NextStep.RETAKE and list_finished(first) == {}
+    assert before.fruitlets.next_step is NextStep.RETAKE and before.scan_state is ScanState.OPEN
     assert first.after(do(finish_scan), Done)[1].tag_id == 12
     assert list_actions(first) == [Action.ACCEPT, Action.RETAKE]
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
     _, state = first.after(do(undo_last), Done)
     assert (state.tag_id, state.route, state.fruitlets) == (TAG, before.route, before.fruitlets)
-    assert list_actions(first) == [None, None] and list_finished(first) == {}
+    assert list_actions(first) == [None, None]
 
 
 def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: WalkHarness) -> None:

@@ -13,7 +13,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {events.PassEnded, events.PassExcluded}
+UNRELEASED: set[type[events.Event]] = {events.PassRecorded, events.PassExcluded}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 

@@ -57,7 +57,7 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.TargetChosen(two, (100, 100)),
         e.Struck(other, (100, 100), 4),
         e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
-        e.PassEnded(walk.block, (one, two), is_complete=True),
+        e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
     ):
         store.append(event)
