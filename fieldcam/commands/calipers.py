@@ -8,7 +8,7 @@ from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet, load_calip
 from fieldcam.commands.errors import CommandRefusedError, DateChangedError
 from fieldcam.commands.fruitlets import confirm_last_photos
 from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import store_numbers
+from fieldcam.commands.scans import exclude_passes, store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.journal import events
@@ -178,7 +178,13 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     stored together with the finish, so that one undo reverts both.
     """
     tree = visit.now.location.tree
-    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
+    listed = visit.now.load_list(tag_id)
+    # Views without fruit, or of another cluster, leave nothing for the sheet to check.
+    has_failed = listed.ambiguity is not None or not any(row.refs for row in listed.fruitlets)
+    views = visit.now.season.get_scan(tag_id, visit.now.day).views if has_failed else []
+    visit.store.append(
+        *last, events.CalipersFinished(visit.id, tag_id), *exclude_passes(visit, views)
+    )
     route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:

@@ -81,7 +81,7 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
     kept_anyway = [each.id for each in unanalyzed]
     if kept_anyway:
         visit.confirm("This photo has no verdict. Keep it anyway?")
-    elif not usable_views:
+    elif not usable_views and season.load_state(tag_id, day) is not ScanState.BARE:
         if not undecided:
             raise CommandRefusedError("This cluster has no usable photo yet.")
         last = undecided[-1]
@@ -104,6 +104,8 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
     name = cluster_name(tag_id).capitalize()
     if season.get_scan(tag_id, day).state is ScanState.WAITING:
         return f"{name} will count once its photo is analyzed."
+    if season.load_state(tag_id, day) is ScanState.BARE:
+        return f"{name} is bare."
     listed = season.load_list(tag_id, day)
     if listed.outcome is ScanOutcome.UNKNOWN:
         cause = "may show another cluster" if listed.ambiguity else "show no fruit"
@@ -114,7 +116,7 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
     return f"{name} is finished: {listed.count(Presence.SIZED)} of {on_tree} sized."
 
 
-def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
+def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> CommandOutcome:
     """Record that an ambiguous scan does show its tag's cluster, and store its numbers."""
     season = visit.now.season
     if season.load_list(tag_id, day).ambiguity is None:
@@ -122,7 +124,9 @@ def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> str:
     confirmed = events.ClusterConfirmed(visit.get_id_on(day), tag_id)
     visit.store.append(confirmed, *store_numbers(season, tag_id, day))
     finish_if_done(visit)
-    return f"These are the fruitlets of {cluster_name(tag_id)}."
+    message = f"These are the fruitlets of {cluster_name(tag_id)}."
+    # Coming back to answer may have started another pass, which is needless now.
+    return CommandOutcome(message, finished=tag_id if day == visit.now.day else None)
 
 
 def finish_if_done(visit: OpenVisit) -> None:

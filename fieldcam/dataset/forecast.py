@@ -159,7 +159,10 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
     for day, visit in season.visits.items():
         chosen = season.choose_clusters_to_count(day)
         for scan in visit.scans:
-            if (count := scan.count) is not None:
+            if (count := scan.count) is None:
+                continue
+            # Fruit that was seen after a count of 0 shows that the count was a mistake.
+            if count.fruitlets or season.load_state(scan.tag_id, day) is ScanState.BARE:
                 counts[scan.tag_id, day] = replace(count, is_chosen=scan.tag_id in chosen)
     return counts
 

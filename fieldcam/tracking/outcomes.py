@@ -4,7 +4,7 @@ The route, the tables and the forecast all follow it. An unknown scan stays to d
 the forecast, and is no reference for later scans.
 """
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 
 from fieldcam.tracking.tracks import ScanInput, TrackedVisit
 from fieldcam.types import Answer, Presence, SizeSource
@@ -12,17 +12,22 @@ from fieldcam.types.scans import Ambiguity, ScanOutcome
 
 
 def decide_outcome(
-    scan: ScanInput, rows: Sequence[TrackedVisit], ambiguity: Ambiguity | None, was_bare: bool
+    scan: ScanInput,
+    usable_views: Set[str],
+    rows: Sequence[TrackedVisit],
+    ambiguity: Ambiguity | None,
+    was_bare: bool,
 ) -> ScanOutcome:
     """Decide what a scan says about its cluster.
 
     Args:
         scan: The views, and what a person said.
+        usable_views: The IDs of the views that could be fused.
         rows: Today's state of each fruitlet, except those that had fallen before and still have.
         ambiguity: Why the views may show another cluster, if they may.
         was_bare: Whether the last scan with an outcome was bare.
     """
-    conclusive_views = {view.id for view in scan.views} - scan.interrupted_views
+    conclusive_views = usable_views - scan.interrupted_views
     if not any(row.is_present for row in rows):
         have_all_fallen = bool(rows) and all(row.answer is Answer.FALLEN for row in rows)
         is_still_bare = was_bare and ambiguity is None and bool(conclusive_views)

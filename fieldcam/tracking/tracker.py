@@ -110,7 +110,8 @@ def track_fruitlets(
         extended = tracker.copy()
         ambiguity = extended.add(scan)
         trial = extended.build_tracking()
-        outcome = decide_outcome(scan, _list_rows(trial.tracks), ambiguity, was_bare)
+        usable_views = {view.id for view, _ in extended.survey.poses}
+        outcome = decide_outcome(scan, usable_views, _list_rows(trial.tracks), ambiguity, was_bare)
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = replace(trial, ambiguities={scan.day: ambiguity})
         else:

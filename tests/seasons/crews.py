@@ -322,6 +322,9 @@ class WalkingCrew(Crew):
         if scene is not None:
             self._scan(scene)
             self._check(tag_id)
+            if orchard.rng.random() < 0.5:
+                self.tell(tag_id, "walks on, and comes back")
+                self.command(navigation.step, 1)
         return len(orchard.story) > known
 
     def _check(self, tag_id: int) -> None:

@@ -15,6 +15,7 @@ from support.walks.grown import photograph
 from support.walks.live import open_walk_harness
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
+from fieldcam.commands.calipers import enter_caliper
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to
@@ -164,3 +165,23 @@ def test_imprecise_size_is_only_seen(tmp_path: Path, sd_mm: float, presence: Pre
     with small_store(tmp_path) as store:
         visit = add_views(StoredWalk(store), 0, [replace(king, sd_mm=sd_mm), *laterals], 0)
         assert visit.now.load_list(TAG_ID).fruitlets[0].presence is presence
+
+
+@pytest.mark.parametrize("fruit", [(), OTHER_CLUSTER])
+def test_caliper_sheet_measures_a_cluster_whose_scan_failed(
+    walk: OrchardWalk, fruit: tuple[Fruit, ...]
+) -> None:
+    circle(walk, fruit)
+    walk.send(do(finish_scan))
+    walk.send(do(go_to, TAG_ID))
+    for _ in CLUSTER:
+        walk.send(do(enter_caliper, 11.0))
+    assert walk.state.route.get_state(TAG_ID) is ScanState.BY_CALIPERS
+    assert list(read_counted(open_visit(walk)).values()) == [(Presence.SIZED, 11.0)] * 4
+
+
+def test_finish_moves_on_from_a_bare_cluster(walk: OrchardWalk) -> None:
+    walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
+    walk.send(do(go_to, TAG_ID))
+    walk.send(do(finish_scan))
+    assert walk.state.tag_id == 12
