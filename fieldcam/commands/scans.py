@@ -12,7 +12,7 @@ from fieldcam.journal.season import Capture, group_by_pass
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Action, DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
-from fieldcam.types.scans import Ambiguity, NextStep, ScanOutcome
+from fieldcam.types.scans import NextStep, ScanOutcome
 
 SCAN_DONE = "the last step completed the scan"
 """The reason of an entry that finished a scan automatically. It is undone with that step."""
@@ -194,6 +194,8 @@ def record_finish(
         return False
     accepted = {*listed.used, *kept}
     unreadable = season.load_lists(tag_id).unreadable
+    # Neither storing its matches nor rejecting a view may settle a doubt in a person's place.
+    is_doubted = listed.ambiguity is not None and listed.outcome is ScanOutcome.UNKNOWN
     decisions = []
     for capture in scan.undecided:
         if not (is_by_person or capture in scan.conclusive):
@@ -201,12 +203,10 @@ def record_finish(
         if capture.id in accepted:
             follows_verdict = capture.id not in kept
             decisions.append(events.Decided(capture.id, Action.ACCEPT, follows_verdict))
-        elif capture.result and capture.id not in unreadable:
+        elif capture.result and capture.id not in unreadable and not is_doubted:
             decisions.append(events.Decided(capture.id, Action.RETAKE, follows_verdict=True))
     if not decisions or not accepted:
         return False
-    # The matches of a doubted scan must not outlast the doubt.
-    is_doubted = listed.ambiguity in (Ambiguity.WHICH_CLUSTER, Ambiguity.UNLIKE_LAST_VISIT)
     numbers = [] if is_doubted else store_numbers(season, tag_id, day)
     visit.store.append(*decisions, *numbers, why=why)
     return True

@@ -78,7 +78,7 @@ def compute_lists(
     tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule, list_used_numbers(cluster))
     if method is not Association.GEOMETRY:  # A baseline cannot judge a scan, so it gets the same.
         baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
-        tracking = replace(baseline, outcomes=tracking.outcomes, unknown=tracking.unknown)
+        tracking = replace(tracking, tracks=baseline.tracks, surveys={}, whereabouts={})
     by_day = {}
     for scan in scans:
         listed = list_fruitlets(tracking, scan.day)

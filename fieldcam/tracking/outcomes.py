@@ -34,7 +34,9 @@ def decide_outcome(
         if scan.is_called_bare or have_all_fallen or is_still_bare:
             return ScanOutcome.BARE
         return ScanOutcome.UNKNOWN
-    if ambiguity is not None or not scan.is_ready:
+    # Views that do not fit the others are left out. If they are a minority, the list stands.
+    is_outvoted = ambiguity is Ambiguity.MIXED_VIEWS and 2 * len(usable_views) > len(scan.views)
+    if (ambiguity is not None and not is_outvoted) or not scan.is_ready:
         return ScanOutcome.UNKNOWN
     is_photographed = any(ref.view in conclusive_views for row in rows for ref in row.refs)
     if is_photographed or scan.calipers is not None or all(map(_is_stated_by_person, rows)):

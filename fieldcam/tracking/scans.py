@@ -60,6 +60,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     operator should do now, and its `final_step` is the step if no more views are taken.
     """
     outcome = tracking.outcomes.get(day, ScanOutcome.UNKNOWN)
+    ambiguity = tracking.ambiguities.get(day)
     tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
     survey = tracking.surveys.get(day) or Survey()
@@ -79,7 +80,6 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
 
     places = list(whereabouts.values())
     used_views = [view for view in scan.views if view in dict(survey.poses)]
-    ambiguity = tracking.ambiguities.get(day)
     if outcome is ScanOutcome.UNKNOWN and (ambiguity or not any(row.refs for row in rows)):
         rows = [_drop_inferences(row) for row in rows]
     final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)

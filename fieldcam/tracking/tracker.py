@@ -77,7 +77,7 @@ class Tracking:
     ambiguities: Mapping[date, Ambiguity | None] = field(default_factory=dict)
     outcomes: Mapping[date, ScanOutcome] = field(default_factory=dict)
     unknown: Mapping[date, "Tracking"] = field(default_factory=dict)
-    """For each unknown scan, the tracks as if it were the last. All else leaves those scans out."""
+    """For each unknown scan, the tracks as if it were the last. `tracks` leaves those scans out."""
 
 
 def track_fruitlets(
@@ -105,20 +105,23 @@ def track_fruitlets(
     tracker = _Tracker(rule, stored.union(used))
     outcomes = {}
     unknown = {}
+    ambiguities = {}
     was_bare = False
     for scan in scans:
         extended = tracker.copy()
-        ambiguity = extended.add(scan)
+        ambiguity = ambiguities[scan.day] = extended.add(scan)
         trial = extended.build_tracking()
         usable_views = {view.id for view, _ in extended.survey.poses}
         outcome = decide_outcome(scan, usable_views, _list_rows(trial.tracks), ambiguity, was_bare)
         if outcome is ScanOutcome.UNKNOWN:
-            unknown[scan.day] = replace(trial, ambiguities={scan.day: ambiguity})
+            unknown[scan.day] = trial
         else:
             tracker = extended
             outcomes[scan.day] = outcome
             was_bare = outcome is ScanOutcome.BARE
-    return replace(tracker.build_tracking(), outcomes=outcomes, unknown=unknown)
+    return replace(
+        tracker.build_tracking(), ambiguities=ambiguities, outcomes=outcomes, unknown=unknown
+    )
 
 
 def _list_rows(tracks: Iterable[Track]) -> list[TrackedVisit]:

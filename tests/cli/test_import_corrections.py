@@ -314,7 +314,8 @@ def test_video_is_replaced_with_another_calibration_and_found_under_any_name(
     renamed = shutil.copy(videos[0], tmp_path / "renamed.avi")
     assert "another calibration" in command.hold(renamed, *on(FIRST))
     assert "block North" in command.hold(renamed, *on(FIRST, "South", stale))
-    assert command.run(renamed, *on(FIRST), "--replace")["finished"] == 1
+    (cluster,) = command.run(renamed, *on(FIRST), "--replace")["clusters"]
+    assert (cluster["usable_views"], cluster["outcome"]) == (2, "unknown")  # The pass is short.
     season = command.load()
     used = {season.locate_files(each).calibration for each in season.captures.values()}
     assert [each and each.read_bytes() for each in used] == [CALIBRATION.read_bytes()]
@@ -341,7 +342,7 @@ def test_date_that_a_video_contradicts_or_an_unset_clock_gave_needs_insisting(
     assert "--date" in command.hold(videos[0], *on(None))
     state_date(monkeypatch, videos[0], FIRST + timedelta(days=1))
     assert "--force" in command.hold(videos[0], *on(FIRST))
-    assert command.run(videos[0], *on(FIRST), "--force")["finished"] == 1
+    assert command.run(videos[0], *on(FIRST), "--force")["added"] == 2
 
 
 def test_converted_and_trimmed_copy_adds_nothing(

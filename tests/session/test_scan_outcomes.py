@@ -4,10 +4,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pytest
 from seasons.equipment import OrchardWalk, Scene
 from seasons.orchard import LEAF, OTHER_CLUSTER, Fruit
-from support.factories.clusters import RING, later, ring
+from support.factories.clusters import RING, Sphere, later, ring
 from support.outcomes import read_counted
 from support.requests import SHOOT, START_PREVIEW, apply, ask, do, on
 from support.scans import TAG_ID, add_views, finish
@@ -185,3 +186,16 @@ def test_finish_moves_on_from_a_bare_cluster(walk: OrchardWalk) -> None:
     walk.send(do(go_to, TAG_ID))
     walk.send(do(finish_scan))
     assert walk.state.tag_id == 12
+
+
+@pytest.mark.parametrize(("angles_deg", "is_measured"), [((0,), False), ((0, 30, -30), True)])
+def test_walking_on_settles_mixed_views_only_by_a_majority(
+    tmp_path: Path, angles_deg: tuple[float, ...], is_measured: bool
+) -> None:
+    other = [Sphere(k, np.array(fruit.center_mm), 15.0) for k, fruit in enumerate(OTHER_CLUSTER)]
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        add_views(made, 0, ring(), *angles_deg)
+        visit = add_views(made, 0, other, 50)
+        assert visit.now.load_list(TAG_ID).ambiguity is not None
+        assert bool(read_counted(visit)) == bool(read_counted(finish(visit))) == is_measured

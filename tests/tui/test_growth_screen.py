@@ -224,10 +224,12 @@ def test_tracking_progress_is_shown(grown: Grown) -> None:
             reached.set()
             assert go_on.wait(60)
 
+    state = grown.state
+    forget_caches()  # Building the route has tracked today's scans.
     grown.on_tracking = wait
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(grown.state)
+        await driven.send(state)
         try:
             await driven.pilot.press("g")
             await asyncio.to_thread(reached.wait, 10)
@@ -348,4 +350,4 @@ def test_screen_shows_the_warnings_that_the_command_prints(grown: Grown, capsys:
     drive(LARGE, script)
     _, out, _ = run(capsys, "--data", made.store.folder.path, "growth", "--json")
     codes = {each["code"] for each in json.loads(out)["warnings"]}
-    assert codes == {each.code for each in shown} >= {"corrupt_results", "unanswered_questions"}
+    assert codes == {each.code for each in shown} >= {"corrupt_results", "undecided_captures"}

@@ -5,6 +5,7 @@ from datetime import date
 from pathlib import Path
 
 import pytest
+from seasons.equipment import OrchardPhone, Scene
 from support.fake_clips import FIRST, SECOND, Loop, Phone
 from support.growers import Grower, use
 from support.phones import BLOCK, PhoneSeason
@@ -128,3 +129,24 @@ def test_sentences_about_options_are_not_shown() -> None:
         == "It is 1.5 s long.\nFilm again."
     )
     assert drop_options("no --date.mp4 is undated. Add --date.") == "no --date.mp4 is undated."
+
+
+@pytest.mark.integration
+def test_empty_clip_asks_whether_its_cluster_is_bare(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def script(grower: Grower) -> None:
+        await grower.press("WELCOME", "v")
+        await grower.fill_in("Which folder", str(phone.folder / "DCIM"))
+        await grower.fill_in("Black square", "North", "27.95", "")
+        await grower.press("2 EMPTY", "f")
+        await grower.press("1 EMPTY", "n")
+        await grower.see("skipped")
+
+    phone = OrchardPhone(tmp_path)
+    phone.install(monkeypatch)
+    for tag_id in (8, 9):
+        phone.film(f"{tag_id}.mov", SECOND, phone.circle(Scene(tag_id, SECOND, ())))
+    open_store(phone.data, DataKind.FIELD).close()
+    use(phone.data, TODAY, script, shows_photos=True)
+    assert phone.list_sizes() == {(SECOND, 8): []}

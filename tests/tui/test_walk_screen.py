@@ -17,6 +17,7 @@ from textual.widgets import Input
 
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import add_by_hand, mark_missing, strike
 from fieldcam.commands.navigation import go_to_next_tree, skip_cluster, step
@@ -467,3 +468,14 @@ def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
         assert driven.read("#message") == ""
 
     drive(SMALL, script)
+
+
+def test_empty_scan_is_answered_as_bare_or_scanned_again(tmp_path: Path) -> None:
+    state = verdict(tmp_path, Status.RETAKE, fruitlets=0)
+
+    async def script(driven: AppDriver) -> None:
+        await driven.send(state)
+        assert driven.read("#answers") == "F Bare H It has fruit"
+        await driven.press("f", "h")
+
+    assert drive(SMALL, script).walk.asked == [do(enter_count, 12, state.day, 0), do(retake)]
