@@ -471,7 +471,7 @@ def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
 
 
 def test_empty_scan_is_answered_as_bare_or_scanned_again(tmp_path: Path) -> None:
-    state = verdict(tmp_path, Status.RETAKE, fruitlets=0)
+    state = verdict(tmp_path, Status.ACCEPT, fruitlets=0)
 
     async def script(driven: AppDriver) -> None:
         await driven.send(state)
