@@ -35,7 +35,7 @@ class PhotoRole(Enum):
     JOINS_PASS = auto()
     """It is a later view of the last pass, or an extra look after it."""
     STARTS_OVER = auto()
-    """It is a deliberate photo, and the first since the camera came to a cluster that is due."""
+    """It is a deliberate photo, and the first since the operator came back to an unknown scan."""
     SINGLE = auto()
     """It was taken without a live view."""
 
@@ -187,8 +187,8 @@ class CaptureMachine:
         """
         if self._pass is not None and not self._pass.views:
             return PhotoRole.STARTS_PASS
-        is_first_try = self._pass is None and self._orbit is not None and not self._has_tried
-        if is_first_try and self._route.get_state(self._tag_id).is_due:
+        is_first_try = self._pass is None and not self._has_tried
+        if is_first_try and self._route.get_state(self._tag_id) is ScanState.UNKNOWN:
             return PhotoRole.STARTS_OVER
         return PhotoRole.JOINS_PASS if self._has_tag_poses else PhotoRole.SINGLE
 
@@ -314,6 +314,7 @@ class CaptureMachine:
                 self._end_pass()
                 self._dismissed = self._orbit.tag_id
                 self._orbit = None
+            self._has_tried = False
         elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
             # The operator is still at the same cluster, and its scan's state has changed.
             self._has_just_finished = state.is_at_rest
@@ -345,12 +346,12 @@ class CaptureMachine:
                 self._end_pass()
             return
         self._failures = 0
+        if not photo.is_followed and photo.tag_id == self._tag_id:
+            self._has_tried = True
         is_of_circled_cluster = False
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
             is_of_circled_cluster = True
             self._orbit.note_photo()
-            if not photo.is_followed:
-                self._has_tried = True
         if self._pass is not None and self.passing == photo.tag_id:
             self._pass.note_view()
             if self._pass.views == 1:

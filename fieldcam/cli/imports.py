@@ -103,7 +103,7 @@ def import_captures(
         replace: Import these files as the options say now, in place of their earlier import. This
             also uses passes that were withdrawn or left out.
         withdraw: Only take back the earlier import of these files. Its photos stay on disk.
-        bare: These clusters have no fruit, if their last scan in these files shows none.
+        bare: These clusters have no fruit, which explains their latest scans that found none.
         force: Import a pass despite an odd date or tag size, or although it contradicts or copies
             another.
         accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.

@@ -28,7 +28,7 @@ UNSIZED_REASONS = {
 def retake(visit: OpenVisit) -> CommandOutcome:
     """Discard the latest pass with its extra looks, or else the last single photo.
 
-    Pressing the key again discards nothing more.
+    A scan that found no fruit is discarded whole. Pressing the key again discards nothing more.
     """
     last = visit.require_capture()
     now = visit.now
@@ -39,10 +39,11 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     scan = now.season.get_scan(tag_id, now.day)
     name = cluster_name(tag_id)
     is_single = last.taken.pass_id is None
-    discarded = [each for each in scan.list_pass(last) if each in scan.kept]
+    attempt = scan.captures if now.load_list(tag_id).is_empty else scan.list_pass(last)
+    discarded = [capture for capture in attempt if capture in scan.kept]
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
-        stated: list[events.Event] = [*exclude_passes(visit, scan.list_pass(last))]
+        stated: list[events.Event] = [*exclude_passes(visit, attempt)]
         if is_single:
             added_again = list(_keep_pointed_fruit(visit, tag_id, last))
             if added_again:

@@ -5,6 +5,7 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.scans import exclude_passes
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.season import Scan
@@ -45,7 +46,12 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if scan.count != ClusterCount(fruitlets) or (
         not fruitlets and scan.state is not ScanState.BARE
     ):
-        visit.store.append(events.Counted(visit.get_id_on(day), tag_id, fruitlets))
+        # Correcting a count of 0 brings its views back, unless there has been another scan since.
+        outdated = []
+        if scan.called_bare is not None and scan.conclusive:
+            outdated = [view for view in scan.captures if view.precedes(scan.called_bare)]
+        stated = events.Counted(visit.get_id_on(day), tag_id, fruitlets)
+        visit.store.append(stated, *exclude_passes(visit, outdated))
 
     listed = visit.now.season.load_list(tag_id, day)
     if not fruitlets:

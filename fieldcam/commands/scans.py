@@ -10,6 +10,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, group_by_pass
 from fieldcam.store.seasons import StoredSeason
+from fieldcam.store.store import Store
 from fieldcam.types import Action, DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
 from fieldcam.types.scans import NextStep, ScanOutcome
@@ -54,6 +55,14 @@ def end_pass(
         finish_if_done(visit)
     else:
         walk_on(visit, first.tag_id)
+
+
+def restore_superseded(store: Store, captures: Iterable[Capture]) -> None:
+    """Lift the exclusions that were recorded with the passes of some captures."""
+    ends = (end.entry for capture in captures for end in capture.facts.select(events.PassRecorded))
+    for entry in dict.fromkeys(ends):
+        if any(isinstance(event, events.PassExcluded) for event in entry.events):
+            store.append(events.Undone(entry.id))
 
 
 def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> CommandOutcome:

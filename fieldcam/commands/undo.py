@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterable
 
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import SCAN_DONE
+from fieldcam.commands.scans import SCAN_DONE, restore_superseded
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
@@ -32,6 +32,8 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
     if photo is not None:
         visit.store.append(events.Decided(photo.id, Action.RETAKE), why=PHOTO_UNDONE)
         label = "the photo"
+        if tag_id is not None and not visit.now.season.get_scan(tag_id, photo.day).kept:
+            restore_superseded(visit.store, [photo])
     elif steps:
         label = revoke(visit.store, steps[-1])
         tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.

@@ -165,7 +165,7 @@ class _Sample:
         self.weight_of = dict.fromkeys(baseline.clusters, 1.0)
         self.size_classes = classify_present(ordered)
         if self.later_source.is_camera:
-            self.weight_of = weigh_clusters(ordered, baseline, end)
+            self.weight_of = weigh_clusters(block, ordered, baseline, end)
         else:
             self.size_classes += classify_unseen(ordered)
         self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])

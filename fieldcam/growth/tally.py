@@ -119,7 +119,7 @@ def interpret_empty_scans(
 
 
 def weigh_clusters(
-    fruitlets: Sequence[FruitletInterval], baseline: BlockVisit, end: BlockVisit
+    block: BlockRecord, fruitlets: Sequence[FruitletInterval], baseline: BlockVisit, end: BlockVisit
 ) -> dict[int, float]:
     """Return by tag how much each of the baseline's clusters counts in a camera's crop load.
 
@@ -128,6 +128,9 @@ def weigh_clusters(
     that skipping either kind leaves the mean per cluster as it is.
     """
     bearing = {each.fruitlet.tag_id for each in fruitlets if each.is_present or each.was_present}
+    bearing |= {
+        tag for (tag, day), count in block.counts.items() if count.fruitlets and day in end.days
+    }
     bearing &= baseline.clusters
     scanned_fraction = len(bearing & end.clusters) / len(bearing) if bearing else 1.0
     weights = dict.fromkeys(baseline.clusters, scanned_fraction)

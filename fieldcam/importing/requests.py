@@ -82,7 +82,7 @@ class ImportRequest:
     replaces: bool = False
     """Whether each pass replaces its earlier import, and goes in even if it was excluded."""
     bare_tags: frozenset[int] = frozenset()
-    """The clusters that have no fruit, if their last scan of this import shows none."""
+    """The clusters whose empty scans are bare, unless a later one of this import shows fruit."""
     is_forced: bool = False
     """Whether a probable mistake is only a warning."""
     user_answers: Mapping[str, UserAnswer] = field(default_factory=dict)

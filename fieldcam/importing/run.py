@@ -612,12 +612,16 @@ class _Run:
             if decision.outcome in (Outcome.MEASURED, Outcome.KNOWN):
                 placed = decision.original or new
                 scans.setdefault((placed.day, placed.tag_id, placed.block), []).append(new)
-        last_days = {tag_id: day for day, tag_id, block in sorted(scans) if block == self._block}
+        fruit_seen_on = {
+            tag_id: day
+            for (day, tag_id, _), passes in sorted(scans.items())
+            if any(rows[new].strip.listed.present for new in passes)
+        }
         doubts = [row.doubt for row in rows.values() if row.doubt]
         conflicts = {conflict.key for doubt in doubts for conflict in doubt.conflicts}
         for (day, tag_id, block), passes in sorted(scans.items()):
-            is_last = block == self._block and day == last_days[tag_id]
-            is_bare = is_last and tag_id in self._request.bare_tags
+            may_be_bare = block == self._block and day > fruit_seen_on.get(tag_id, date.min)
+            is_bare = may_be_bare and tag_id in self._request.bare_tags
             is_bare |= any(self._request.get_answer(new.key).is_bare for new in passes)
             report.withdrawals += store.transact(self._store_scan, store, passes)
             season = find_season(store, block)
@@ -648,6 +652,7 @@ class _Run:
                 store_pass(store, new, is_size_measured=self._measured_mm is not None)
             else:
                 save_files(store, new, filter(store.objects.is_corrupt, new.found.names))
+        withdraw_bare_answers(store, replaced)
         return withdrawals
 
     def _list_replaced(self, new: NewPass) -> list[Capture]:
@@ -677,6 +682,7 @@ class _Run:
                 # Declining to import a stored pass in another way leaves it as it is.
                 if self._validator.describe_difference(new, own) is None:
                     self._report.withdrawals += withdraw(store, own.captures)
+                    withdraw_bare_answers(store, own.captures)
             elif is_left_out or is_moved:
                 leave_out(store, self._block, new)
 

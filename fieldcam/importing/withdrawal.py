@@ -9,6 +9,7 @@ from datetime import date
 from itertools import groupby
 from pathlib import Path, PureWindowsPath
 
+from fieldcam.commands.scans import restore_superseded
 from fieldcam.errors import InputError
 from fieldcam.importing.files import hash_video
 from fieldcam.importing.passes import StoredPass, split_source
@@ -106,11 +107,7 @@ def _withdraw_from_visit(
     ordered = sorted(captures, key=lambda each: each.entry.order)
     keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
     store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
-    # The entry that ended a pass also holds the exclusions of the passes that it superseded.
-    ends = (end.entry for capture in ordered for end in capture.facts.select(events.PassRecorded))
-    for entry in dict.fromkeys(ends):
-        if len(entry.events) > 1:
-            store.append(events.Undone(entry.id))
+    restore_superseded(store, ordered)
     _undo_stranded_work(store, block, day, ordered)
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)

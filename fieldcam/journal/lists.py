@@ -295,6 +295,7 @@ def build_scan_input(
         is_confirmed=scan.is_confirmed,
         is_ready=scan.is_ready,
         is_called_bare=scan.called_bare is not None,
+        has_counted_fruit=scan.has_counted_fruit,
         interrupted_views=frozenset(own_views) - {view.id for view in scan.conclusive},
     )
 

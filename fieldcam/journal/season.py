@@ -326,7 +326,7 @@ class Scan:
             return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
         if self.is_calipered or self._is_all_answered():
             return ScanState.BY_CALIPERS
-        if self.called_bare is not None:
+        if self.called_bare is not None and not self._count_sheet():
             return ScanState.BARE
         if any(not (view.result or view.failure) for view in self.conclusive):
             return ScanState.WAITING
@@ -506,6 +506,12 @@ class Scan:
                 by_eye = 0 if count is None else count.fruitlets
                 count = ClusterCount(max(self._count_sheet(), by_eye))
         return count
+
+    @property
+    def has_counted_fruit(self) -> bool:
+        """Whether its latest count by eye found any fruitlet."""
+        count = self.facts.last(events.Counted)
+        return count is not None and bool(count.fruitlets)
 
     def _count_sheet(self) -> int:
         is_present = {}

@@ -203,12 +203,19 @@ class StoredSeason(Season):
         listed = lists.all_by_day.get(day, FruitletList())
         if listed.outcome is ScanOutcome.MEASURED:
             return scan.state
-        outcomes = [known.outcome for known_on, known in lists.by_day.items() if known_on <= day]
-        if outcomes[-1:] == [ScanOutcome.BARE] and not (listed.present or listed.ambiguity):
+        is_bare = False
+        for other in self.get_cluster(tag_id).scans.values():
+            if other.day <= day and other.day in lists.by_day:
+                is_bare = lists.by_day[other.day].outcome is ScanOutcome.BARE
+            elif other.day <= day and other.has_counted_fruit:
+                is_bare = False
+        may_show_fruit = listed.present or listed.ambiguity
+        if listed.outcome is ScanOutcome.BARE or (is_bare and not may_show_fruit):
             return ScanState.BARE
         if scan.is_analyzing:
             return ScanState.WAITING
-        return ScanState.UNKNOWN if scan.is_ready or listed.is_empty else scan.state
+        is_unknown = scan.is_ready or listed.is_empty or listed.is_interrupted
+        return ScanState.UNKNOWN if is_unknown else scan.state
 
     def build_route(self, day: date) -> WalkRoute:
         """Return the route with each cluster's state on a day."""

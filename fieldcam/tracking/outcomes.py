@@ -29,6 +29,8 @@ def decide_outcome(
     """
     conclusive_views = usable_views - scan.interrupted_views
     if not any(row.is_present for row in rows):
+        if scan.has_counted_fruit:
+            return ScanOutcome.UNKNOWN
         have_all_fallen = bool(rows) and all(row.answer is Answer.FALLEN for row in rows)
         is_still_bare = was_bare and ambiguity is None and bool(conclusive_views)
         if scan.is_called_bare or have_all_fallen or is_still_bare:

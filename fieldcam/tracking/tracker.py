@@ -115,6 +115,7 @@ def track_fruitlets(
         outcome = decide_outcome(scan, usable_views, _list_rows(trial.tracks), ambiguity, was_bare)
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = trial
+            was_bare = was_bare and not scan.has_counted_fruit
         else:
             tracker = extended
             outcomes[scan.day] = outcome

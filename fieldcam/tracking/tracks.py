@@ -234,6 +234,8 @@ class ScanInput:
     """False while it awaits a complete pass, a result or a decision."""
     is_called_bare: bool = False
     """Whether a person said that the cluster has no fruit, before any of these views."""
+    has_counted_fruit: bool = False
+    """Whether a person counted any fruitlet on the tree."""
     interrupted_views: frozenset[str] = frozenset()
     """The IDs of the views from incomplete passes, which alone cannot measure the cluster."""
 
@@ -302,8 +304,7 @@ def build_block_record(
             if listed.outcome is not ScanOutcome.UNKNOWN
         }
         for day, listed in all_lists.items():
-            # Another scan of the same visit, or of a later one, settles what an empty one meant.
-            if listed.is_empty and all((day - known_on).days >= MIN_DAYS for known_on in lists):
+            if listed.is_empty and not _is_explained(day, lists):
                 empty_scans.add((tag_id, day))
         for day, listed in lists.items():
             unaided[tag_id, day] = listed.unaided
@@ -322,6 +323,20 @@ def build_block_record(
         unaided=unaided,
         empty_scans=frozenset(empty_scans),
     )
+
+
+def _is_explained(day: date, known: Mapping[date, FruitletList]) -> bool:
+    """Return whether a cluster's known scans leave no question about its empty scan of a day.
+
+    Another scan of the same visit or of a later one normally does. If that only finds the cluster
+    bare, an empty first scan still decides whether the cluster is part of the sample.
+    """
+    for known_on, listed in known.items():
+        is_same_visit = abs((known_on - day).days) < MIN_DAYS
+        is_settled_later = known_on > day and (listed.present > 0 or min(known) < day)
+        if is_same_visit or is_settled_later:
+            return True
+    return False
 
 
 def _collect_sightings(lists: Mapping[date, FruitletList]) -> dict[int, dict[date, Sighting]]:

@@ -91,3 +91,11 @@ def test_option_calls_only_an_empty_scan_bare(phone: OrchardPhone) -> None:
     assert phone.list_sizes() == before | {(SECOND, 8): [0] * 4}
     withdraw_import(phone.request(clip))
     assert phone.list_sizes() == before
+
+
+def test_bare_answer_leaves_a_block_with_its_clip(phone: OrchardPhone) -> None:
+    before = phone.list_sizes()
+    clip = film(phone, "2.mov", ())
+    phone.run(clip, bare_tags=frozenset({8}))
+    phone.run(clip, block="South", replaces=True)
+    assert phone.list_sizes() == before

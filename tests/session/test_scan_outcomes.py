@@ -17,6 +17,7 @@ from support.walks.live import open_walk_harness
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.commands.calipers import enter_caliper
+from fieldcam.commands.captures import retake
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to
@@ -199,3 +200,73 @@ def test_walking_on_settles_mixed_views_only_by_a_majority(
         visit = add_views(made, 0, other, 50)
         assert visit.now.load_list(TAG_ID).ambiguity is not None
         assert bool(read_counted(visit)) == bool(read_counted(finish(visit))) == is_measured
+
+
+def shoot(walk: OrchardWalk, fruit: tuple[Fruit, ...]) -> None:
+    """Take one photo without the live preview."""
+    walk.scene = Scene(TAG_ID, walk.state.day, fruit)
+    walk.send(SHOOT)
+    walk.expose()
+    walk.deliver_results()
+
+
+def test_photo_without_a_preview_supersedes_a_doubted_one_until_it_is_undone(
+    walk: OrchardWalk,
+) -> None:
+    shoot(walk, OTHER_CLUSTER)
+    for tag_id in (12, TAG_ID):
+        walk.send(do(go_to, tag_id))
+    doubted = walk.state.fruitlets
+    shoot(walk, CLUSTER)
+    assert walk.state.fruitlets.outcome is ScanOutcome.MEASURED
+    walk.send(do(undo_last))
+    assert walk.state.fruitlets == doubted
+
+
+def test_one_retake_discards_all_of_an_empty_scan(walk: OrchardWalk) -> None:
+    for _ in range(2):
+        shoot(walk, ())
+    walk.send(do(retake))
+    assert not walk.state.fruitlets.is_empty
+
+
+def test_count_after_a_new_loop_does_not_revive_what_was_called_bare(walk: OrchardWalk) -> None:
+    circle(walk, OTHER_CLUSTER)
+    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
+    walk.send(do(retake))
+    circle(walk, CLUSTER)
+    before = read_counted(open_visit(walk))
+    walk.send(do(enter_count, TAG_ID, walk.state.day, 4))
+    assert read_counted(open_visit(walk)) == before != {}
+    assert walk.state.fruitlets.ambiguity is None
+
+
+def test_counted_fruit_ends_bare(walk: OrchardWalk) -> None:
+    walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
+    third = finish(add_views(walk.harness.made, 8, []))
+    assert third.now.route.get_state(TAG_ID) is ScanState.BARE
+    apply(third, do(enter_count, TAG_ID, third.now.day, 4))
+    for day in (8, 12):
+        assert open_visit(walk, day).now.route.get_state(TAG_ID).is_due
+
+
+def test_caliper_size_ends_bare(walk: OrchardWalk) -> None:
+    for command in (do(go_to, 12), do(enter_count, 12, walk.state.day, 0), do(enter_caliper, 9.0)):
+        walk.send(command)
+    assert walk.state.route.get_state(12).is_due and not read_counted(open_visit(walk), 12)
+
+
+def test_fallen_for_every_row_says_bare_despite_a_doubt(walk: OrchardWalk) -> None:
+    circle(walk, OTHER_CLUSTER)
+    for number in range(1, 5):
+        walk.send(on(number, mark_missing, Answer.FALLEN))
+    assert walk.state.route.get_state(TAG_ID) is ScanState.BARE
+
+
+def test_empty_first_scan_stays_a_question_if_the_cluster_is_bare_later(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        first, second = (finish(add_views(made, day, [])) for day in (0, 4))
+        apply(second, do(enter_count, TAG_ID, second.now.day, 0))
+        block = build_block_record("North", {TAG_ID: made.season.load_lists(TAG_ID).all_by_day})
+        assert block.empty_scans == {(TAG_ID, first.now.day)}
