@@ -133,7 +133,7 @@ class Crew:
         self.quit()
 
     def answer_after_sync(self, tag_id: int) -> None:
-        """Say whether a fruitlet that was sized by hand is one that another crew photographed."""
+        """Answer the questions that another crew's photos of a cluster have raised."""
         listed = self._load_list(tag_id)
         if (row := listed.lookalike) is not None:
             other = listed.find(row.may_be or 0)
@@ -141,6 +141,8 @@ class Crew:
             is_same = other.diameter_mm == pytest.approx(row.diameter_mm)
             self.tell(tag_id, "answers a question after the sync")
             self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, row), is_same)
+        if (tag_id, self.day) in self.orchard.repaired:
+            self._repair(tag_id)
         self.quit()
 
     def _load_list(self, tag_id: int) -> FruitletList:
@@ -158,19 +160,22 @@ class Crew:
             if is_asked or not on_tree:
                 self.command(counts.enter_count, tag_id, self.day, on_tree)
                 orchard.counted[tag_id, self.day] = on_tree
+        self._repair(tag_id)
+        orchard.repaired.add((tag_id, self.day))
+        if not on_tree:
+            orchard.expected[tag_id, self.day] = Expected.BARE
+
+    def _repair(self, tag_id: int) -> None:
         for _ in range(MAX_REPAIRS):
             before = self._load_list(tag_id).fruitlets
             if not self._repair_one(tag_id):
                 break
-            if orchard.happens(Behavior.UNDO):
+            if self.orchard.happens(Behavior.UNDO):
                 self.command(undo.undo_fruitlets, tag_id)
                 rows = self._load_list(tag_id).fruitlets
                 assert _summarize(rows) == _summarize(before), "5: Undo left another list"
         else:
             raise AssertionError(f"4: the list of tag {tag_id} cannot be repaired")
-        orchard.repaired.add((tag_id, self.day))
-        if not on_tree:
-            orchard.expected[tag_id, self.day] = Expected.BARE
 
     def recognize(self, tag_id: int, number: int) -> Fruit | None:
         """Return the fruit that had a number on the last visit that sized it, if one did."""
@@ -402,6 +407,8 @@ class FilmingCrew(Crew):
             is_postponed = orchard.happens(Behavior.NEXT_DAY, 0.5 if scene else 0.1)
             if scene is not None:
                 self._import_bad_clip(scene, is_rejected=orchard.rng.random() < 0.5)
+            elif is_postponed and orchard.happens(Behavior.WITHDRAWN_IMPORT, 1.0):
+                self._leave_out_unstored(self._film([self.look(tag_id)]))
             if not is_postponed:
                 due.append(tag_id)
         clips = {}
@@ -430,6 +437,11 @@ class FilmingCrew(Crew):
             self._import(clip, user_answers={key: UserAnswer(is_left_out=True)})
         elif is_rejected:
             self._withdraw(clip)
+
+    def _leave_out_unstored(self, clip: Path) -> None:
+        """Leave out a good pass before it is stored, as one does with a pass that is held back."""
+        (key,) = self._import(clip, block=None)
+        self._import(clip, user_answers={key: UserAnswer(is_left_out=True)})
 
     def _import_good_clips(self, clips: dict[Path, list[int]]) -> None:
         """Import clips, and remove from `clips` any that stays withdrawn."""
