@@ -10,6 +10,7 @@ Each message starts with the number of its invariant:
 """
 
 from contextlib import suppress
+from dataclasses import replace
 from datetime import date
 
 import pytest
@@ -131,8 +132,12 @@ def check_forecast(orchard: Orchard, store: Store, table: Table) -> bool:
     lacks_sizes = any(row[1] == "seen" for rows in table.values() for row in rows)
     if lacks_sizes or not measured <= orchard.repaired:
         return False
+    # Calipers have their own estimate for a skipped cluster, so the instruments must be the same.
+    source = report.forecast.block.source if report else SizeSource.CAMERA
+    is_by_calipers = report is not None and report.forecast.tally is None
+    later_source = SizeSource.CALIPERS if is_by_calipers else SizeSource.CAMERA
     try:
-        flawless = _forecast_flawless_season(orchard, table)
+        flawless = _forecast_flawless_season(orchard, table, source, later_source)
     except InputError:
         return False
     assert report is not None, "4: there is no forecast"
@@ -148,7 +153,9 @@ def check_forecast(orchard: Orchard, store: Store, table: Table) -> bool:
     return True
 
 
-def _forecast_flawless_season(orchard: Orchard, table: Table) -> GrowthReport:
+def _forecast_flawless_season(
+    orchard: Orchard, table: Table, source: SizeSource, later_source: SizeSource
+) -> GrowthReport:
     """Forecast from the true sizes, on the clusters and days that were measured."""
     bare = (scan for scan, state in orchard.expected.items() if state is Expected.BARE)
     scans = {*table, *bare}
@@ -160,10 +167,11 @@ def _forecast_flawless_season(orchard: Orchard, table: Table) -> GrowthReport:
             sightings = {}
             for day in days:
                 sized = Sighting(Presence.SIZED, fruit.get_size_mm(day), sd_mm=SD_MM)
+                seen = sized if day < fruit.falls_on else Sighting(Presence.FALLEN)
                 if tag_id in visited[day]:
-                    sightings[day] = sized if day < fruit.falls_on else Sighting(Presence.FALLEN)
+                    sightings[day] = replace(seen, source=later_source)
             if any(seen.diameter_mm for seen in sightings.values()):
                 records.append(FruitletRecord(tag_id, str(index), sightings))
-    block = BlockRecord("North", SizeSource.CAMERA, tuple(days), visited, tuple(records))
+    block = BlockRecord("North", source, tuple(days), visited, tuple(records))
     plan = CropPlan(BLOOM_CLUSTERS, orchard.compute_crop_load(orchard.visits[-1]))
     return compute_growth_report(block, plan=plan, today=date.today())

@@ -28,7 +28,7 @@ from fieldcam.types import Answer, Presence
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from seasons.checks import check_folder, check_stop
 from seasons.equipment import OrchardPhone, OrchardWalk, Scene
-from seasons.orchard import HIDING_INDICES, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
+from seasons.orchard import LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
 FULL_DISK = StorageFullError("Only 3 MB are free.")
@@ -89,7 +89,7 @@ class Crew:
         orchard = self.orchard
         shown = orchard.list_fruit(tag_id, self.day)
         if len(shown) > 3 and orchard.happens(Behavior.HIDDEN_FRUITLET, 0.4):
-            hidden = orchard.clusters[tag_id][orchard.rng.choice(HIDING_INDICES)]
+            hidden = orchard.choose_hidden(tag_id)
             shown = [fruit for fruit in shown if fruit != hidden]
             orchard.hidden.setdefault((tag_id, self.day), set()).add(hidden)
             self.tell(tag_id, f"the fruitlet of {hidden.get_size_mm(self.day):.1f} mm is hidden")

@@ -11,12 +11,6 @@ BLOOM_CLUSTERS = 100
 LARGE_BLOCK_EVERY, LARGE_BLOCK_CLUSTERS = 50, 70
 """The last of every so many seeds has a block that is large enough for advice."""
 VISIT_INTERVAL_DAYS = 4
-HIDING_INDICES = 1, 3
-"""The fruitlets that can be hidden, which are on opposite sides of their cluster.
-
-If one fruitlet is hidden and its neighbor appears, the tracker often takes them for one. That is a
-limit of the matching, and this simulation tests the bookkeeping.
-"""
 SAME_SIZE_MM = 1e-4
 
 
@@ -131,6 +125,14 @@ class Orchard:
     def list_fruit(self, tag_id: int, day: date) -> list[Fruit]:
         """Return the fruitlets that are on the tree."""
         return [fruit for fruit in self.clusters[tag_id] if day < fruit.falls_on]
+
+    def choose_hidden(self, tag_id: int) -> Fruit:
+        """Return the one fruitlet of a cluster that leaves can hide: the first to fall, if any is.
+
+        If one fruitlet disappears as another appears, the tracker often takes them for one. That
+        is a limit of the matching, and this simulation tests the bookkeeping.
+        """
+        return min(self.clusters[tag_id][1:], key=lambda fruit: fruit.falls_on)
 
     def identify(self, tag_id: int, day: date, size_mm: float | None) -> Fruit | None:
         """Return what had this size under a tag on a day, or None if nothing had."""
