@@ -45,7 +45,8 @@ def test_frost_has_effect_of_second_spray(folder: Path) -> None:
     low, high = growth.crop.interval90_fruit
     assert low < 100 < high and not growth.recommendation.code.is_thinning
     codes = {each.code for each in growth.warnings}
-    assert "undecided_captures" in codes
+    assert 57 in growth.forecast.end.clusters  # Its photo needs no key to finish it.
+    assert "undecided_captures" not in codes
     assert not codes & {"few_clusters", "soon_after_spray", "analyzed_differently", "tags_changed"}
 
 

@@ -298,7 +298,8 @@ def test_import_continues_after_a_crash(watch: Watch, tmp_path: Path) -> None:
 
     folder = write_pairs(tmp_path / "season", [f"2026-05-21/{tag}_1" for tag in tags])
     report = run_import(ImportRequest((folder,), tmp_path / "data", "North"), service=Keyed())
-    assert [each.outcome is Outcome.UNUSABLE for each in report.files] == [False, True, False]
+    assert ([row.strip.tag_id for row in report.rows], report.added) == ([17, 19], 2)
+    assert report.files[1].outcome is Outcome.UNUSABLE
 
 
 PARENT = """
