@@ -84,7 +84,7 @@ def count_own_rates(cluster: NamedCluster, tracks: Iterable[Track], forecast: Fo
     """Count a cluster's true fruitlets whose rate in a forecast comes from their own two sizes."""
     by_number = {str(track.number): track for track in tracks}
     own = set()
-    for each in forecast.by_tag[cluster.tag_id]:
+    for each in forecast.by_tag.get(cluster.tag_id, ()):
         visits = by_number[each.fruitlet.fruitlet].visits.values()
         sized = [visit.refs for visit in visits if visit.sighting.diameter_mm]
         if each.growth is not None and len(sized) > 1:

@@ -11,6 +11,7 @@ from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit, build_block_record
 from fieldcam.types import DetectionRef, Presence, Sighting
+from fieldcam.types.scans import ScanOutcome
 
 pytestmark = pytest.mark.export
 FIRST, LAST = DAYS[0], DAYS[-1]
@@ -45,6 +46,8 @@ def test_only_a_rate_from_one_fruitlet_is_its_own(
     labels = {(FIRST, 1): "a", (LAST, 1): "a", (FIRST, 2): first, (LAST, 2): last}
     names = {DetectionRef(str(day), id_): name for (day, id_), name in labels.items() if name}
     scans = {day: ScanInput(day, ()) for day in tracks[0].visits}
-    block = build_block_record("Gala", {17: list_visits(Tracking(scans, tuple(tracks)))})
+    tracking = Tracking(scans, tuple(tracks), outcomes=dict.fromkeys(scans, ScanOutcome.MEASURED))
+    block = build_block_record("Gala", {17: list_visits(tracking)})
     forecast = compute_study_forecast(block)
     assert count_own_rates(NamedCluster(17, (), names), tracks, forecast) == own
+    assert count_own_rates(NamedCluster(18, (), {}), [], forecast) == 0  # Its scans are unknown.
