@@ -396,7 +396,7 @@ class CaptureMachine:
             coverage = self._pass.orbit.describe()
         elif self._look is not None:
             coverage = self._look.orbit.describe(self._look.wanted_deg)
-        return Cue(seen, guide, coverage, self.advice)
+        return Cue(seen, guide, coverage)
 
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
         """Advance the aim, the orbit and the pass to a preview, and drop any that has ended."""

@@ -34,8 +34,6 @@ COMMANDS = {
     "Field": {
         "camera": ("camera.commands:app", "Inspect and test cameras."),
         "route": ("imports:route_app", "Manage the order in which a block is walked."),
-        "monitor": ("monitor:monitor", "Show a running walk in this terminal."),
-        "serve": ("monitor:serve", "Show a running walk in a phone's browser."),
         "check-accuracy": (
             "check_accuracy:check_accuracy",
             "Test the camera on balls of known diameter.",

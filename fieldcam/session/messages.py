@@ -147,11 +147,6 @@ class Previewed:
 
 
 @dataclass(frozen=True, slots=True)
-class PreviewStopped:
-    """The live preview has ended."""
-
-
-@dataclass(frozen=True, slots=True)
 class Changed:
     """The walk's new state, sent after the messages that caused it."""
 
@@ -173,7 +168,6 @@ Message = (
     | ConfirmationRequested
     | DateConfirmationRequested
     | Previewed
-    | PreviewStopped
     | Changed
 )
 Listener = Callable[[Message], None]

@@ -55,7 +55,7 @@ from fieldcam.session.background import (
     GpsTracker,
 )
 from fieldcam.session.messages import Listener
-from fieldcam.session.previews import FRAME_S, PreviewFeed, PreviewFile, get_preview_folder
+from fieldcam.session.previews import FRAME_S, PreviewFeed
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
@@ -150,8 +150,7 @@ class LiveWalk:
         self._inbox.put(partial(self._results.submit_pending, again=False))
 
         # The services that run alongside the walk.
-        preview_file = PreviewFile(get_preview_folder(store.folder.path))
-        self._previews = PreviewFeed(preview_file, listener, frame_s)
+        self._previews = PreviewFeed(listener, frame_s)
         self._verifier = BackgroundVerifier(store.folder.path, listener)
         self._tables = BackgroundTables(store, listener)
         self._sync = BackgroundSync(store.folder, refresh, self._report_sync)
@@ -196,7 +195,7 @@ class LiveWalk:
         """
         self._submit(partial(self._machine.set_live, is_on, is_automatic))
         if not is_on:
-            self._submit(self._previews.clear)
+            self._submit(self._previews.wake)
 
     def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
         """Measure a fruit that the operator points at in a photo, and add it to its cluster.
@@ -252,7 +251,6 @@ class LiveWalk:
         self._thread.join()
         self._tables.close()
         self._gps.close()
-        self._previews.clear()
 
     def _run_request(self, task: Callable[[], str | None], confirmed: bool = False) -> None:
         """Run an operator's request and report its outcome, refusal or need for confirmation.

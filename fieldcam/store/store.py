@@ -71,10 +71,7 @@ def now() -> Moment:
 class StoreReader:
     """A data folder that is open for reading, possibly while the app is writing to it."""
 
-    def __init__(
-        self, folder: DataFolder, database: Database, space: DiskSpace, log_bytes: int | None = None
-    ) -> None:
-        """Take over a database. If it is a copy in memory, `log_bytes` is the log's size then."""
+    def __init__(self, folder: DataFolder, database: Database, space: DiskSpace) -> None:
         self.folder = folder
         self.objects = folder.objects
         self.space = space
@@ -83,18 +80,6 @@ class StoreReader:
         """The identities that the folder has had. The current one is last."""
         self._latest: tuple[object, StoredSeason] | None = None
         self._unmerged: list[tuple[Path, VerifiedEntry]] | None = None
-        self._log_bytes = log_bytes
-        self._file_id = self._read_file_id()
-
-    def is_outdated(self) -> bool:
-        """Return whether the folder must be opened again for its newer entries to be seen."""
-        log_bytes = journal.get_log_bytes(self.folder.path / LOG_NAME)
-        return self._log_bytes not in (None, log_bytes) or self._file_id != self._read_file_id()
-
-    def _read_file_id(self) -> int | None:
-        with suppress(FileNotFoundError):
-            return find_database(self.folder.path).stat().st_ino
-        return None
 
     def _list_pending(self) -> list[Entry]:
         """Return the entries of the calling thread's open transaction."""
@@ -525,12 +510,11 @@ def open_read_only(path: Path) -> StoreReader:
                     opened.pop_all()
                     return StoreReader(folder, database, DiskSpace(path))
                 sleep(wait_s)
-        log_bytes = journal.get_log_bytes(log)
         with write_transaction(copy := connect_in_memory()):
             journal.create_schema(copy)
             journal.copy_entries(database, copy)
             journal.reconcile(copy, log, may_write_log=False)
-    return StoreReader(folder, copy, DiskSpace(path), log_bytes)
+    return StoreReader(folder, copy, DiskSpace(path))
 
 
 def check_journal_exists(folder: DataFolder) -> None:

@@ -123,7 +123,6 @@ class Cue:
     guide: Guide = Guide.NOTHING
     coverage: Coverage | None = None
     """Known during a pass, and on the way to one more look."""
-    advice: ScanAdvice = ScanAdvice()
 
 
 def measure_angle_deg(one: Floats, other: Floats) -> float:

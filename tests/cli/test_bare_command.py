@@ -100,18 +100,6 @@ def test_no_terminal_gives_one_line_usage_error(
     assert "fieldcam demo" in err and "fieldcam --help" in err and len(err.splitlines()) == 1
 
 
-def test_monitoring_needs_terminal(capsys: Capture, monkeypatch: pytest.MonkeyPatch) -> None:
-    followed: list[Path] = []
-    monkeypatch.delenv("TEXTUAL_DRIVER", raising=False)
-    monkeypatch.setattr("fieldcam.tui.monitor_app.run_monitor", followed.append)
-    assert main(["monitor"]) == ExitCode.BAD_INPUT
-    out, err = capsys.readouterr()
-    assert (out, followed) == ("", []) and "needs an interactive terminal" in err
-    monkeypatch.setenv("TEXTUAL_DRIVER", "textual.drivers.web_driver:WebDriver")
-    assert main(["monitor"]) == ExitCode.OK
-    assert len(followed) == 1
-
-
 @pytest.mark.parametrize("term", ["dumb", "unknown", "", "xterm", "linux"])
 def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = SimpleNamespace(isatty=lambda: True)

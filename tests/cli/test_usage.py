@@ -33,7 +33,6 @@ def iter_commands(app: App) -> Iterator[App]:
         ("size a --calibration", "--calibration requires", "fieldcam size"),
         ("backup", "FOLDER is required", "fieldcam backup"),
         ("backup --folder x", "--folder", "fieldcam backup"),
-        ("serve --port -1", "'-1'", "fieldcam serve"),
         ("growth --target 1,2,3", "--target", "fieldcam growth"),
         ("growth --from none", "--from", "fieldcam growth"),
         ("growth --blank none", "unmeasured", "fieldcam growth"),

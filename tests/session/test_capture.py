@@ -351,7 +351,7 @@ def test_missing_fruitlet_gets_one_more_look_and_then_no_other(operator: Operato
     assert len(operator.photos) == ARC_VIEWS + 1 and not operator.machine.advice.has_had_look
     operator.answer(NextStep.RIGHT)
     assert operator.play(operator.hand.swing(45, 2), operator.hand.hold(3)) is Guide.NOTHING
-    assert len(operator.photos) == ARC_VIEWS + 1 and operator.cue.advice.has_had_look
+    assert len(operator.photos) == ARC_VIEWS + 1 and operator.machine.advice.has_had_look
 
 
 @pytest.mark.parametrize(
@@ -379,7 +379,7 @@ def test_way_to_a_look_is_counted_from_where_the_hand_ends_its_loop(operator: Op
     hand.is_tag_readable = False
     operator.play(hand.swing(-hand.yaw_deg, 1, -hand.rise_deg), hand.swing(-30, 0.5))
     assert operator.play(hand.hold(2)) is Guide.MOVE and len(operator.photos) == PASS_VIEWS
-    assert operator.cue.advice.apply(operator.lists[TAG]).next_step is NextStep.RIGHT
+    assert operator.machine.advice.apply(operator.lists[TAG]).next_step is NextStep.RIGHT
     operator.play(hand.swing(right_deg + 35, 2, up_deg - 30))
     assert operator.directions_deg[-1] == pytest.approx((right_deg, up_deg - 30), abs=8)
 

@@ -20,7 +20,7 @@ from fieldcam.session.messages import (
     Saved,
     TaskFailed,
 )
-from fieldcam.session.previews import PreviewFeed, PreviewFile, get_preview_folder
+from fieldcam.session.previews import PreviewFeed
 from fieldcam.types import Preview
 from fieldcam.types.aiming import Cue, Guide, ImageMotion, PreviewResult
 from fieldcam.types.state import CameraState
@@ -33,7 +33,6 @@ MANUAL = ask("set_preview", True, False)
 def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[WalkHarness]:
     """A walk at tag 11, with short timeouts."""
     monkeypatch.setattr(shutter, "REOPEN_EVERY_S", 0.01)
-    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path / "run"))
     with open_walk_harness(tmp_path / "data") as found:
         found.previews.tags = (tag(11),)
         yield found
@@ -163,17 +162,13 @@ def test_hardware_shutter_triggers_capture(walk: WalkHarness) -> None:
     assert saved.tag_id == 11
 
 
-def test_preview_and_cue_are_written_while_aiming(walk: WalkHarness, tmp_path: Path) -> None:
-    folder = get_preview_folder(walk.store.folder.path)
-    assert folder.is_relative_to(tmp_path / "run")
+def test_preview_and_cue_are_sent_while_aiming(walk: WalkHarness) -> None:
     walk.start()
     walk.send(MANUAL)
-    while (shared := PreviewFile(folder).load()) is None or shared.cue.guide is not Guide.PRESS:
-        walk.listener.next(Previewed)
-    np.testing.assert_array_equal(shared.image, PREVIEW.left)
-    assert shared.cue == Cue(seen(tag(11)), Guide.PRESS)
-    walk.live.close()
-    assert not list(folder.iterdir())
+    while (frame := wait_for_cue(walk)).cue.guide is not Guide.PRESS:
+        pass
+    np.testing.assert_array_equal(frame.image, PREVIEW.left)
+    assert frame.cue == Cue(seen(tag(11)), Guide.PRESS)
 
 
 def test_pulled_cable_is_noticed_without_previews(
@@ -187,16 +182,6 @@ def test_pulled_cable_is_noticed_without_previews(
     assert walk.listener.next(CameraFailed).lost
 
 
-def test_without_a_runtime_folder_the_data_folder_is_used(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    for configured in ("", "relative"):
-        monkeypatch.setenv("XDG_RUNTIME_DIR", configured)
-        assert get_preview_folder(tmp_path) == tmp_path / "runtime"
-    monkeypatch.setenv("XDG_RUNTIME_DIR", "/run/user/1000")
-    assert get_preview_folder(tmp_path / "a") != get_preview_folder(tmp_path / "b")
-
-
 def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness) -> None:
     walk.previews.tags = AnalysisError("It crashed.")
     walk.start()
@@ -205,11 +190,9 @@ def test_failed_analysis_keeps_the_video_and_is_reported_once(walk: WalkHarness)
     assert sum(isinstance(event, TaskFailed) for event in walk.listener.events) == 1
 
 
-def test_video_slows_down_while_the_camera_is_put_down(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.MonkeyPatch) -> None:
     view, later_s = (
-        PreviewFeed(PreviewFile(tmp_path), print),
+        PreviewFeed(print),
         monotonic() + 2 * previews.IDLE_AFTER_S,
     )
     monkeypatch.setattr(previews, "monotonic", lambda: later_s)
@@ -218,18 +201,11 @@ def test_video_slows_down_while_the_camera_is_put_down(
         assert view.frame_s == frame_s
 
 
-def test_every_other_frame_is_left_out_while_the_analysis_is_behind(tmp_path: Path) -> None:
+def test_every_other_frame_is_left_out_while_the_analysis_is_behind() -> None:
     shown: list[object] = []
-    feed = PreviewFeed(PreviewFile(tmp_path), shown.append)
+    feed = PreviewFeed(shown.append)
     guides = [*[Guide.CIRCLE] * 5, Guide.CLOSER, Guide.NOTHING]
     frames = [Previewed(PREVIEW.left, Cue(PreviewResult(), each)) for each in guides]
     for frame in frames:
         feed.show(frame, is_behind=True)
     assert shown == [frames[k] for k in (0, 2, 4, 5, 6)]
-
-
-def test_unwritable_folder_keeps_the_video(walk: WalkHarness, tmp_path: Path) -> None:
-    (tmp_path / "run").touch()
-    walk.start()
-    walk.send(MANUAL)
-    assert wait_for_cue(walk).cue.seen == seen(tag(11))

@@ -34,9 +34,8 @@ MIN_SIZE = (80, 24)
 class FullScreen(Screen[None]):
     """A full screen with a top bar, a body and a footer."""
 
-    HORIZONTAL_BREAKPOINTS = [(0, "-upright"), (80, "-narrow"), (110, "-wide")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS = [(0, "-short"), (30, "-tall")]  # noqa: RUF012 (Textual's own form)
-    min_size: ClassVar[tuple[int, int]] = MIN_SIZE
     about: ClassVar[str] = ""
     """The screen's description on its help page."""
     DATA_ACTIONS: ClassVar[frozenset[str]] = frozenset()
@@ -109,7 +108,7 @@ class FullScreen(Screen[None]):
     def too_small(self) -> bool:
         """Whether the window is too small, so that only a notice is shown."""
         columns, rows = self.app.size
-        least_columns, least_rows = self.min_size
+        least_columns, least_rows = MIN_SIZE
         return columns < least_columns or rows < least_rows
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -119,7 +118,7 @@ class FullScreen(Screen[None]):
     def on_resize(self, event: Resize) -> None:
         """Show a size warning and disable the keys while the window is too small."""
         columns, rows = event.size
-        least_columns, least_rows = self.min_size
+        least_columns, least_rows = MIN_SIZE
         self.set_class(self.too_small, "-small")
         self.refresh_bindings()
         self.query_one("#small", PlainText).update(
