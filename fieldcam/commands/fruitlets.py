@@ -142,6 +142,11 @@ def mark_king(visit: OpenVisit, pick: Pick) -> str:
     return f"Fruitlet {row.number} was marked as the king fruit."
 
 
+def can_strike(row: ListedFruitlet) -> bool:
+    """Return whether a row is in its day's photos, or was added on that day."""
+    return bool(row.refs) or row.before is None
+
+
 def strike(visit: OpenVisit, pick: Pick) -> str:
     """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand.
 
@@ -150,9 +155,7 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
     """
     season = visit.now.season
     row = find_row(visit, pick)
-    is_photographed = bool(row.refs)
-    is_known_from_earlier = row.before is not None
-    if is_known_from_earlier and not is_photographed:
+    if not can_strike(row):
         raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
     new_events: list[events.Event] = []
     for ref in row.refs:

@@ -19,6 +19,7 @@ from support.walks.stored import StoredWalk, forget_caches, small_store
 from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, undo
 from fieldcam.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.errors import StorageFullError
 from fieldcam.importing.requests import Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
@@ -315,6 +316,9 @@ class WalkingCrew(Crew):
                 if cause is Behavior.UNPLUG:
                     self.walk.plug(False)
                     self.walk.plug(True)
+                elif tag_id % 2:
+                    self.tell(tag_id, "pauses the walk")
+                    self.walk.send(ask("set_preview", False))
                 self._wait()
         if orchard.happens(Behavior.FULL_DISK, 0.1):
             self.tell(tag_id, "the disk is full for one loop")
@@ -341,7 +345,16 @@ class WalkingCrew(Crew):
     def _give_at(self, tag_id: int, command: Command) -> None:
         self.tell(tag_id, command.__name__)
         self.command(navigation.go_to, tag_id)
-        self.command(command)
+        self.command(run_if_current, CommandSubject.from_state(self.walk.state), command)
+
+    def _tap_late(self, subject: CommandSubject) -> None:
+        """Deliver the viewfinder's taps about an earlier scan, which must change nothing."""
+        walk = self.walk
+        season = walk.state.season
+        if subject != CommandSubject.from_state(walk.state):
+            for command in captures.retake, navigation.skip_cluster, undo.undo_last:
+                walk.send(do(run_if_current, subject, command))
+            assert walk.state.season.entries == season.entries, "4: a late tap had an effect"
 
     def _measure(self, tag_id: int) -> None:
         orchard = self.orchard
@@ -351,7 +364,9 @@ class WalkingCrew(Crew):
             is_retake = Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.8
             self._give_at(tag_id, captures.retake if is_retake else captures.start_again)
             self._check(tag_id)
+        earlier = CommandSubject.from_state(self.walk.state)
         self._scan(self.look(tag_id))
+        self._tap_late(earlier)
         self.expect_good_loop(tag_id)
         if orchard.happens(Behavior.UNDO):
             self.walk.deliver_results()

@@ -20,6 +20,7 @@ from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
+from fieldcam.commands.subject import TOO_LATE, CommandSubject, run_if_current
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import TYPICAL_CAPTURE_BYTES
 from fieldcam.session.messages import (
@@ -112,6 +113,15 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, True]
     assert list_actions(first) == [Action.ACCEPT] * 3
     assert first.after(do(finish_scan), Done)[1].tag_id == 12
+
+
+def test_late_retake_spares_the_next_photo(first: WalkHarness) -> None:
+    earlier = CommandSubject.from_state(first.shoot(view(ring())))
+    current = CommandSubject.from_state(first.shoot(view(ring(), 20)))
+    assert first.after(do(run_if_current, earlier, retake), Refused)[0].message == TOO_LATE
+    assert list_actions(first) == [None, None]
+    first.after(do(run_if_current, current, retake), Done)
+    assert list_actions(first) == [None, Action.RETAKE]
 
 
 def test_views_from_one_angle_do_not_complete_a_first_visit(first: WalkHarness) -> None:

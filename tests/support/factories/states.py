@@ -9,6 +9,7 @@ from typing import Any, Literal
 import numpy as np
 
 from fieldcam.commands.state import DisplayedCapture, WalkState
+from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.messages import Previewed
@@ -137,10 +138,15 @@ class StubWalk:
 
     def __init__(self) -> None:
         self.asked: list[Request] = []
+        self.subjects: list[CommandSubject] = []
+        """The scans that the commands named."""
         self.preview: Literal["automatic", "manual"] | None = None
         """The kind of live preview that is running."""
 
-    def do(self, command: Command, *args: object, **kwargs: object) -> None:
+    def do(self, command: Command, *args: Any, **kwargs: object) -> None:  # noqa: ANN401
+        if command is run_if_current:
+            self.subjects.append(args[0])
+            command, args = args[1], args[2:]
         self.asked.append(do(command, *args, *kwargs.values()))
 
     def shoot(self) -> None:
