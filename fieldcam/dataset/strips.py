@@ -34,6 +34,7 @@ from fieldcam.report.strip import (
     Palette,
     Tile,
     draw_strip,
+    draw_tile,
 )
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource
@@ -76,10 +77,18 @@ def draw_comparison(
     tiles = load_tiles(comparison)
     cards = [_build_card(pair, comparison, tiles, colors) for pair in comparison.pairs]
     cards = [replace(each, is_chosen=each.number == chosen) for each in cards]
-    palette = Palette(
-        colors["background"], colors["panel"], colors["foreground"], colors["primary"]
-    )
-    return draw_strip(cards, _compute_field_mm(comparison), size, line_px, palette)
+    return draw_strip(cards, _compute_field_mm(comparison), size, line_px, _to_palette(colors))
+
+
+def draw_close_up(comparison: Comparison, visit: FruitletVisit | None, side_px: int) -> ImageU8:
+    """Draw one tile of a strip as (side_px, side_px, 3) uint8 RGB. It is blank without a visit."""
+    field_mm = _compute_field_mm(comparison)
+    tile = Tile() if visit is None else _build_tile(visit, comparison, field_mm)
+    return draw_tile(tile, field_mm, side_px, side_px // 4, _to_palette(PAPER_COLORS))
+
+
+def _to_palette(colors: Mapping[str, str]) -> Palette:
+    return Palette(colors["background"], colors["panel"], colors["foreground"], colors["primary"])
 
 
 def render_strips(

@@ -88,7 +88,7 @@ def draw_strip(
         _draw_caption(canvas, card, area, grid.caption_px, caption_px, palette)
         for column, tile in enumerate(card.tiles):
             corner = round(area.x0) + column * (grid.tile_px + 1), round(area.y1) - grid.tile_px
-            canvas.paste(_draw_tile(tile, field_mm, grid.tile_px, line_px, palette), corner)
+            canvas.paste(draw_tile(tile, field_mm, grid.tile_px, line_px, palette), corner)
         if card.is_chosen:
             margin = grid.gap_px / 3
             frame = Rect(area.x0 - margin, area.y0 - margin, area.x1 + margin, area.y1 + margin)
@@ -155,9 +155,8 @@ def _draw_caption(
     canvas.draw_text((remark_x, baseline), card.remark, text_px, card.remark_color)
 
 
-def _draw_tile(
-    tile: Tile, field_mm: float, side_px: int, line_px: int, palette: Palette
-) -> ImageU8:
+def draw_tile(tile: Tile, field_mm: float, side_px: int, line_px: int, palette: Palette) -> ImageU8:
+    """Draw one close-up as (side_px, side_px, 3) uint8 RGB. See `draw_strip` for the arguments."""
     size = side_px, side_px
     canvas = Canvas.blank(size, palette.blank)
     if tile.ring is not None:

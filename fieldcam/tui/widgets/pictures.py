@@ -1,7 +1,7 @@
 """Widgets that show a sketch: in true pixels, in colored cells, or as a diagram."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from itertools import count
 from textwrap import wrap
@@ -26,7 +26,6 @@ from fieldcam.report.photos import (
     Crop,
     Patch,
     Placed,
-    draw_labels,
     draw_rings,
     list_extremes,
     place_labels,
@@ -36,7 +35,13 @@ from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.contrast import Readable
 from fieldcam.tui.pixels import encode_kitty, encode_sixel, erase_kitty
 from fieldcam.tui.terminal import LINK, PROBE
-from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, Sketch, format_image_error
+from fieldcam.tui.widgets.sketch import (
+    LiveSketch,
+    PhotoSketch,
+    Sketch,
+    draw_sketch,
+    format_image_error,
+)
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import DetectionRef, EntryId, ImageU8
 
@@ -337,16 +342,8 @@ class PixelPicture(DiagramPicture):
         zoom = COARSE_ZOOM if isinstance(sketch, LiveSketch) and sketch.is_coarse else 1
         width_px, height_px = self._measure_px(cells)
         size = width_px // zoom, height_px // zoom
-        line_px = self._true_cell_px[1] / zoom
-        image, crop = sketch.render(size)
-        marks = replace(sketch.marks, rings=()) if sketch.marks.is_rough else sketch.marks
-        canvas = Canvas(image)
-        draw_rings(canvas, marks.rings, crop, line_px / 9)
-        marks.draw_pointer(canvas, crop, line_px / 9)
-        placed = place_labels(marks.rings, crop, size, 1.24 * line_px)
-        draw_labels(canvas, placed)
-        marks.draw_badge(canvas)
-        pixels = self._encode(canvas.to_array(), cells, zoom)
+        image, crop, placed = draw_sketch(sketch, size, self._true_cell_px[1] / zoom)
+        pixels = self._encode(image, cells, zoom)
         return Drawn(pixels=pixels, placed=placed, crop=crop) if zoom == 1 else Drawn(pixels=pixels)
 
     def prepare_strip(self, strip: StripSketch, cells: Cells) -> Drawn:

@@ -18,7 +18,16 @@ from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import Canvas, Point, Size, measure_pill_px
-from fieldcam.report.photos import Crop, Ring, get_outline, list_extremes
+from fieldcam.report.photos import (
+    Crop,
+    Placed,
+    Ring,
+    draw_labels,
+    draw_rings,
+    get_outline,
+    list_extremes,
+    place_labels,
+)
 from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
@@ -111,6 +120,15 @@ class PhotoSketch:
         """A value that changes whenever the sketch must be redrawn."""
         return self.shown.files, self.shown.result is None, self.marks, self.window
 
+    def widen(self, field_mm: float) -> PhotoSketch:
+        """Return a sketch whose square shows all rings, and at least this much of the scene."""
+        if self.shown.result is None or not self.marks.rings:
+            return self
+        camera = self.shown.result.calibration
+        field_px = field_mm * camera.px_per_mm(camera.working_range.interpolate_mm(0.5))
+        crop = Crop.around(list_extremes(self.marks.rings), (1, 1))
+        return replace(self, window=(crop.to_image(0.5, 0.5), max(crop.scale, field_px)))
+
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
         whole = load_raw_image(self.shown.files)
@@ -153,6 +171,27 @@ class LiveSketch:
             field_px = LIVE_FIELD_MM * camera.px_per_mm(camera.working_range.interpolate_mm(0.45))
         center, crop = _render_center(image, step, size, field_px)
         return as_rgb(brighten(center, image)), crop
+
+
+def draw_sketch(sketch: Sketch, size: Size, line_px: float) -> tuple[ImageU8, Crop, list[Placed]]:
+    """Draw a sketch with all its marks, which are sized for a line of text `line_px` high.
+
+    Returns:
+        The (height, width, 3) uint8 RGB picture, its part of the image, and the rings in it.
+
+    Raises:
+        OSError: If the photo cannot be read.
+        ImageReadError: If it is corrupted.
+    """
+    image, crop = sketch.render(size)
+    rings = () if sketch.marks.is_rough else sketch.marks.rings
+    canvas = Canvas(image)
+    draw_rings(canvas, rings, crop, line_px / 9)
+    sketch.marks.draw_pointer(canvas, crop, line_px / 9)
+    placed = place_labels(rings, crop, size, 1.24 * line_px)
+    draw_labels(canvas, placed)
+    sketch.marks.draw_badge(canvas)
+    return canvas.to_array(), crop, placed
 
 
 def _render_center(
