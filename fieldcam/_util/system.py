@@ -10,6 +10,7 @@ import errno
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -275,13 +276,30 @@ def measure_free_memory_bytes() -> int:
     return psutil.virtual_memory().available
 
 
-def open_in_browser(path: Path) -> None:
-    """Show a page if there is a desktop. Without one, a text browser would take the terminal."""
+def list_network_addresses() -> dict[str, str]:
+    """Return the name of each connected network interface by its IPv4 address, without loopback."""
+    import psutil
+
+    connected = {name for name, status in psutil.net_if_stats().items() if status.isup}
+    interfaces = {}
+    for name, addresses in psutil.net_if_addrs().items():
+        for address in addresses:
+            is_external = address.family == socket.AF_INET and not address.address.startswith(
+                "127."
+            )
+            if is_external and name in connected:
+                interfaces[address.address] = name
+    return interfaces
+
+
+def open_in_browser(page: Path | str) -> None:
+    """Show a file or a URL if there is a desktop. A text browser would take over the terminal."""
+    target = str(page.resolve()) if isinstance(page, Path) else page
     with suppress(OSError, subprocess.TimeoutExpired):  # Some launchers wait for the browser.
         if sys.platform == "win32":
-            os.startfile(path)
+            os.startfile(target)
         elif not IS_LINUX or any(map(os.environ.get, ("DISPLAY", "WAYLAND_DISPLAY"))):
-            command = ["xdg-open" if IS_LINUX else "open", str(path.resolve())]
+            command = ["xdg-open" if IS_LINUX else "open", target]
             nothing = subprocess.DEVNULL
             subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing).wait(5)
 

@@ -13,6 +13,10 @@ AIM_MM = 80.0
 """A tag within this distance of the image's center line is being aimed at."""
 OVAL_DEG = (55.0, 30.0)
 """How far a full loop reaches to each side, and up and down."""
+MAP_MARGIN = 1.15
+"""How far the map of directions extends, relative to a full oval."""
+GAUGE_MARGIN = 0.4
+"""How far the range gauge extends beyond each end of the working range, as a fraction of it."""
 Direction = tuple[float, float]
 """How far the camera has moved around a cluster, in degrees to the right and up."""
 
@@ -55,6 +59,28 @@ class ImageMotion:
 
 
 @dataclass(frozen=True, slots=True)
+class RangeGauge:
+    """The distance to the tag on a scale from 0 to 1."""
+
+    position: float
+    near: float
+    far: float
+    """With `near`, the ends of the working range on that scale."""
+    label: str
+
+
+@dataclass(frozen=True, slots=True)
+class DirectionMap:
+    """A pass as seen from behind the camera. Points are x, y from 0 to 1, from the top left."""
+
+    camera: tuple[float, float]
+    views: tuple[tuple[float, float], ...]
+    wanted: tuple[float, float] | None
+    oval: float = 1 / MAP_MARGIN
+    """The width and height of a full loop, which is drawn in the center."""
+
+
+@dataclass(frozen=True, slots=True)
 class PreviewResult:
     """The tags in a preview. Their image positions are in the pixels of the small image."""
 
@@ -72,6 +98,17 @@ class PreviewResult:
         if nearest is None or offsets_mm[nearest] > AIM_MM:
             return None
         return nearest if sum(tag.id == nearest.id for tag in self.tags) == 1 else None
+
+    def build_gauge(self) -> RangeGauge | None:
+        """Return the range of the tag that is aimed at, or None if it is unknown."""
+        tag = self.aimed
+        if self.calibration is None or tag is None or tag.range_mm is None:
+            return None
+        working = self.calibration.working_range
+        ends_mm = working.interpolate_mm(-GAUGE_MARGIN), working.interpolate_mm(1 + GAUGE_MARGIN)
+        marks_mm = tag.range_mm, working.interpolate_mm(0), working.interpolate_mm(1)
+        position, near, far = np.interp(marks_mm, ends_mm, (0, 1)).tolist()
+        return RangeGauge(position, near, far, f"{tag.range_mm / 10:.0f} cm")
 
     def find_tag(self, tag_id: int) -> TagPose | None:
         """Return the most central tag with this ID and a pose, or None if there is none."""
@@ -94,6 +131,15 @@ class Coverage:
     views_deg: tuple[Direction, ...] = ()
     wanted_deg: Direction | None = None
     """Where the scan needs one more look."""
+
+    def build_map(self) -> DirectionMap:
+        """Place the directions on a map, which is shifted if the pass did not start in front."""
+        all_deg = np.array([*self.views_deg, self.camera_deg, self.wanted_deg or self.camera_deg])
+        half_deg = MAP_MARGIN * np.array(OVAL_DEG)
+        center_deg = np.clip(0, all_deg.max(axis=0) - half_deg, all_deg.min(axis=0) + half_deg)
+        offsets = np.clip((all_deg - center_deg) / half_deg, -0.999, 0.999).tolist()
+        *views, camera, wanted = [((1 + right) / 2, (1 - up) / 2) for right, up in offsets]
+        return DirectionMap(camera, tuple(views), wanted if self.wanted_deg else None)
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,1 +1,1 @@
-"""The read-only monitor in a browser. Only this package imports aiohttp and textual-serve."""
+"""The viewfinder's page and server. They carry what the app publishes, and know no walk."""

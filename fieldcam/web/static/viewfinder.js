@@ -1,0 +1,191 @@
+// Displays what the app sends, and returns the tokens of taps. protocol.py describes the messages.
+
+const HEARTBEAT_TIMEOUT_MS = 2000;
+const RECONNECT_MS = 500;
+// A tap this soon after a control changed was meant for the control that it replaced.
+const TAP_GUARD_MS = 700;
+
+const byId = (id) => document.getElementById(id);
+const percent = (fraction) => `${100 * fraction}%`;
+let socket = null;
+let watchdog = 0;
+
+function create(tag, className, ...children) {
+  const element = document.createElement(tag);
+  element.className = className;
+  element.append(...children);
+  return element;
+}
+
+function setText(id, text) {
+  if (byId(id).textContent !== text) byId(id).textContent = text;
+}
+
+// Controls
+
+function guard(control) {
+  control.setAttribute("aria-disabled", "true");
+  clearTimeout(control.guardTimer);
+  control.guardTimer = setTimeout(() => control.removeAttribute("aria-disabled"), TAP_GUARD_MS);
+}
+
+function makeTappable(control, token, locate = () => null) {
+  control.disabled = !token;
+  if (!token) return control;
+  const isGuarded = () => control.hasAttribute("aria-disabled");
+  let wasPressedEarly = false;
+  control.classList.add("tappable");
+  control.onpointerdown = () => (wasPressedEarly = isGuarded());
+  control.onclick = (event) => {
+    const isIgnored = wasPressedEarly || isGuarded() || !byId("offline").hidden;
+    wasPressedEarly = false;
+    if (isIgnored) return;
+    socket.send(JSON.stringify({ type: "tap", token, at: locate(event) }));
+    guard(control);
+  };
+  guard(control);
+  return control;
+}
+
+function createButton({ label, token }) {
+  return makeTappable(create("button", "", label), token);
+}
+
+function createPicture({ name, caption, token }) {
+  const image = new Image();
+  image.src = `/pictures/${name}`;
+  image.alt = caption;
+  image.draggable = false;
+  const locate = (event) => {
+    const box = image.getBoundingClientRect();
+    const at = [(event.clientX - box.x) / box.width, (event.clientY - box.y) / box.height];
+    return at.map((fraction) => Math.min(Math.max(fraction, 0), 1));
+  };
+  image.onload = () => makeTappable(image, token, locate);
+  return create("figure", "", create("figcaption", "", caption), image);
+}
+
+function createRow({ number, size, detail, token, pictures }) {
+  const figures = create("span", "figures", create("b", "", size), create("small", "", detail));
+  const parts = [create("span", "number", number), ...pictures.map(createPicture), figures];
+  return makeTappable(create("button", pictures.length ? "card" : "size", ...parts), token);
+}
+
+// Replace only the children that have changed or moved, so that the others stay tappable.
+function showList(id, items, createChild) {
+  const parent = byId(id);
+  if (parent.children.length !== items.length) parent.replaceChildren();
+  items.forEach((item, index) => {
+    const key = JSON.stringify(item);
+    const previous = parent.children[index];
+    if (previous?.key === key) return;
+    const child = Object.assign(createChild(item), { key });
+    if (previous) previous.replaceWith(child);
+    else parent.append(child);
+  });
+}
+
+// The content
+
+function showGauge(gauge) {
+  byId("gauge").hidden = !gauge;
+  if (!gauge) return;
+  byId("working-range").style.left = percent(gauge.near);
+  byId("working-range").style.width = percent(gauge.far - gauge.near);
+  byId("needle").style.left = percent(gauge.position);
+  setText("distance", gauge.label);
+}
+
+function showDirections(map) {
+  byId("directions").hidden = !map;
+  if (!map) return;
+  const createDot = (kind, [x, y]) => {
+    const dot = create("i", kind);
+    Object.assign(dot.style, { left: percent(x), top: percent(y) });
+    return dot;
+  };
+  const oval = createDot("oval", [0.5, 0.5]);
+  oval.style.width = oval.style.height = percent(map.oval);
+  const dots = map.views.map((view) => createDot("view", view));
+  if (map.wanted) dots.push(createDot("wanted", map.wanted));
+  byId("directions").replaceChildren(oval, ...dots, createDot("camera", map.camera));
+}
+
+function showContent(content) {
+  if (byId("headline").textContent !== content.headline) document.querySelector("main").scroll(0, 0);
+  for (const id of ["place", "progress", "headline", "tally", "sentence", "message"]) {
+    setText(id, content[id]);
+  }
+  byId("band").style.background = content.color;
+  byId("message").classList.toggle("error", content.is_error);
+  byId("live").hidden = !content.is_live;
+  document.body.classList.toggle("aiming", content.is_live && !content.photo);
+  document.body.classList.toggle("inset", content.is_live && Boolean(content.photo));
+  showGauge(content.gauge);
+  showDirections(content.directions);
+  showList("rows", content.rows, createRow);
+  showList("photo", content.photo ? [content.photo] : [], createPicture);
+  showList("choices", content.choices, createButton);
+  showList("other-buttons", content.other_buttons, createButton);
+  showList("main-buttons", content.main_buttons, createButton);
+}
+
+async function showFrame(jpeg) {
+  const bitmap = await createImageBitmap(jpeg);
+  const canvas = Object.assign(byId("frame"), { width: bitmap.width, height: bitmap.height });
+  canvas.getContext("2d").drawImage(bitmap, 0, 0);
+  bitmap.close();
+}
+
+// The connection
+
+function restartWatchdog() {
+  clearTimeout(watchdog);
+  watchdog = setTimeout(reconnect, HEARTBEAT_TIMEOUT_MS);
+}
+
+function connect() {
+  const current = new WebSocket(`ws://${location.host}/ws`);
+  let drawing = Promise.resolve();
+  current.onmessage = ({ data }) => {
+    if (data instanceof Blob) {
+      drawing = drawing.then(() => showFrame(data)).catch(console.error);
+      return;
+    }
+    showContent(JSON.parse(data));
+    byId("offline").hidden = true;
+    restartWatchdog();
+    drawing.then(() => current.send(JSON.stringify({ type: "ack" })));
+  };
+  current.onopen = restartWatchdog;
+  current.onclose = reconnect;
+  socket = current;
+  restartWatchdog();
+}
+
+function reconnect() {
+  byId("offline").hidden = false;
+  // Controls that come back are guarded again, and pictures that were cut off load again.
+  for (const list of document.querySelectorAll("#rows, #photo, #choices, footer div")) {
+    list.replaceChildren();
+  }
+  socket.onopen = socket.onmessage = socket.onclose = null;
+  socket.close();
+  clearTimeout(watchdog);
+  watchdog = setTimeout(connect, RECONNECT_MS);
+  showRefusal();
+}
+
+// A WebSocket does not reveal why it was refused.
+async function showRefusal() {
+  try {
+    const response = await fetch("/", { signal: AbortSignal.timeout(HEARTBEAT_TIMEOUT_MS) });
+    setText("reason", response.ok ? "" : await response.text());
+  } catch {
+    setText("reason", "");
+  }
+}
+
+// Timers stand still while a phone is locked, so the content may be old when it wakes.
+document.addEventListener("visibilitychange", reconnect);
+connect();
