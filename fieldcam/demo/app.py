@@ -44,10 +44,11 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
 from fieldcam.types.state import AnalysisState
 from fieldcam.vision.model_registry import find_models
+from fieldcam.web.addresses import ListenAddress
 
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
-PAUSED = "Paused. Press P to go on, or Ctrl+R to start again."
+PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
 HOLD_S = 1.5
 """How long the video stands still once the strip is there. The next aim is two seconds later."""
 
@@ -118,6 +119,7 @@ class DemoApp(FieldcamApp):
     def _begin_walk(self) -> None:
         self.opening_task = Task.ADVICE if self._is_over else Task.CAMERA
         self._is_changing = False
+        self._run.playback.is_paused = False
         self._run.playback.held_until_s = math.inf  # Until the networks are loaded.
         super()._begin_walk()
 
@@ -141,6 +143,13 @@ class DemoApp(FieldcamApp):
             is_loading = event.state.analysis.state is AnalysisState.STARTING
             if not (is_loading or event.state.waiting):
                 self._hold_for_strip()
+
+    def _show_frame(self) -> None:
+        """Hold the video while the viewfinder asks something, which walking on would cancel."""
+        super()._show_frame()
+        if self.viewfinder is not None and self.viewfinder.is_prompting:
+            playback = self._run.playback
+            playback.held_until_s = max(playback.held_until_s, monotonic() + HOLD_S)
 
     def _hold_for_strip(self) -> None:
         """Hold the video, and start that time again for as long as the strip is being loaded."""
@@ -182,12 +191,14 @@ class DemoApp(FieldcamApp):
 
     def action_pause(self) -> None:
         """Pause the video, or let it go on."""
-        self._run.playback.is_paused ^= True
-        self._caption()
+        if isinstance(self.screen, WalkScreen):
+            self.screen.toggle_pause(stops_preview=False)  # The recorded pass must go on later.
+            self._run.playback.is_paused = self.screen.is_paused
+            self._caption()
 
     def action_restart(self) -> None:
         """Start again with a new block."""
-        self._run.playback.is_paused = self._is_over = False
+        self._is_over = False
         self._change_visit(0)
 
     def _go_on(self) -> None:
@@ -224,14 +235,24 @@ class DemoApp(FieldcamApp):
         finish_visit(OpenVisit(self._run.store, self._run.setup.visit))
 
 
-def run_demo(path: Path, networks: Path, is_season: bool = False) -> None:
+def run_demo(
+    path: Path, networks: Path, is_season: bool = False, viewfinder: ListenAddress | None = None
+) -> None:
     """Run the demo until the user quits. A season is opened instead of being walked."""
     with open_with_tables(path, DataKind.SIMULATED) as store:
         lines = (*run_startup_check(store), *iter_gps_notices(os.environ))
         run = DemoRun(store, networks)
         run.resume_season() if is_season else run.begin(0)
         create = partial(DemoApp, run, is_season)
-        run_app(run.start_walk, lines, find_models(networks), run.setup, create=create)
+        run_app(
+            run.start_walk,
+            lines,
+            find_models(networks),
+            run.setup,
+            create=create,
+            data=path,
+            viewfinder=viewfinder,
+        )
 
 
 def iter_gps_notices(environ: Mapping[str, str]) -> Iterator[str]:

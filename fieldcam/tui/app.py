@@ -52,6 +52,7 @@ from fieldcam.tui.sound import Silence, Sound, Tune
 from fieldcam.tui.start_options import Chosen, StartOptions, StartWalk, Task
 from fieldcam.tui.text.notices import Notice, to_notice
 from fieldcam.tui.text.setup import Subject
+from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.widgets.basic import PlainScrollBar
 from fieldcam.types import EntryId
 from fieldcam.vision.model_registry import Models
@@ -59,7 +60,15 @@ from fieldcam.vision.model_registry import Models
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
 WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_analysis")
-CAMERA_ACTIONS = ("cluster", "device", "restart_analysis", "learn_key", "mute", "start")
+CAMERA_ACTIONS = (
+    "cluster",
+    "device",
+    "restart_analysis",
+    "learn_key",
+    "mute",
+    "start",
+    "viewfinder",
+)
 BLOCK_ACTIONS = ("end", "set_up", "command_palette")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
 LOOKING_TASKS = (Task.ADVICE, Task.CHECK)
@@ -80,6 +89,8 @@ class FieldcamApp(BaseApp[None]):
             Binding("g", "growth", "Growth", tooltip="Growth: thin again?"),
             bind_to_menu("Cluster", "cluster", "Cluster: photos, matches"),
             bind_to_menu("Device", "device", "Device: camera, disk, sync"),
+            bind_to_menu("Viewfinder", "viewfinder", "Viewfinder: on a phone"),
+            bind_to_menu("Pause", "pause", "Pause the walk, or resume it"),
             bind_to_menu("Sound", "mute", "Sound on, off"),
             bind_to_menu("Setup", "set_up", "Setup: block, route, sprays"),
             bind_to_menu("Theme", "switch_theme", "Theme: day or night colors"),
@@ -127,6 +138,8 @@ class FieldcamApp(BaseApp[None]):
         """Prepares the computer for work with or without the camera."""
         self.wants_demo = False
         """Whether the user left the app to see the demo."""
+        self.viewfinder: Viewfinder | None = None
+        """None if the app has no data folder to pair a browser with."""
         self.walk: Walk | None = None
         self.state: WalkState | None = None
         self.base_page: Page | None = None
@@ -167,6 +180,9 @@ class FieldcamApp(BaseApp[None]):
             self._show_start()
         if self._lines:
             self.push_screen(NoticeDialog(self._lines))
+        if self.viewfinder is not None:
+            self.viewfinder.resume()
+            self.screen_change_signal.subscribe(self, lambda _: self._refresh_viewfinder())
         self._start_systemd_timers()
 
     def _show_start(self) -> None:
@@ -269,6 +285,9 @@ class FieldcamApp(BaseApp[None]):
         """Return whether an action exists with the present equipment."""
         if action == "start" and self._start_options is None:
             return False
+        if action == "pause":
+            pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
+            return bool(pages) and isinstance(pages[-1], WalkScreen)
         if action == "cluster" and self.state is not None and self.state.season.captures:
             return True
         return self.has_camera or action not in CAMERA_ACTIONS
@@ -333,6 +352,20 @@ class FieldcamApp(BaseApp[None]):
     def action_device(self) -> None:
         """Open the Device screen."""
         self.open_page(lambda walk, state: DeviceScreen(walk, state, self._models))
+
+    def action_viewfinder(self) -> None:
+        """Offer to show the walk on a phone or in this computer's browser."""
+        if self.viewfinder is not None:
+            self.viewfinder.show_menu()
+
+    def _refresh_viewfinder(self) -> None:
+        if self.viewfinder is not None:
+            self.viewfinder.refresh()
+
+    def action_pause(self) -> None:
+        """Pause the walk, or resume it."""
+        if isinstance(self.screen, WalkScreen):
+            self.screen.toggle_pause()
 
     def action_help(self) -> None:
         """Show the purpose and keys of the current screen."""
@@ -449,7 +482,9 @@ class FieldcamApp(BaseApp[None]):
         self.state = None
         if self.has_camera or self._start_options is None:
             self.walk = self._start(self._post_walk_message)
-            self.base_page = WalkScreen(self.walk, self.play, self._post_walk_message)
+            self.base_page = WalkScreen(
+                self.walk, self.play, self._post_walk_message, self._refresh_viewfinder
+            )
         else:
             self.walk = self._start_options.start_calipers(self._post_walk_message)
             self.base_page = CaliperScreen(self.walk, has_camera=False)

@@ -84,7 +84,7 @@ def list_key_commands(screen: Screen[object]) -> tuple[KeyCommand, ...]:
         if not binding.tooltip:
             continue
         about = binding.action.removeprefix("app.")
-        if about not in found:
+        if about not in found or not found[about].key:
             has_key = not binding.key.startswith(_NO_KEY)
             key = (binding.key_display or format_key(binding.key)) if has_key else ""
             found[about] = KeyCommand(key, binding.tooltip, binding.action, active.node)

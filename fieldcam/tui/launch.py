@@ -33,15 +33,22 @@ from fieldcam.tui.start_options import StartOptions, expects_camera
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import Models
+from fieldcam.web.addresses import ListenAddress
 
 
-def launch_app(path: Path, models: Models | None, problems: Sequence[str] = ()) -> bool:
+def launch_app(
+    path: Path,
+    models: Models | None,
+    problems: Sequence[str] = (),
+    viewfinder: ListenAddress | None = None,
+) -> bool:
     """Run the app on a data folder until the user quits, after offering recovery if needed.
 
     Args:
         path: The data folder, which need not exist.
         models: The verified networks, or None if they are missing or corrupted.
         problems: Messages to show first, in addition to the findings of the startup check.
+        viewfinder: The address on which to serve the viewfinder from the start.
 
     Returns:
         Whether the user left the app to see the demo.
@@ -58,12 +65,14 @@ def launch_app(path: Path, models: Models | None, problems: Sequence[str] = ()) 
         if not confirm_missing_images(error):
             raise
     try:
-        return _run_on_folder(path, models, [*problems, *lines])
+        return _run_on_folder(path, models, [*problems, *lines], viewfinder)
     except CorruptDatabaseError as error:
-        return _run_on_folder(path, models, [*problems, *_offer_recovery(path, error)])
+        return _run_on_folder(path, models, [*problems, *_offer_recovery(path, error)], viewfinder)
 
 
-def _run_on_folder(path: Path, models: Models | None, problems: Sequence[str]) -> bool:
+def _run_on_folder(
+    path: Path, models: Models | None, problems: Sequence[str], viewfinder: ListenAddress | None
+) -> bool:
     has_camera = expects_camera(path)
     with open_with_tables(path, DataKind.FIELD) as store, camera_log(path / "logs"):
         lines = [*problems, *run_startup_check(store)]
@@ -87,7 +96,15 @@ def _run_on_folder(path: Path, models: Models | None, problems: Sequence[str]) -
         if has_camera:
             remember_camera(path, has_camera=True)
             setup.resume()
-        return run_app(start_camera, lines, models=models, setup=setup, start_options=start_options)
+        return run_app(
+            start_camera,
+            lines,
+            models=models,
+            setup=setup,
+            start_options=start_options,
+            data=path,
+            viewfinder=viewfinder,
+        )
 
 
 def _open_no_camera() -> StereoCamera:

@@ -10,6 +10,8 @@ from fieldcam.tui.keys import KeyCommand, list_key_commands
 
 APP_COMMANDS = (
     ("Route", "Go to any cluster, or see the visits", "route"),
+    ("Viewfinder", "Show the walk on a phone or in a browser", "viewfinder"),
+    ("Pause or resume", "Take no photos for a while", "pause"),
     ("Calipers", "Walk the route without a camera", "calipers"),
     ("Cluster", "Photos, matches and open questions", "cluster"),
     ("Growth", "Whether to spray again, and why", "growth"),

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, partial
+from pathlib import Path
 
 from fieldcam._util import system
 from fieldcam._util.systemd import ServiceState, get_service_manager
@@ -18,8 +19,10 @@ from fieldcam.tui.base_app import exit_on_signals
 from fieldcam.tui.keys import load_custom_keys
 from fieldcam.tui.sound import VARIABLE, choose_sound
 from fieldcam.tui.start_options import StartOptions, StartWalk
+from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.types.state import CameraState
 from fieldcam.vision.model_registry import PRECISION_VARIABLE, Models, Precision
+from fieldcam.web.addresses import ListenAddress
 
 VARIABLE_CHOICES = {
     sound.VARIABLE: sound.CHOICES,
@@ -66,13 +69,19 @@ def run_app(
     setup: WalkSetup | None = None,
     start_options: StartOptions | None = None,
     create: Callable[..., FieldcamApp] = FieldcamApp,
+    data: Path | None = None,
+    viewfinder: ListenAddress | None = None,
 ) -> bool:
     """Run the app that `create` builds from the other arguments, and close its walk afterward.
+
+    With a `data` folder, the app has a viewfinder. It is served from the start if `viewfinder`
+    gives an address, or if a browser is still paired with that folder.
 
     Returns:
         Whether the user left it to see the demo.
 
     Raises:
+        InputError: If the viewfinder's port cannot be used.
         SignalInterrupt: If a signal ended it.
     """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
@@ -89,6 +98,11 @@ def run_app(
     )
     app.custom_keymap = custom_keys.keymap
     app.manager = get_service_manager(os.environ)
+    if data is not None:
+        app.viewfinder = Viewfinder(app, data, app.action_pause)
+        if viewfinder is not None:
+            app.viewfinder.open(viewfinder)
+            print_notice(f"Viewfinder: {app.viewfinder.link}")
     gc.freeze()  # A full collection would otherwise scan all imported objects while a key waits.
     gc.set_threshold(*GC_THRESHOLDS)
     with exit_on_signals(app), _manage_equipment(app):
@@ -100,6 +114,8 @@ def run_app(
                 if app.state is not None and app.state.camera is CameraState.EXPOSING:
                     print_notice("Finishing the current photo …")
                 app.walk.close()
+            if app.viewfinder is not None:
+                app.viewfinder.close()
     app.raise_if_crashed()
     return app.wants_demo
 

@@ -16,6 +16,7 @@ from support.walks.stored import START
 from textual.widgets import Input
 
 from fieldcam.capturing.analysis import VerdictReady
+from fieldcam.capturing.machine import PassEnded
 from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import CommandRefusedError
@@ -30,6 +31,7 @@ from fieldcam.session.messages import (
     CameraReady,
     ConfirmationRequested,
     Done,
+    Refused,
     Saved,
     StorageFailed,
 )
@@ -201,6 +203,16 @@ def test_not_saved_warning_stays_until_next_save() -> None:
         assert "NOT SAVED" not in driven.text
 
     assert set(drive(SMALL, script).sound.played) == {Tune.TROUBLE, Tune.PHOTO}
+
+
+def test_not_saved_warning_outlasts_its_pass_and_a_refusal() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM, StorageFailed(StorageFullError("Only 3 MB are free.")))
+        for event in PassEnded(12, 2, False), Refused("There is nothing to undo."):
+            await driven.send(event)
+            assert "NOT SAVED" in driven.text
+
+    drive(SMALL, script)
 
 
 def test_each_loss_of_the_camera_is_shown_and_sounded() -> None:

@@ -84,11 +84,11 @@ class ConfirmDialog(Dialog[bool]):
 
     def __init__(self, question: str) -> None:
         super().__init__()
-        self._question = question
+        self.question = question
 
     def body(self) -> ComposeResult:
         """Yield the question and its buttons."""
-        yield PlainText(self._question)
+        yield PlainText(self.question)
         with Horizontal(classes="keys"):
             yield BigButton("Y  Yes", action="screen.answer(True)")
             yield BigButton("N  No", action="screen.answer(False)")

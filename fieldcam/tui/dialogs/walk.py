@@ -28,6 +28,11 @@ class WalkQuestion(ConfirmDialog):
     """A question that does not stop the walk. A remote's button or the next tag cancels it."""
 
 
+def format_count_question(tag_id: int, day: date) -> str:
+    """Ask for a count by eye."""
+    return f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
+
+
 def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
     """Ask how many fruitlets a cluster has on a day, and record the answer."""
 
@@ -35,7 +40,7 @@ def ask_for_count(app: App[object], walk: Walk, tag_id: int, day: date) -> None:
         if fruitlets is not None:
             walk.do(enter_count, tag_id, day, fruitlets)
 
-    question = f"Count every fruitlet of tag {tag_id} on {format_day(day)}, however small."
+    question = format_count_question(tag_id, day)
     parse = partial(answers.parse_count, most=MAX_COUNTED)
     app.push_screen(FormDialog(question, [Field("Fruitlets on the tree")], parse), answered)
 

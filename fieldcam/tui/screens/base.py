@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from datetime import date
 from functools import partial
-from typing import ClassVar, TypeVar, cast
+from typing import ClassVar, Concatenate, ParamSpec, TypeVar, cast
 
 from textual.app import ComposeResult
 from textual.containers import Vertical
@@ -13,9 +13,11 @@ from textual.widgets import Footer
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
-from fieldcam.commands import navigation
+from fieldcam.commands import CommandOutcome, navigation
 from fieldcam.commands.state import WalkState
+from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.commands.undo import undo_last
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import FieldcamError
 from fieldcam.session.interface import Walk
 from fieldcam.tui.appearance import Appearance
@@ -27,6 +29,7 @@ from fieldcam.tui.widgets.basic import PlainText, TopBar
 from fieldcam.types import WalkRoute, cluster_name
 
 _Found = TypeVar("_Found")
+_Params = ParamSpec("_Params")
 MIN_SIZE = (80, 24)
 """The minimum number of columns and rows."""
 
@@ -152,19 +155,25 @@ class RoutePage(Page):
 
     skip_hint: ClassVar[str] = "press F for each one instead."
     """How to record that all fruitlets fell."""
+    follows_camera: ClassVar[bool] = False
+    """Whether the walk moves on by itself, so that a command must name the scan that was shown."""
+    notice = Notice("")
+    """The message in the status line."""
     _has_new_message = False
     """Whether a command's message has come since the last state, and so belongs to the next."""
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message."""
         super().show_notice(notice)
+        self.notice = notice
         self._has_new_message = not notice.bad
 
     def show(self, state: WalkState) -> None:
         """Remember a new walk state, and show the place on the route in the top bar."""
         has_moved = self.state is not None and self.state.tag_id != state.tag_id
         if has_moved and not self._has_new_message:
-            self.query_one("#message", PlainText).update("")
+            self.notice = Notice("")
+            super().show_notice(self.notice)
         self._has_new_message = False
         self.state = state
         bar = self.query_one(TopBar)
@@ -176,22 +185,40 @@ class RoutePage(Page):
         """Move to the next cluster on the route if `by` is 1, or the previous if it is -1."""
         self.walk.do(navigation.step, by)
 
-    def action_skip(self) -> None:
-        """Ask for a reason and skip the cluster."""
-        question = (
+    def send(
+        self,
+        command: Callable[Concatenate[OpenVisit, _Params], str | CommandOutcome],
+        *args: _Params.args,
+        **kwargs: _Params.kwargs,
+    ) -> None:
+        """Queue a command about the current cluster."""
+        if self.follows_camera and self.state is not None:
+            subject = CommandSubject.from_state(self.state)
+            self.walk.do(run_if_current, subject, command, *args, **kwargs)
+        else:
+            self.walk.do(command, *args, **kwargs)
+
+    @property
+    def skip_question(self) -> str:
+        """The question before a skip."""
+        return (
             "Why are you skipping this cluster? (optional)\n"
             f"If all its fruit fell, {self.skip_hint}"
         )
-        asked = PresetDialog(question, load_presets(PresetList.SKIPS))
-        self.app.push_screen(asked.get_cached(self.app), self._skip_with_reason)
 
-    def _skip_with_reason(self, reason: str | None) -> None:
+    def action_skip(self) -> None:
+        """Ask for a reason and skip the cluster."""
+        asked = PresetDialog(self.skip_question, load_presets(PresetList.SKIPS))
+        self.app.push_screen(asked.get_cached(self.app), self.skip_with_reason)
+
+    def skip_with_reason(self, reason: str | None) -> None:
+        """Skip the cluster, unless `reason` is None. It may be empty."""
         if reason is not None:
-            self.walk.do(navigation.skip_cluster, reason.strip())
+            self.send(navigation.skip_cluster, reason.strip())
 
     def action_undo(self) -> None:
         """Undo the last step."""
-        self.walk.do(undo_last)
+        self.send(undo_last)
 
 
 def format_place(route: WalkRoute, tag_id: int | None) -> str:

@@ -35,11 +35,13 @@ from fieldcam.tui.screens.base import RoutePage
 from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import Band, build_band, format_tally, get_answer_labels, has_question
+from fieldcam.tui.text.walk import format_tally, get_answer_labels, has_question
+from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.basic import BandPanel, BigButton, PlainText, Table
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import ScanPanel
-from fieldcam.types import Answer
+from fieldcam.types import Answer, EntryId
+from fieldcam.types.results import PointPx
 from fieldcam.types.scans import FruitletList, ListedFruitlet, NextStep
 from fieldcam.types.state import CameraState
 
@@ -65,6 +67,7 @@ class WalkScreen(RoutePage):
         "\nWhen it is done, aim at the next tag. A question can wait until later."
     )
     skip_hint = "scan it instead."
+    follows_camera = True
     DATA_ACTIONS = frozenset(
         {"shoot", "finish", "fallen", "hidden", "undo", "next_tree", "start_again", *NEED_A_PHOTO}
         - {"correct_tag"}
@@ -100,11 +103,31 @@ class WalkScreen(RoutePage):
         Binding("escape", "back", "Deselect", show=False),
     ]
 
-    def __init__(self, walk: Walk, play: Callable[[Tune, str], None], ask: Listener) -> None:
-        """Create the screen, which calls `play` whenever the band asks for something new."""
+    def __init__(
+        self,
+        walk: Walk,
+        play: Callable[[Tune, str], None],
+        ask: Listener,
+        on_change: Callable[[], None],
+    ) -> None:
+        """Create the screen.
+
+        Args:
+            walk: The running walk.
+            play: Is called whenever the band asks for something new.
+            ask: Receives the screen's own requests for confirmation.
+            on_change: Is called whenever `view` is replaced.
+        """
         super().__init__(walk)
         self._play = play
         self._ask = ask
+        self._report_change = on_change
+        self.view: WalkView | None = None
+        """What the screen shows, or None before the first state."""
+        self.is_paused = False
+        self._wants_preview = True
+        self._is_watched = False
+        """Whether the viewfinder is open."""
         self._unsaved = ""
         self._frame: Previewed | None = None
         self._last: DisplayedCapture | None = None
@@ -128,6 +151,7 @@ class WalkScreen(RoutePage):
         """Yield the band, the scan, the answers to a question and the status line."""
         yield BandPanel()
         yield ScanPanel(self.appearance)
+        yield PlainText(id="viewfinder")
         yield PlainText(id="message")
         with Horizontal(id="answers"):
             yield BigButton(id="do-fallen", action="screen.fallen")
@@ -136,12 +160,31 @@ class WalkScreen(RoutePage):
     def on_screen_resume(self) -> None:
         """Start the live preview, and with it the hands-free walk."""
         switches = cast(BaseApp[None], self.app).switches
-        self.walk.set_preview(True, Switch.MANUAL_SHUTTER not in switches)
+        self.walk.set_preview(self._wants_preview, Switch.MANUAL_SHUTTER not in switches)
 
     def on_screen_suspend(self) -> None:
         """Stop the live preview, so that nothing happens behind another screen."""
         if not isinstance(self.app.screen, WalkQuestion):
             self.walk.set_preview(False)
+
+    def toggle_pause(self, stops_preview: bool = True) -> None:
+        """Pause the hands-free walk, or resume it. Stopping the preview ends a pass."""
+        self.is_paused = not self.is_paused
+        self._wants_preview = not (self.is_paused and stops_preview)
+        if not self._wants_preview:
+            self._frame = None
+        self.on_screen_resume()
+        self._redraw()
+
+    def show_viewfinder(self, status: str, is_watched: bool) -> None:
+        """Show the viewfinder's status, if it has one, and note whether its page is open."""
+        line = self.query_one("#viewfinder", PlainText)
+        if status != line.content:
+            line.update(status)
+            line.display = bool(status)
+        if is_watched != self._is_watched:
+            self._is_watched = is_watched
+            self.call_later(self._redraw)
 
     def show(self, state: WalkState) -> None:
         """Display a new state, and load the photo of the cluster's last visit."""
@@ -167,12 +210,14 @@ class WalkScreen(RoutePage):
         if monotonic() > self._expiry_s:
             super().show_notice(Notice(""))
             self._expiry_s = math.inf
-        self._frame = frame
+        self._frame = frame if self._wants_preview else None
         self._redraw()
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message, or put it in the band if something was not saved."""
-        if notice.tune or not notice.is_routine:  # An earlier photo's verdict must not hide it.
+        # Neither the end of the pass, nor an earlier photo's verdict, nor a refusal may hide it.
+        is_success = notice.tune is Tune.PHOTO or not (notice.is_routine or notice.bad)
+        if notice.unsaved or is_success:
             self._unsaved = notice.text if notice.unsaved else ""
         if not (notice.unsaved or notice.is_routine):
             super().show_notice(notice)
@@ -195,10 +240,10 @@ class WalkScreen(RoutePage):
 
     @property
     def comparison(self) -> Comparison | None:
-        """The best views of the current scan, or None if they are not loaded or were put away."""
+        """The best views of the current scan, or None if they are not loaded."""
         found = self._comparison
         state = self.state
-        if found is None or state is None or not found.pairs or self._wants_live:
+        if found is None or state is None or not found.pairs:
             return None
         is_current = found.tag_id == state.tag_id and found.listed.used == state.fruitlets.used
         return found if is_current else None
@@ -222,21 +267,21 @@ class WalkScreen(RoutePage):
         self._comparison = comparison
         self._redraw()
 
-    def _show_scan(self, state: WalkState, band: Band) -> None:
-        panel = self.query_one(ScanPanel)
-        comparison = None
-        if band.is_result and panel.can_show_strip and not state.fruitlets.is_empty:
-            self._request_comparison(state)
-            comparison = self.comparison
-        panel.show(state, band, self._frame, self.last, comparison)
-
     def _redraw(self) -> None:
         """Show the state with the latest frame, and play the band's sound if that is new."""
         if (state := self.state) is None or not self.children:
             return
-        band = build_band(state, self._frame.cue if self._frame else None, self._unsaved)
+        view = WalkView(
+            state, self._frame, self._unsaved, self.is_paused, self.last, self.comparison
+        )
+        self.view = view
+        self._report_change()
+        band = view.band
         self.query_one(BandPanel).show(band, format_tally(state.fruitlets, self.size.width >= 100))
-        self._show_scan(state, band)
+        panel = self.query_one(ScanPanel)
+        if view.needs_comparison and (panel.can_show_strip or self._is_watched):
+            self._request_comparison(state)
+        panel.show(view, self._wants_live, self._is_watched)
         is_asking = has_question(state)
         labels = get_answer_labels(state.fruitlets if is_asking else FruitletList())
         offered = is_asking, labels, state.shown is None, _has_photos(state)
@@ -289,7 +334,7 @@ class WalkScreen(RoutePage):
         """
 
         def finish() -> None:
-            self.walk.do(scans.finish_scan)
+            self.send(scans.finish_scan)
 
         state = self.state
         is_open = state is not None and not state.scan_state.is_at_rest
@@ -307,7 +352,7 @@ class WalkScreen(RoutePage):
             self.show_notice(Notice("This photo's tag is not known yet.", bad=True))
         else:
             new = Pick.of_new(state.season, state.tag_id, state.day, state.fruitlets)
-            self.walk.do(fruitlets.add_by_hand, new)
+            self.send(fruitlets.add_by_hand, new)
 
     def action_count(self) -> None:
         """Ask how many fruitlets the operator has counted in the cluster."""
@@ -318,11 +363,11 @@ class WalkScreen(RoutePage):
 
     def action_retake(self) -> None:
         """Discard the last pass, or the last single photo."""
-        self.walk.do(captures.retake)
+        self.send(captures.retake)
 
     def action_start_again(self) -> None:
         """Discard all of today's work on the cluster."""
-        self.walk.do(captures.start_again)
+        self.send(captures.start_again)
 
     def action_fallen(self) -> None:
         """Say that the fruitlet in question has fallen or, if a photo shows it, that it is none."""
@@ -333,31 +378,34 @@ class WalkScreen(RoutePage):
         self._answer(Answer.HIDDEN)
 
     def _answer(self, answer: Answer) -> None:
-        """Answer about the cluster, a selected fruitlet without a size, or the first such."""
-        if (state := self.state) is None or self._is_repeat(answer):
+        if not self._is_repeat(answer):
+            self.answer(answer, self.query_one(ScanPanel).table.picked)
+
+    def answer(self, answer: Answer, picked: ListedFruitlet | None = None) -> None:
+        """Answer about the cluster, a `picked` fruitlet without a size, or the first such."""
+        if (state := self.state) is None:
             return
-        picked = self.query_one(ScanPanel).table.picked
         first = state.fruitlets.unsettled[:1]
         row = picked if picked and picked.diameter_mm is None else next(iter(first), None)
         is_about_bare = has_question(state) and state.fruitlets.is_empty and picked is None
         if is_about_bare and answer is Answer.FALLEN and state.tag_id is not None:
-            self.walk.do(counts.enter_count, state.tag_id, state.day, 0)
+            self.send(counts.enter_count, state.tag_id, state.day, 0)
         elif is_about_bare:
-            self.walk.do(captures.retake)
+            self.send(captures.retake)
         elif has_question(state) and state.fruitlets.ambiguity and answer is Answer.FALLEN:
-            self.walk.do(captures.switch_target)
+            self.send(captures.switch_target)
         elif has_question(state) and state.fruitlets.ambiguity and state.tag_id is not None:
-            self.walk.do(scans.confirm_cluster, state.tag_id, state.day)
+            self.send(scans.confirm_cluster, state.tag_id, state.day)
         elif has_question(state) and (by_hand := state.fruitlets.lookalike) is not None:
             is_same = answer is Answer.FALLEN
-            self.walk.do(fruitlets.answer_lookalike, self._to_pick(by_hand), is_same)
+            self.send(fruitlets.answer_lookalike, self._to_pick(by_hand), is_same)
         elif row is None:
             hint = f"If the list lacks one, press {get_key_label('+')}."
             self.show_notice(Notice(f"No fruitlet is missing. {hint}", bad=True))
         elif answer is Answer.FALLEN and row.refs and has_question(state) and row in first:
-            self.walk.do(fruitlets.strike, self._to_pick(row))
+            self.send(fruitlets.strike, self._to_pick(row))
         else:
-            self.walk.do(fruitlets.mark_missing, self._to_pick(row), answer)
+            self.send(fruitlets.mark_missing, self._to_pick(row), answer)
 
     def _to_pick(self, row: ListedFruitlet) -> Pick:
         assert (
@@ -376,7 +424,7 @@ class WalkScreen(RoutePage):
 
     def action_other_target(self) -> None:
         """Make another cluster in the photo the target."""
-        self.walk.do(captures.switch_target)
+        self.send(captures.switch_target)
 
     def action_strike(self) -> None:
         """Mark the selected row as not being a fruitlet."""
@@ -384,7 +432,7 @@ class WalkScreen(RoutePage):
         if (picked := table.picked) is None:
             self.show_notice(Notice("Select a fruitlet in the table first.", bad=True))
         else:
-            self.walk.do(fruitlets.strike, self._to_pick(picked))
+            self.send(fruitlets.strike, self._to_pick(picked))
             table.pick(None)
 
     def action_next_tree(self) -> None:
@@ -426,17 +474,21 @@ class WalkScreen(RoutePage):
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
         """Measure the fruit that was clicked in one of today's photos."""
+        self.measure(event.capture, event.point_px)
+
+    def measure(self, capture: EntryId, point_px: PointPx) -> None:
+        """Measure the fruit at a point of the rectified left image, if the photo is today's."""
         if (state := self.state) is None or state.shown is None:
             return
-        if event.capture in (state.shown.id, *state.fruitlets.used):
+        if capture in (state.shown.id, *state.fruitlets.used):
             self.show_notice(Notice("Measuring …"))
-            self.walk.measure_at(event.capture, event.point_px)
+            self.walk.measure_at(capture, point_px)
 
     def action_zoom(self) -> None:
         """Open the Photo screen on today's photo, or else on the last visit's."""
-        panel = self.query_one(ScanPanel)
-        today = panel.choose_photo(self.state, self.comparison) if self.state else None
-        open_photo(self, today or self.last, panel.table.picked_number)
+        number = self.query_one(ScanPanel).table.picked_number
+        today = self.view.choose_photo(number) if self.view else None
+        open_photo(self, today or self.last, number)
 
     def action_note(self) -> None:
         """Ask for a note on the photo or visit."""

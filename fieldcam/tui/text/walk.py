@@ -1,6 +1,6 @@
 """The band of a walk: its state and the next action, as words, color and sound."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
 from fieldcam.commands.state import Stage, WalkState
@@ -42,10 +42,62 @@ class Band:
     """Whether the scan needs no more views, so that the operator can check its fruitlets."""
 
 
-def build_band(state: WalkState, cue: Cue | None, unsaved: str = "") -> Band:
+NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")
+PHOTO_CAPTION = "Last photo. Tap a missed fruitlet to measure it."
+
+
+def build_band(
+    state: WalkState, cue: Cue | None, unsaved: str = "", is_paused: bool = False
+) -> Band:
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
+    if (trouble := _find_trouble(state, unsaved)) is not None:
+        return trouble
+    band = _describe_scan(state, cue)
+    if not is_paused:
+        return band
+    if band.is_result:
+        return replace(band, sentence=f"Paused. {band.sentence}")
+    return Band(Tone.PLAIN, "○ PAUSED", f"{format_resume_hint()} to go on.")
+
+
+def build_question_band(question: str) -> Band:
+    """Return the band for a question that a command asks."""
+    return Band(Tone.ASK, "? CONFIRM", question)
+
+
+def format_strike_question(number: int) -> str:
+    """Ask whether to strike a row of the list."""
+    return f"Strike number {number}? Do that if it is not a fruitlet of this cluster."
+
+
+def format_resume_hint() -> str:
+    """Say how to end a pause."""
+    return format_menu_hint("Pause")
+
+
+def format_picture_hint(is_wide: bool) -> str:
+    """Say in one line how to see the picture in a terminal without graphics."""
+    if is_wide:
+        return f"{format_menu_hint('Viewfinder')} to see the picture"
+    return f"Picture: press {get_key_label('/')}, Viewfinder"
+
+
+def format_progress(state: WalkState) -> str:
+    """Format how many clusters are finished, and any photos that are waiting or have failed."""
+    stops = state.route.stops
+    notes = (
+        f"{sum(stop.state.is_settled for stop in stops)} of {len(stops)}" if stops else "",
+        f"{state.waiting} waiting" if state.waiting > 1 else "",
+        f"{state.failed} failed" if state.failed else "",
+        "no GPS" if state.gps and state.gps.error else "",
+    )
+    return ", ".join(filter(None, notes))
+
+
+def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
+    """Return the band of a walk that nothing stops."""
     guide = Guide.NOTHING if cue is None else cue.guide
-    band = _find_trouble(state, unsaved) or _guide_aim(state, cue) or _find_activity(state)
+    band = _guide_aim(state, cue) or _find_activity(state)
     if band is not None:
         return band
     listed = state.fruitlets

@@ -18,7 +18,7 @@ from textual.widgets import Button, DataTable, ProgressBar, Static
 from fieldcam.commands.state import WalkState
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.session.device_status import Battery, is_battery_low, read_batteries
-from fieldcam.tui.text.walk import Band
+from fieldcam.tui.text.walk import Band, format_progress
 
 STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
@@ -196,13 +196,7 @@ class TopBar(Horizontal):
         bar.display = bool(route.stops)
         if (bar.progress, bar.total) != (done, len(route.stops)) and route.stops:
             bar.update(total=len(route.stops), progress=done)
-        notes = (
-            f"{done} of {len(route.stops)}" if route.stops else "",
-            f"{state.waiting} waiting" if state.waiting > 1 else "",
-            f"{state.failed} failed" if state.failed else "",
-            "no GPS" if state.gps and state.gps.error else "",
-        )
-        self.query_one("#done", PlainText).update(", ".join(filter(None, notes)))
+        self.query_one("#done", PlainText).update(format_progress(state))
 
     def _set(self, name: str, text: str) -> None:
         part = self.query_one(f"#{name}", PlainText)

@@ -9,33 +9,26 @@ from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
 
-from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import Comparison
 from fieldcam.dataset.strips import format_remark
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.text.walk import Band, format_views, has_question
+from fieldcam.tui.text.walk import Band, format_picture_hint, format_views, has_question
+from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, set_titles, titled
 from fieldcam.tui.widgets.pictures import create_picture
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
     PhotoSketch,
-    mark_expected,
-    mark_live,
     sketch_photo,
 )
 from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Presence, SizeSource
-from fieldcam.types.aiming import OVAL_DEG, Coverage, Cue, Direction, Guide
+from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 _Badged = TypeVar("_Badged", PhotoSketch, LiveSketch)
 BAR_CELLS, FULL_BAR_MM_PER_DAY = 9, 1.3
-MAP_MARGIN = 1.15
-"""How far the map of directions extends, relative to a full oval."""
-RANGE_CELLS, RANGE_MARGIN = 17, 0.4
-"""The length of the range bar, and how far it extends beyond the working range, as a fraction."""
+RANGE_CELLS = 17
 
 
 class FruitletTable(Table):
@@ -117,58 +110,39 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
-def format_coverage(coverage: Coverage, rows: int) -> Content:
-    """Return a map of the directions around a cluster, as seen from behind the camera.
-
-    It shows a full oval in dots, the views, the camera, and where one more look is wanted.
-    """
+def format_directions(directions: DirectionMap, rows: int) -> Content:
+    """Return a map with a full oval in dots, the views, the camera, and any wanted view."""
     columns = 4 * rows + 1
-    marks = [(each, "■", "$success") for each in coverage.views_deg]
-    if coverage.wanted_deg is not None:
-        marks.append((coverage.wanted_deg, "?", "bold $warning"))
-    marks.append((coverage.camera_deg, "+", "bold $primary"))
-    # A pass that did not start in front would otherwise run off the map.
-    places_deg = np.array([each for each, _, _ in marks])
-    half_deg = MAP_MARGIN * np.array(OVAL_DEG)
-    center_deg = np.clip(0, places_deg.max(axis=0) - half_deg, places_deg.min(axis=0) + half_deg)
     grid = [[(" ", "")] * columns for _ in range(rows)]
 
-    def put(offset_deg: Direction, symbol: str, style: str) -> None:
-        right, up = np.clip(offset_deg / half_deg, -0.999, 0.999)
-        grid[int(rows * (1 - up) / 2)][int(columns * (1 + right) / 2)] = symbol, style
+    def put(x: float, y: float, symbol: str, style: str) -> None:
+        grid[int(rows * y)][int(columns * x)] = symbol, style
 
+    radius = directions.oval / 2
     for angle_rad in np.linspace(0, 2 * np.pi, 4 * rows - 4, endpoint=False):
-        put((OVAL_DEG[0] * np.cos(angle_rad), OVAL_DEG[1] * np.sin(angle_rad)), "·", "$secondary")
-    for direction_deg, symbol, style in marks:
-        put(direction_deg - center_deg, symbol, style)
+        put(0.5 + radius * np.cos(angle_rad), 0.5 - radius * np.sin(angle_rad), "·", "$secondary")
+    for view in directions.views:
+        put(*view, "■", "$success")
+    if directions.wanted is not None:
+        put(*directions.wanted, "?", "bold $warning")
+    put(*directions.camera, "+", "bold $primary")
     return Content("\n").join(Content.assemble(*line) for line in grid)
 
 
-def format_range(cue: Cue | None) -> Content:
+def format_range(gauge: RangeGauge | None) -> Content:
     """Return a bar of the working range with a dot at the tag's distance, if it is known."""
-    if cue is None:
+    if gauge is None:
         return Content()
-    camera = cue.seen.calibration
-    tag = cue.seen.aimed
-    if camera is None or tag is None or tag.range_mm is None:
-        return Content()
-    working = camera.working_range
-    nearest_mm = working.interpolate_mm(-RANGE_MARGIN)
-    farthest_mm = working.interpolate_mm(1 + RANGE_MARGIN)
-    cell_mm = (farthest_mm - nearest_mm) / RANGE_CELLS
-    tag_cell = int((tag.range_mm - nearest_mm) / cell_mm)
-    dot_cell = min(max(tag_cell, 0), RANGE_CELLS - 1)
-
+    dot_cell = min(int(gauge.position * RANGE_CELLS), RANGE_CELLS - 1)
     bar = []
     for cell in range(RANGE_CELLS):
-        middle_mm = nearest_mm + (cell + 0.5) * cell_mm
         if cell == dot_cell:
             bar.append(("●", "$foreground"))
-        elif middle_mm in working:
+        elif gauge.near <= (cell + 0.5) / RANGE_CELLS <= gauge.far:
             bar.append(("━", "$success"))
         else:
             bar.append(("─", "$line"))
-    distance = f"{tag.range_mm / 10:.0f} cm", "bold"
+    distance = gauge.label, "bold"
     return Content.assemble(("near ", "$secondary"), *bar, (" far ", "$secondary"), distance)
 
 
@@ -200,41 +174,24 @@ class ScanPanel(Horizontal):
         """Whether the terminal can show a strip."""
         return self._main.can_show_strip
 
-    def show(
-        self,
-        state: WalkState,
-        band: Band,
-        frame: Previewed | None,
-        last: DisplayedCapture | None = None,
-        comparison: Comparison | None = None,
-    ) -> None:
+    def show(self, view: WalkView, wants_live: bool, is_watched: bool) -> None:
         """Display a scan.
 
         Args:
-            state: The walk.
-            band: The band, whose badge is drawn on the picture.
-            frame: The live frame, if any.
-            last: The photo of the cluster's last visit.
-            comparison: The best views of a scan that needs no more. Their strip is shown until the
-                operator selects a fruitlet or aims again.
+            view: The walk. Its strip is shown until the operator selects a fruitlet.
+            wants_live: Whether the operator has put the strip away.
+            is_watched: Whether the viewfinder is open, so that it needs no hint.
         """
-        listed = state.fruitlets
-        cue = frame.cue if frame else None
-        self.table.show(listed)
+        state = view.state
+        band = view.band
+        self.table.show(state.fruitlets)
         chosen = self.table.picked_number
-        shown = self.choose_photo(state, comparison)
-        photo = sketch_photo(
-            shown, Tone.GOOD, chosen, mark_expected(shown, listed) if shown else ()
-        )
-        is_leaving = cue is not None and cue.guide is not Guide.NOTHING
+        photo = view.sketch_photo(chosen)
         later = "Or walk on, and answer later" if has_question(state) else ""
-        set_titles(self.table, "Fruitlets", format_views(listed, frame is not None))
-        self._show_map(cue.coverage if cue else None)
-        if comparison is not None and chosen is None and not is_leaving:
-            asked = None
-            if has_question(state) and not (listed.ambiguity or listed.is_empty):
-                asked = (listed.lookalike or listed.unsettled[0]).number
-            strip = StripSketch(comparison, asked, photo)
+        set_titles(self.table, "Fruitlets", format_views(state.fruitlets, view.frame is not None))
+        self._show_map(view.directions)
+        if view.strip is not None and self.can_show_strip and chosen is None and not wants_live:
+            strip = StripSketch(view.strip, view.asked.number if view.asked else None, photo)
             self.add_class("-strip")
             self._main.draw(strip)
             set_titles(self._main_panel, strip.title, later or strip.units)
@@ -243,41 +200,33 @@ class ScanPanel(Horizontal):
             return
 
         self.remove_class("-strip")
-        is_checking = photo and (chosen is not None or has_question(state)) and not is_leaving
+        is_checking = photo and (chosen is not None or has_question(state)) and not view.is_aiming
         main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)
         title = "Photo"
-        if frame is not None and not is_checking:
-            is_busy = frame.cue.guide is Guide.CIRCLE or state.waiting > 0
-            main = _add_badge(LiveSketch(frame, mark_live(frame, state), is_busy), band)
+        if view.live is not None and not is_checking:
+            main = _add_badge(view.live, band)
             title = "Live"
         self._main.draw(main, "Waiting for the camera.")
-        set_titles(self._main_panel, title, later)
-        self.query_one("#range", PlainText).update(format_range(cue))
-        if last is not None:
-            self._side.draw(sketch_photo(last, Tone.BUSY, chosen))
-            set_titles(self._side_panel, f"Last visit, {format_day(last.capture.day)}")
-        elif shown is None or shown.result is not None:
+        has_picture = self.can_show_strip or is_watched
+        picture_hint = "" if has_picture else format_picture_hint(self.screen.has_class("-wide"))
+        set_titles(self._main_panel, title, later or picture_hint)
+        self.query_one("#range", PlainText).update(format_range(view.gauge))
+        if view.last is not None:
+            self._side.draw(sketch_photo(view.last, Tone.BUSY, chosen))
+            set_titles(self._side_panel, f"Last visit, {format_day(view.last.capture.day)}")
+        elif photo is None or photo.shown.result is not None:
             is_free = title == "Live"
             hint = "A photo will appear here." if is_free else "There is no earlier visit."
             self._side.draw(photo if is_free else None, hint)
             set_titles(self._side_panel, "Last photo" if is_free else "Last visit")
 
-    def _show_map(self, coverage: Coverage | None) -> None:
-        self.set_class(coverage is not None, "-mapping")
-        if coverage is not None:
+    def _show_map(self, directions: DirectionMap | None) -> None:
+        self.set_class(directions is not None, "-mapping")
+        if directions is not None:
             rows = 5 if self.screen.has_class("-short") else 9
-            self._map.update(format_coverage(coverage, rows))
-            legend = "■ view  + camera" + ("  ? wanted" if coverage.wanted_deg else "")
+            self._map.update(format_directions(directions, rows))
+            legend = "■ view  + camera" + ("  ? wanted" if directions.wanted else "")
             set_titles(self._map, "Directions", legend)
-
-    def choose_photo(
-        self, state: WalkState, comparison: Comparison | None
-    ) -> DisplayedCapture | None:
-        """Return today's last photo or, if that lacks the selected fruitlet, one that shows it."""
-        chosen = self.table.picked_number
-        if comparison is None or (state.shown and chosen in state.shown.numbers.values()):
-            return state.shown
-        return comparison.find_photo(chosen) or state.shown
 
 
 def _add_badge(sketch: _Badged, band: Band) -> _Badged:

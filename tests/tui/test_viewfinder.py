@@ -1,0 +1,225 @@
+"""The app's side of the viewfinder: its menu, the page's content, and what each tap does."""
+
+import socket
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import patch
+
+import cv2
+import numpy as np
+import pytest
+from support.factories.states import AIM, CAPTURE, live_frame, verdict
+from support.requests import SHOOT, by_number, do
+from support.screens import SMALL, AppDriver, drive, until
+from support.viewfinder import pair_client, wait_until
+
+from fieldcam.commands.captures import retake
+from fieldcam.commands.counts import enter_count
+from fieldcam.commands.fruitlets import mark_missing, strike
+from fieldcam.commands.navigation import skip_cluster
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.subject import TOO_LATE, CommandSubject
+from fieldcam.commands.undo import undo_last
+from fieldcam.errors import InputError, StorageFullError
+from fieldcam.session.messages import StorageFailed
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.viewfinder.control import Viewfinder
+from fieldcam.tui.viewfinder.link_dialog import QrSketch
+from fieldcam.tui.viewfinder.presenter import PagePresenter, name_buttons
+from fieldcam.types import Answer, Status
+from fieldcam.types.aiming import Guide
+from fieldcam.web.addresses import LOOPBACK, ListenAddress
+from fieldcam.web.pairing import BrowserPairing
+from fieldcam.web.protocol import PageContent, Tap
+
+pytestmark = pytest.mark.integration
+TAPS = {
+    ("Photo",): SHOOT,
+    ("Finish", "Yes"): do(finish_scan),
+    ("Retake",): do(retake),
+    ("Undo",): do(undo_last),
+    ("Fallen",): do(mark_missing, 5, Answer.FALLEN),
+    ("Still there",): do(mark_missing, 5, Answer.HIDDEN),
+    ("Count", "Back", "Count", "4"): do(enter_count, 12, AIM.day, 4),
+    ("Skip", "Wasps"): do(skip_cluster, "Wasps"),
+    ("row 2", "Strike"): do(strike, 2),
+}
+
+
+class Phone:
+    """The page of a driven app, without the network."""
+
+    def __init__(self, driven: AppDriver) -> None:
+        assert isinstance(driven.app.screen, WalkScreen)
+        self._driven = driven
+        self.presenter = PagePresenter(driven.app.screen, driven.app.action_pause)
+
+    @property
+    def content(self) -> PageContent:
+        return self.presenter.build_update().content
+
+    @property
+    def tokens(self) -> dict[str, str]:
+        content = self.content
+        buttons = *content.main_buttons, *content.other_buttons, *content.choices
+        rows = {f"row {row.number}": row.token for row in content.rows}
+        return rows | {button.label: button.token for button in buttons}
+
+    async def tap(self, *labels: str) -> None:
+        for label in labels:
+            await self.send(Tap(self.tokens[label]))
+
+    async def send(self, tap: Tap) -> None:
+        self._driven.app.call_later(self.presenter.handle_tap, tap)
+        await self._driven.settle()
+
+
+@pytest.mark.workflow
+def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        assert phone.content.sentence == driven.read("#sentence")
+        for labels in TAPS:
+            await phone.tap(*labels)
+
+    walk = drive(SMALL, script).walk
+    assert by_number(walk.asked) == list(TAPS.values())
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * (len(TAPS) - 1)
+
+
+def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:
+    asking = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
+
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        for *opening, last in TAPS:
+            await driven.send(asking)
+            await phone.tap(*opening)
+            token = phone.tokens[last]
+            await driven.send(replace(asking, tag_id=21))
+            await phone.send(Tap(token))
+            assert phone.content.message == TOO_LATE
+
+    assert not drive(SMALL, script).walk.asked
+
+
+def test_answer_counts_once_and_only_for_the_fruitlet_in_question(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
+        await driven.press("up")  # The laptop selects number 5.
+        tokens = phone.tokens
+        for _ in range(2):
+            await phone.send(Tap(tokens["Fallen"]))
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
+        await phone.send(Tap(tokens["Still there"]))
+
+    assert by_number(drive(SMALL, script).walk.asked) == [do(mark_missing, 4, Answer.FALLEN)]
+
+
+def test_tap_in_the_photo_measures_that_point(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
+        update = phone.presenter.build_update()
+        assert update.content.photo is not None
+        with patch("fieldcam.tui.widgets.sketch.draw_labels") as draw_labels:
+            side_px = len(update.pictures[update.content.photo.name]())
+        ring = draw_labels.call_args.args[1][2].fruit
+        await phone.send(Tap(update.content.photo.token, (ring.x / side_px, ring.y / side_px)))
+
+    (request,) = drive(SMALL, script).walk.asked
+    assert request.arguments == (CAPTURE, pytest.approx((160, 100)))
+
+
+def test_pause_stops_the_preview_until_either_side_resumes() -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(AIM, live_frame(Guide.HOLD))
+        aiming = phone.content
+        assert aiming.is_live and aiming.gauge is not None
+        await phone.tap("Pause")
+        await driven.press("o", "escape")
+        assert not (driven.walk.preview or phone.content.is_live)
+        assert phone.content.headline == driven.read("#headline") == "○ PAUSED"
+        await driven.press("slash", *"pause")
+        await until(driven, "Pause or resume")
+        await driven.press("enter")
+        await wait_until(lambda: driven.walk.preview == "automatic")
+
+    drive(SMALL, script)
+
+
+def test_other_screens_take_no_taps_but_errors_still_show() -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(AIM, StorageFailed(StorageFullError("Only 3 MB are free.")))
+        for key in "oq":
+            await driven.press(key)
+            assert not phone.tokens
+            assert phone.content.is_error and "Only 3 MB" in phone.content.message
+
+    drive(SMALL, script)
+
+
+def test_hints_name_the_buttons_of_the_page() -> None:
+    assert (
+        name_buttons("Count, and press #. Press G.")
+        == "Count, and press Count. Press G on the laptop."
+    )
+
+
+def test_menu_shows_a_code_that_pairs_until_switched_off(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LC_ALL", "C.UTF-8")
+    networks = {"127.100.100.100": "usb0"}
+    monkeypatch.setattr("fieldcam._util.system.list_network_addresses", lambda: networks)
+
+    async def script(driven: AppDriver) -> None:
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        await driven.send(AIM)
+        assert "Viewfinder" in driven.text
+        with closing(viewfinder):
+            await driven.press("f9", "enter")
+            lines = [line.ljust(SMALL[0]) for line in driven.text.splitlines()]
+            pixels = [[cell in half for cell in line] for line in lines for half in ("▀█", "▄█")]
+            screenshot = 255 * np.array(pixels, np.uint8).repeat(8, 0).repeat(8, 1)
+            link = viewfinder.link
+            assert link in driven.text
+            for image in screenshot, QrSketch(link).render((296, 304))[0]:
+                assert cv2.QRCodeDetectorAruco().detectAndDecode(image)[0] == link
+            async with pair_client(link) as page:
+                while (content := await page.receive()) and content.headline != "○ AIM":
+                    pass
+                assert driven.title == "Walk" and BrowserPairing(tmp_path).browser
+                await driven.press("f9", "end", "enter")
+            assert BrowserPairing(tmp_path).browser is None
+            with pytest.raises(OSError):
+                async with pair_client(link):
+                    pass
+
+    with patch("secrets.token_urlsafe", return_value="0123456789abcdefghij-_"):
+        drive(SMALL, script, own_keymap={"viewfinder": "f9"})
+
+
+def test_walk_goes_on_whatever_fails(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        viewfinder = driven.app.viewfinder = Viewfinder(driven.app, tmp_path, print)
+        await driven.send(AIM)
+        with closing(viewfinder), socket.create_server((LOOPBACK, 0)) as taken:
+            with pytest.raises(InputError):
+                viewfinder.open(ListenAddress(*taken.getsockname()))
+            viewfinder.open(ListenAddress("203.0.113.7", 8765))
+            viewfinder.resume()
+            await until(driven, "does not have the address")
+            await driven.press("space")
+            viewfinder.open(ListenAddress(LOOPBACK, 0))
+            with patch.object(PagePresenter, "build_update", side_effect=KeyError):
+                async with pair_client(viewfinder.link):
+                    await until(driven, "internal error")
+                    await driven.press("space")
+
+    assert drive(SMALL, script).walk.asked == [SHOOT, SHOOT]
