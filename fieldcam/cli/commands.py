@@ -9,6 +9,8 @@ from cyclopts import App, Group, Parameter
 from fieldcam._util.command_line import OPTIONS, create_app, parse_command, parse_with
 from fieldcam._version import __version__
 from fieldcam.cli.console import emit
+from fieldcam.errors import InputError
+from fieldcam.web.addresses import ListenAddress, parse_address
 
 COMMANDS = {
     "Everyone": {
@@ -78,6 +80,7 @@ NAMES = tuple(name for commands in COMMANDS.values() for name in commands)
 COMMON_HEADINGS = ("Everyone", "With a camera")
 """The headings that `--help` shows. `--help-all` shows the others too."""
 DATA_HELP = "The data folder (default: FIELDCAM_DATA, or the user's data folder)."
+VIEWFINDER_HELP = "Serve the viewfinder of the app or the demo (default host: 127.0.0.1)."
 DESCRIPTION = """\
 Measure apple fruitlets with calipers, a phone or a stereo camera, and predict fruit set.
 
@@ -96,6 +99,11 @@ def _parse_folder(text: str) -> Path:
 _Token = Annotated[str, Parameter(show=False, allow_leading_hyphen=True)]
 _DataOption = Annotated[
     Path | None, parse_with(_parse_folder, "DIR"), Parameter(help=DATA_HELP, group=OPTIONS)
+]
+_ViewfinderOption = Annotated[
+    ListenAddress | None,
+    parse_with(parse_address, "[HOST:]PORT"),
+    Parameter(help=VIEWFINDER_HELP, group=OPTIONS, accepts_keys=False, n_tokens=1),
 ]
 
 
@@ -121,22 +129,36 @@ def build_app(show_all: bool = False, described: Container[str] = ()) -> App:
     """Return the program, which reads `--data` before or after one of `build_commands`."""
     commands = build_commands(show_all, described)
 
+    # An option of the whole program would otherwise appear in the help of every command.
+    is_for_app = not any(name in described for name in NAMES if name != "demo")
+
     @commands.meta.default
-    def fieldcam(*tokens: _Token, data: _DataOption = None) -> None:
+    def fieldcam(
+        *tokens: _Token,
+        data: _DataOption = None,
+        viewfinder: Annotated[_ViewfinderOption, Parameter(show=is_for_app)] = None,
+    ) -> None:
+        if viewfinder is not None and tokens and tokens[0] != "demo":
+            raise InputError(
+                f"--viewfinder does not apply to `{tokens[0]}`.",
+                "Use it with `fieldcam` or `fieldcam demo`.",
+            )
         if tokens:
-            command = parse_command(commands, tokens, data=data)
+            command = parse_command(commands, tokens, data=data, viewfinder=viewfinder)
             command()
         else:
-            _open_app(data)
+            _open_app(data, viewfinder)
 
     commands.meta["--help"].group = OPTIONS
     return commands.meta
 
 
-def _open_app(data: Path | None) -> None:
+def _open_app(data: Path | None, viewfinder: ListenAddress | None) -> None:
     from fieldcam.cli import demo, launcher
 
-    launcher.open_app(data, lambda folder: demo.play_demo(data=folder))
+    launcher.open_app(
+        data, lambda folder: demo.play_demo(data=folder, viewfinder=viewfinder), viewfinder
+    )
 
 
 def _print_all_commands() -> None:

@@ -8,7 +8,9 @@ from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated
+
+from cyclopts import Parameter
 
 from fieldcam._util.command_line import Json, Switch
 from fieldcam._util.text import format_count, format_optional, format_table
@@ -16,9 +18,10 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
 from fieldcam.cli.launcher import launch
 from fieldcam.cli.options import DataFolder
-from fieldcam.errors import DatabaseVersionError
+from fieldcam.errors import DatabaseVersionError, InputError
 from fieldcam.store.folder import find_database, read_data_kind, resolve_data_path
 from fieldcam.types import DataKind, Presence
+from fieldcam.web.addresses import ListenAddress
 
 if TYPE_CHECKING:
     from fieldcam.demo.headless import ComparedScan
@@ -38,6 +41,7 @@ def play_demo(
     season: Switch = False,
     as_json: Json = False,
     data: DataFolder = None,
+    viewfinder: Annotated[ListenAddress | None, Parameter(parse=False)] = None,
 ) -> None:
     """Play a recorded walk of two visits.
 
@@ -49,14 +53,19 @@ def play_demo(
         season: Skip the walk, and open its finished season.
     """
     is_interactive = not (headless or as_json) and is_terminal()
+    if viewfinder is not None and not is_interactive:
+        raise InputError(
+            "The viewfinder needs the app.",
+            "Run the demo in an interactive terminal, without --headless or --json.",
+        )
     if season:
-        _run_season(data, as_json, is_interactive)
+        _run_season(data, as_json, is_interactive, viewfinder)
     elif is_interactive:
         from fieldcam.demo.app import run_demo
 
         load_verified_models(data)
         path = _prepare_folder(data)
-        launch(partial(run_demo, path, resolve_data_path(data)))
+        launch(partial(run_demo, path, resolve_data_path(data), viewfinder=viewfinder))
     else:
         if sys.stdout.isatty() and not (headless or as_json):
             emit(NO_SCREEN_NOTICE)
@@ -105,7 +114,9 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
     emit_either(as_json, document, (basis, advice, "", SIMULATED_NOTICE, models.notice))
 
 
-def _run_season(data: Path | None, as_json: bool, is_interactive: bool) -> None:
+def _run_season(
+    data: Path | None, as_json: bool, is_interactive: bool, viewfinder: ListenAddress | None
+) -> None:
     """Walk the demo once without a screen, and open the result in the app or name its folder."""
     from fieldcam.demo.headless import write_season
 
@@ -117,7 +128,9 @@ def _run_season(data: Path | None, as_json: bool, is_interactive: bool) -> None:
     if is_interactive:
         from fieldcam.demo.app import run_demo
 
-        launch(partial(run_demo, path, resolve_data_path(data), is_season=True))
+        launch(
+            partial(run_demo, path, resolve_data_path(data), is_season=True, viewfinder=viewfinder)
+        )
         return
     command = f"fieldcam --data {quote(str(path))} growth"
     line = f"The season is in {path}. For its forecast, run: {command}"

@@ -10,6 +10,7 @@ from fieldcam.cli.console import is_terminal
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.store.folder import get_demo_path, resolve_data_path
 from fieldcam.vision.model_registry import Models
+from fieldcam.web.addresses import ListenAddress
 
 NO_TERMINAL = (
     "The app needs an interactive terminal.",
@@ -29,19 +30,23 @@ def launch(run_ui: Callable[[], None]) -> None:
     run_guarded(run_ui)
 
 
-def open_app(data: Path | None, play_demo: Callable[[Path | None], None]) -> None:
+def open_app(
+    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
+) -> None:
     """Run the app for the bare `fieldcam` command, raising InputError without a terminal."""
     if not is_terminal():
         raise InputError(*NO_TERMINAL)
-    launch(partial(_run_app_or_demo, data, play_demo))
+    launch(partial(_run_app_or_demo, data, play_demo, viewfinder))
 
 
-def _run_app_or_demo(data: Path | None, play_demo: Callable[[Path | None], None]) -> None:
+def _run_app_or_demo(
+    data: Path | None, play_demo: Callable[[Path | None], None], viewfinder: ListenAddress | None
+) -> None:
     """Run the app, and then `fieldcam demo` if the user chose it."""
     from fieldcam.tui.launch import launch_app
 
     path = resolve_data_path(data)
-    if launch_app(path, *_try_load_models(data)):
+    if launch_app(path, *_try_load_models(data), viewfinder):
         play_demo(None if data is None else get_demo_path(path))
 
 

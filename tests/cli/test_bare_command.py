@@ -100,6 +100,14 @@ def test_no_terminal_gives_one_line_usage_error(
     assert "fieldcam demo" in err and "fieldcam --help" in err and len(err.splitlines()) == 1
 
 
+@pytest.mark.parametrize(
+    "rest", ["70000", "phone:80", "192.168.1.20", "8765 growth", "8765 demo --headless"]
+)
+def test_viewfinder_needs_an_address_and_the_app(capsys: Capture, rest: str) -> None:
+    assert main(["--viewfinder", *rest.split()]) == ExitCode.BAD_INPUT
+    assert "viewfinder" in capsys.readouterr().err
+
+
 @pytest.mark.parametrize("term", ["dumb", "unknown", "", "xterm", "linux"])
 def test_dumb_terminal_is_not_a_terminal(term: str, monkeypatch: pytest.MonkeyPatch) -> None:
     terminal = SimpleNamespace(isatty=lambda: True)
@@ -117,7 +125,9 @@ def test_without_camera_and_data_the_demo_is_offered(
     demos: list[Path | None] = []
     monkeypatch.setattr("fieldcam.cli.demo.is_terminal", lambda: True)
     monkeypatch.setattr("fieldcam.cli.demo.load_verified_models", lambda data: None)
-    monkeypatch.setattr("fieldcam.demo.app.run_demo", lambda data, *rest: demos.append(data))
+    monkeypatch.setattr(
+        "fieldcam.demo.app.run_demo", lambda data, *rest, **options: demos.append(data)
+    )
     titles = use_start_screen(monkeypatch, *keys)
     assert main(["--data", str(tmp_path / "data")]) == ExitCode.OK
     assert titles[0][0] == "Start"

@@ -27,7 +27,7 @@ SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 def test_signal_during_capture(
     tmp_path: Path, number: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, demo: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, *rest: walk_in(data))
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
         terminal.press(" ")
@@ -57,7 +57,7 @@ def test_screen_crash_is_logged(
             defect()
 
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, demo: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, *rest: walk_in(data))
     monkeypatch.setattr(WalkScreen, "action_undo", undo)
     with Terminal(lambda: exit(main(["--data", str(tmp_path)]))) as terminal:
         terminal.wait_for("Aim at tag")
@@ -95,7 +95,7 @@ def test_window_shrinks_during_capture(tmp_path: Path) -> None:
 def test_closing_the_terminal_exits_the_app(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, demo: walk_in(data))
+    monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, *rest: walk_in(data))
     terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
     terminal.wait_for("Aim at tag")
     pid = terminal.pid
