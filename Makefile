@@ -70,9 +70,10 @@ test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
 test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
-bench: $(VENV)/.test-ready ## Time a farm's season and the demo's walk, and measure memory
+bench: $(VENV)/.test-ready ## Time a farm's season, the demo and its viewfinder, and measure memory
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.farm_season
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.viewfinder
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk --views 1000
 
 run-benchmark: $(VENV)/.test-ready ## Run SCRIPT=NAME from tests/benchmarks

@@ -1,20 +1,27 @@
 """Regenerate the docs' screenshots, the README's recording and the tutorial's output.
 
-`make update-screenshots` runs the demo on a virtual display, and needs Xvfb, xterm and xdotool.
+`make update-screenshots` runs the demo on a virtual display. It needs Xvfb, xterm, xdotool and
+Chromium.
 """
 
+import asyncio
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
+from io import BytesIO
 from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from time import monotonic, sleep
 
 from PIL import Image, ImageGrab
+from support.terminals import Terminal
 from support.tutorial import TUTORIAL, regenerate_tutorial
+from support.viewfinder import PORTRAIT, open_chromium
 
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import VisitReader
@@ -112,6 +119,34 @@ def save_screens(folder: Path) -> None:
     save_recording(frames)
 
 
+async def save_viewfinder(folder: Path) -> None:
+    """Save the page during a loop of the demo's second visit, after it, and at its count."""
+    os.environ.update(TERM="xterm-256color", XDG_STATE_HOME=str(folder.parent))
+    demo = [sys.executable, "-m", "fieldcam", "demo", "--data", str(folder), "--viewfinder", "0"]
+    width, height = PORTRAIT
+    sheet = Image.new("RGB", (3 * width + 40, height + 20), "gray")
+
+    async def add_screenshot(column: int) -> None:
+        sheet.paste(Image.open(BytesIO(await page.screenshot())), (10 + column * (width + 10), 10))
+
+    with Terminal(partial(os.execv, sys.executable, demo)) as terminal:
+        terminal.wait_for("\n")
+        asyncio.get_running_loop().add_reader(terminal.master, terminal.read_output, 0)
+        async with open_chromium() as page:
+            page.set_default_timeout(1000 * PATIENCE_S)
+            await page.goto(re.findall(r"http://\S+", terminal.seen)[0])
+            await page.get_by_text("Visit 2").wait_for()
+            await page.locator("#directions .view").nth(3).wait_for()
+            await page.locator("#gauge").wait_for()
+            await add_screenshot(0)
+            await page.locator(".card:not([aria-disabled])").first.wait_for()
+            await add_screenshot(1)
+            await page.get_by_role("button", name="Count").click()
+            await page.locator("#choices :not([aria-disabled])").first.wait_for()
+            await add_screenshot(2)
+    save("viewfinder.jpg", sheet)
+
+
 def save_overlay(folder: Path) -> None:
     """Save the overlay of the first view on the second visit."""
     with open_read_only(folder) as store:
@@ -127,6 +162,7 @@ def main() -> None:
         with open_terminal(folder := Path(name) / "demo"):
             save_screens(folder)
         save_overlay(folder)
+        asyncio.run(save_viewfinder(Path(name) / "viewfinder"))
         TUTORIAL.write_text(regenerate_tutorial(folder), encoding="utf-8")
 
 

@@ -20,7 +20,7 @@ jobs:
           # These two run without system packages, as on a newcomer's machine.
           - { system: ubuntu-latest, python: "3.11", steps: demo test }
           - { system: ubuntu-latest, python: "3.13", steps: demo test runtime }
-          - { system: ubuntu-latest, python: "3.12", steps: packages test integration docs }
+          - { system: ubuntu-latest, python: "3.12", steps: packages test integration browser docs }
           - { system: ubuntu-latest, python: "3.12", steps: export }
           - { system: windows-latest, python: "3.12", steps: portable }
           - { system: macos-latest, python: "3.12", steps: portable }

@@ -1,0 +1,171 @@
+"""Measure the viewfinder on the demo's walk, with a small client in place of a browser.
+
+    PYTHONPATH=tests python -m benchmarks.viewfinder [--runs 3]
+
+The demo runs with and without a client by turns, in a terminal without graphics. There, every
+picture is extra work. It fails if a median misses its limit.
+"""
+
+import argparse
+import asyncio
+import json
+import math
+import os
+import re
+import sys
+from bisect import bisect
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+from time import monotonic
+
+import numpy as np
+from support.terminals import Terminal
+
+from benchmarks.demo_walk import PATIENCE_S, SIZE, Log, log_events, read_log, read_terminal
+from fieldcam.demo.app import DemoApp, DemoRun, run_demo
+from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.web.addresses import LOOPBACK, ListenAddress
+
+FRAMES = "frames that reach the page, %"
+LATENCY = "change of the band to the page, 95th percentile, ms"
+DATA = "data during the largest loop, Mbit/s"
+CPU = "CPU time with a client against without"
+LIMITS = {FRAMES: (90, 100), LATENCY: (0, 200), DATA: (0, 4), CPU: (0, 1.1)}
+
+
+def run_logged_demo(folder: Path, is_served: bool) -> None:
+    """Run the demo, and log each new frame and headline of its Walk screen."""
+    start = DemoRun.start_walk
+    refresh = DemoApp._refresh_viewfinder  # noqa: SLF001
+    latest: dict[str, object] = {}
+
+    def log_view(app: DemoApp) -> None:
+        if isinstance(app.screen, WalkScreen) and (view := app.screen.view):
+            headline = view.band.headline
+            for kind, value in ("shown", view.frame), ("band", headline):
+                if value is not None and latest.get(kind) != value:
+                    latest[kind] = value
+                    line = json.dumps({"kind": kind, "at_s": monotonic(), "headline": headline})
+                    with (folder / "log").open("a") as file:
+                        file.write(f"{line}\n")
+        refresh(app)
+
+    os.environ.update(FIELDCAM_IMAGES="blocks", TERM="xterm-256color", XDG_STATE_HOME=str(folder))
+    DemoApp._refresh_viewfinder = log_view  # type: ignore[method-assign, assignment]  # noqa: SLF001
+    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
+    run_demo(folder / "data", folder, viewfinder=ListenAddress(LOOPBACK, 0) if is_served else None)
+
+
+async def watch_page(link: str) -> Log:
+    """Receive updates and load their pictures until the app quits, and return their times."""
+    from support.viewfinder import pair_client
+
+    updates: Log = []
+    loads: dict[str, asyncio.Task[None]] = {}
+
+    async def load(name: str) -> None:
+        jpeg = await (await page.session.get(f"/pictures/{name}")).read()
+        page.received_bytes += len(jpeg)
+
+    async with pair_client(link) as page:
+        with suppress(ConnectionError):
+            while content := await page.receive():
+                totals = {"frames": page.frames, "bytes": page.received_bytes}
+                updates.append({"at_s": monotonic(), "headline": content.headline, **totals})
+                close_ups = [picture for row in content.rows for picture in row.pictures]
+                for picture in content.photo, *close_ups:
+                    if picture is not None and picture.name not in loads:
+                        loads[picture.name] = asyncio.create_task(load(picture.name))
+    return updates
+
+
+def wait_for_forecast(terminal: Terminal) -> None:
+    end_s = monotonic() + PATIENCE_S
+    tail = ""
+    while "Crop load" not in tail:
+        assert monotonic() < end_s, "The demo has stalled."
+        tail = tail[-20:] + read_terminal(terminal).decode(errors="replace")
+    terminal.press("\x11")
+    assert terminal.ended() == 0
+
+
+async def watch_demo(terminal: Terminal) -> Log:
+    terminal.wait_for("\n")
+    (link, *_) = re.findall(r"http://\S+", terminal.seen)
+    ending = asyncio.to_thread(wait_for_forecast, terminal)
+    updates, _ = await asyncio.gather(watch_page(link), ending)
+    return updates
+
+
+def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
+    """Return the CPU seconds of the app with its subprocesses, its log, and the client's log."""
+    before = os.times()
+    updates: Log = []
+    with TemporaryDirectory() as folder:
+        command = [sys.executable, "-m", "benchmarks.viewfinder", "--child", folder]
+        command += ["--served"] * has_client
+        with Terminal(partial(os.execv, sys.executable, command), SIZE) as terminal:
+            if has_client:
+                updates = asyncio.run(watch_demo(terminal))
+            else:
+                wait_for_forecast(terminal)
+        log = read_log(Path(folder))
+    after = os.times()
+    user_s = after.children_user - before.children_user
+    return user_s + after.children_system - before.children_system, log, updates
+
+
+def compute_figures(log: Log, updates: Log) -> dict[str, float]:
+    """Compare what the app showed with what the client received."""
+    received_s = [update["at_s"] for update in updates]
+    bands = [event for event in log if event["kind"] == "band"]
+    delays_s = []
+    for band in bands:
+        # A band that was replaced before it was sent counts until its successor arrives.
+        arrived_s = math.inf
+        for update in updates[bisect(received_s, band["at_s"]) :]:
+            since = [other for other in bands if band["at_s"] <= other["at_s"] <= update["at_s"]]
+            if any(other["headline"] == update["headline"] for other in since):
+                arrived_s = update["at_s"]
+                break
+        delays_s.append(arrived_s - band["at_s"])
+    starts_s = [event["at_s"] for event in log if event["kind"] == "PassStarted"]
+    ends_s = [event["at_s"] for event in log if event["kind"] == "PassEnded"]
+    total_bytes = [update["bytes"] for update in updates]
+    loop_bytes = np.diff(np.interp([starts_s, ends_s], received_s, total_bytes), axis=0)
+    return {
+        FRAMES: 100 * updates[-1]["frames"] / sum(event["kind"] == "shown" for event in log),
+        LATENCY: 1000 * float(np.quantile(delays_s, 0.95, method="inverted_cdf")),
+        DATA: float(np.max(8e-6 * loop_bytes / np.subtract(ends_s, starts_s))),
+    }
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--runs", type=int, default=3, help="the number of pairs of walks")
+    parser.add_argument("--child", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--served", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.child:
+        run_logged_demo(options.child, options.served)
+        return
+    runs = []
+    for _ in range(options.runs):
+        alone_s, _, _ = walk_demo(has_client=False)
+        watched_s, log, updates = walk_demo(has_client=True)
+        sys.stdout.write(f"CPU time: {alone_s:.1f} s alone, {watched_s:.1f} s with a client\n")
+        runs.append(compute_figures(log, updates) | {CPU: watched_s / alone_s})
+    has_failed = False
+    for name, (lowest, highest) in LIMITS.items():
+        value = median(run[name] for run in runs)
+        verdict = "" if lowest <= value <= highest else " FAILED"
+        sys.stdout.write(f"- {name}: {value:.2f} (limit {lowest or highest}){verdict}\n")
+        has_failed |= bool(verdict)
+    sys.exit(has_failed)
+
+
+if __name__ == "__main__":
+    main()
