@@ -17,6 +17,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from export.data.segmentation.augment import AUGMENTATION_VERSION
 from export.data.segmentation.crops import CropSettings, Sample
 from export.data.segmentation.dataset import Source, compute_fingerprint
 from export.models.checkpoints import WeightsError
@@ -62,7 +63,7 @@ def cache_crops(source: Source, count: int, backbone: Backbone, folder: Path) ->
     """Return the features of `count` crops of a source, computing those that `folder` lacks."""
     crops: list[CachedCrop] = []
     for first in range(0, count, CHUNK_CROPS):
-        path = folder / f"{source.name}-{source.fingerprint}-{first}.pt"
+        path = folder / f"{source.name}-{source.fingerprint}-v{AUGMENTATION_VERSION}-{first}.pt"
         try:
             with open_checkpoint(path) as saved:
                 chunk = list(saved["crops"])

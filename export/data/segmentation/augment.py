@@ -4,9 +4,13 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
+from export.data.segmentation.crops import Sample
+from export.data.segmentation.orchard_effects import add_haze, add_pen_marks, add_sky
 from fieldcam.types import ImageU8
 
 FloatMask = npt.NDArray[np.float32]
+AUGMENTATION_VERSION = 2
+"""Increase this with any change of the augmentation, so that cached crops are not reused."""
 
 
 def _chance(rng: np.random.Generator, fraction: float) -> bool:
@@ -111,6 +115,17 @@ def _compress_jpeg(image: ImageU8, rng: np.random.Generator) -> ImageU8:
     if not done:
         raise ValueError("the crop could not be encoded as JPEG")
     return np.asarray(cv2.imdecode(data, cv2.IMREAD_COLOR), dtype=np.uint8)
+
+
+def augment_crop(sample: Sample, rng: np.random.Generator) -> ImageU8:
+    """Return a crop's image with random pen marks, sky, lighting and camera effects."""
+    image = add_pen_marks(sample, rng) if _chance(rng, 0.35) else sample.image
+    if _chance(rng, 0.08):
+        image = add_sky(image, sample.boxes, rng)
+    if _chance(rng, 0.12):
+        image = add_haze(image, rng)
+    fruit = sample.masks[:, 0].max(axis=0, initial=0) / np.float32(255)
+    return jitter(image, fruit, rng)
 
 
 def jitter(image: ImageU8, fruit: FloatMask, rng: np.random.Generator) -> ImageU8:

@@ -10,7 +10,7 @@ from zipfile import BadZipFile
 import numpy as np
 
 from export.data.frames import UNKNOWN, read_frames
-from export.data.segmentation.augment import jitter
+from export.data.segmentation.augment import augment_crop
 from export.data.segmentation.compositing import paste, read_foreground, sample_square
 from export.data.segmentation.crops import (
     CropSettings,
@@ -21,8 +21,11 @@ from export.data.segmentation.crops import (
     sample_transform,
 )
 from export.data.segmentation.labels import LabeledImage
+from export.data.segmentation.orchard_effects import add_sky
 from fieldcam.errors import InputError
 
+SKY_FRACTION = 0.2
+"""The fraction of the pasted clusters that have sky right behind them."""
 MAX_FAILURES = 100
 """The number of consecutive unreadable windows after which the images are assumed gone."""
 
@@ -53,8 +56,7 @@ class Source:
             if window is not None:
                 transform = sample_transform(window, settings, rng)
                 sample = cut_crop(window, transform, settings.size_px, int(rng.integers(0, 200)))
-                fruit = sample.masks[:, 0].max(axis=0, initial=0) / np.float32(255)
-                return replace(sample, image=jitter(sample.image, fruit, rng))
+                return replace(sample, image=augment_crop(sample, rng))
         raise InputError(
             f"The {self.name} images can no longer be read.",
             "Restore them and run the command again to resume.",
@@ -106,7 +108,10 @@ def make_pasted_source(shards: Sequence[Path], photos: Source) -> Source:
         if (background := photos.draw_window(rng)) is None:
             return None
         window, foreground = read_foreground(shards[int(rng.integers(len(shards)))], rng)
-        return paste(window, foreground, sample_square(background, len(foreground), rng), rng)
+        pasted = paste(window, foreground, sample_square(background, len(foreground), rng), rng)
+        if rng.random() < SKY_FRACTION:
+            return replace(pasted, image=add_sky(pasted.image, pasted.boxes, rng, foreground))
+        return pasted
 
     fingerprint = compute_fingerprint([*shards, photos.fingerprint])
     return Source("pasted", fingerprint, draw_window, photos.seen)
