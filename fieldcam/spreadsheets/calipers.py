@@ -25,9 +25,11 @@ from fieldcam.spreadsheets.dates import Calendar, DateCell, is_date_like, parse_
 from fieldcam.spreadsheets.groups import is_group_heading, select_group
 from fieldcam.spreadsheets.headers import TREE, HeadedTable, TableRow, column_names, is_unit
 from fieldcam.spreadsheets.layouts import (
+    CLUSTER,
     FALLEN,
     FRUIT,
     LAYOUTS_HINT,
+    TAG,
     CaliperCell,
     find_any_table,
     find_caliper_table,
@@ -38,6 +40,7 @@ from fieldcam.spreadsheets.layouts import (
     is_summary_row,
     list_label_columns,
     list_size_columns,
+    name_fruit_by_row,
     parse_cells,
     parse_size_cell,
 )
@@ -125,6 +128,7 @@ def read_calipers(
     block: str | None = None,
     roles: Mapping[str, str] = MappingProxyType({}),
     assumptions: Assumptions = NO_ASSUMPTIONS,
+    by_tag: bool = False,
 ) -> CaliperTable:
     """Read caliper sizes from a CSV, Excel or OpenDocument file.
 
@@ -135,18 +139,24 @@ def read_calipers(
             one, this is the name to give it; the default is the name in the file, or the file's.
         roles: What parts of the file are; see `Roles`.
         assumptions: The user's answers, such as what blank cells mean.
+        by_tag: Whether the clusters are to be compared with a camera's. A `tag` column then names
+            them, no number is invented, treatments are pooled, and fruit names are optional.
 
     Raises:
         OpenPartsError: If a part of the file needs a role.
         InputError: If the file cannot be used. The message lists every problem with its cell.
     """
     name = escape_surrogates(path.name)
-    given = Roles(roles)
     problems = Problems(name)
     ledgers = {sheet.title: Ledger(sheet, FALLEN) for sheet in read_sheets(path)}
-    tables, group = _select_tables(name, ledgers, given, block)
+    given = Roles({**_ignore_beside_tags(ledgers), **roles} if by_tag else roles)
+    tables, group = _select_tables(name, ledgers, given, block, by_tag)
     cells = []
     notes = []
+    if by_tag:
+        tables = [name_fruit_by_row(table) for table in tables]
+        if group not in (None, block):
+            notes.append(f"The table's rows of {group} are taken to be block {block}.")
     questions = Problems(name)
     for table in tables:
         parsed: list[CaliperCell] = []
@@ -164,7 +174,14 @@ def read_calipers(
     sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
     impossible = tuple(each.location for each in sizes if is_impossible(each.diameter_mm))
     numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
-    if given.get(FRUIT_NUMBERS) == IGNORE:
+    if by_tag and renumbering:
+        raise InputError(
+            f"In {name}, the cluster numbers restart on each tree, so they are not tags.",
+            "Add a column named `tag` with the number on each cluster's tag.",
+        )
+    if by_tag:
+        numbered = _expand_bare_clusters(numbered)
+    if given.get(FRUIT_NUMBERS) == IGNORE or (by_tag and _has_unreliable_names(numbered)):
         numbered = [replace(each, fruit="") for each in numbered]
     named = name_by_size_rank(numbered, problems)
     if not named:
@@ -208,8 +225,37 @@ def list_parts(path: Path) -> list[str]:
     return [*dict.fromkeys(parts), *(f"sheet {each.title}" for each in sheets if each.title)]
 
 
+def _ignore_beside_tags(ledgers: Ledgers) -> dict[str, str]:
+    """Return the roles that ignore a table's own cluster numbers if it also has the tags."""
+    roles = {}
+    for table in (find_any_table(ledger.sheet) for ledger in ledgers.values() if ledger.sheet.rows):
+        for name, index in table.columns.items():
+            if name in CLUSTER and name not in TAG and table.column(TAG):
+                roles[name_column(table, index)[0]] = IGNORE
+    return roles
+
+
+def _expand_bare_clusters(sizes: Sequence[FruitOnDay]) -> list[FruitOnDay]:
+    """Apply a cluster's only entry of a day to all of its named fruitlets, if that has no size."""
+    entries = Counter((size.cluster, size.day) for size in sizes)
+    has_names = any(size.fruit for size in sizes)
+    expanded = []
+    for size in sizes:
+        if has_names and size.diameter_mm is None and entries[size.cluster, size.day] == 1:
+            names = {other.fruit for other in sizes if other.cluster == size.cluster} - {""}
+            expanded += [replace(size, fruit=name) for name in sorted(names) or ["1"]]
+        else:
+            expanded.append(size)
+    return expanded
+
+
+def _has_unreliable_names(sizes: Sequence[FruitOnDay]) -> bool:
+    """Return whether some fruitlets have no name, or they seem to be named anew on each visit."""
+    return not all(size.fruit for size in sizes) or any(check_fruit_numbers(sizes))
+
+
 def _select_tables(
-    name: str, ledgers: Ledgers, roles: Roles, block: str | None
+    name: str, ledgers: Ledgers, roles: Roles, block: str | None, by_tag: bool
 ) -> tuple[list[HeadedTable], str | None]:
     """Return the tables with only the rows to read, and the block's name if the file has one."""
     filled = [ledger.sheet for ledger in ledgers.values() if ledger.sheet.rows]
@@ -228,7 +274,7 @@ def _select_tables(
         )
     dated = [table for table in found if has_dates(table)] or found
     tables = [_drop_ignored(table, ledgers[table.sheet.title], roles) for table in dated]
-    selected, group = select_group(name, tables, block)
+    selected, group = select_group(name, tables, block, by_tag)
     kept = {(table.sheet.title, row.number) for table in selected for row in table.rows}
     for table in tables:
         ledger = ledgers[table.sheet.title]

@@ -10,7 +10,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from fieldcam._util.text import normalize_name
-from fieldcam.errors import SeveralGroupsError
+from fieldcam.errors import InputError, SeveralGroupsError
 from fieldcam.spreadsheets.dates import is_date_like, strip_time
 from fieldcam.spreadsheets.headers import ROW, TREE, FillRule, HeadedTable, TableRow, fill_down
 from fieldcam.spreadsheets.layouts import CLUSTER, DATE, is_known_column, visit_columns
@@ -32,7 +32,7 @@ Group = tuple[tuple[str, str], ...]
 
 
 def select_group(
-    file_name: str, tables: Sequence[HeadedTable], wanted: str | None
+    file_name: str, tables: Sequence[HeadedTable], wanted: str | None, by_tag: bool = False
 ) -> tuple[list[HeadedTable], str | None]:
     """Keep only the rows of one block.
 
@@ -41,6 +41,8 @@ def select_group(
         tables: The caliper tables of the file, one for each sheet.
         wanted: The value of `--block`: a value in a column such as "block", "variety" or
             "treatment", a sheet title, or several of these joined by "/".
+        by_tag: Whether tags identify the clusters. All groups that `wanted` matches are then
+            kept, or all groups if it matches none.
 
     Returns:
         The tables with only that block's rows, and the block's name if the file gives one.
@@ -56,13 +58,40 @@ def select_group(
     groups = {_key(group): group for each in row_groups for group in each}
     if not groups:
         return list(tables), None
-    chosen = _choose(file_name, list(groups.values()), wanted)
+    distinct = list(groups.values())
+    if by_tag:
+        chosen = _matches(distinct, wanted or "") or distinct
+        _check_tags_are_unique(file_name, tables, row_groups, chosen)
+    else:
+        chosen = [_choose(file_name, distinct, wanted)]
+    keys = set(map(_key, chosen))
     selected = []
     for table, of_rows in zip(tables, row_groups, strict=True):
         pairs = zip(table.rows, of_rows, strict=True)
-        if rows := tuple(row for row, group in pairs if _key(group) == _key(chosen)):
+        if rows := tuple(row for row, group in pairs if _key(group) in keys):
             selected.append(replace(table, rows=rows))
-    return selected, _label(chosen) or None
+    return selected, ", ".join(map(_label, chosen)) or None
+
+
+def _check_tags_are_unique(
+    file_name: str,
+    tables: Sequence[HeadedTable],
+    row_groups: Sequence[Sequence[Group]],
+    chosen: Sequence[Group],
+) -> None:
+    """Raise InputError if a tag occurs in two of the chosen groups."""
+    labels = {_key(group): _label(group) or _UNNAMED for group in chosen}
+    label_of: dict[str, str] = {}
+    for table, groups in zip(tables, row_groups, strict=True):
+        for row, group in zip(table.rows, groups, strict=True):
+            tag = _fold(row.cells.get(table.column(CLUSTER) or "", ""))
+            label = labels.get(_key(group))
+            is_number = any(map(str.isdigit, tag))
+            if is_number and label and label_of.setdefault(tag, label) != label:
+                raise InputError(
+                    f'{file_name} has cluster {tag} in both "{label_of[tag]}" and "{label}".',
+                    "Keep only the rows of this block, and give their tags in a `tag` column.",
+                )
 
 
 def _choose(file_name: str, groups: Sequence[Group], wanted: str | None) -> Group:

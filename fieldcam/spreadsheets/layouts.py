@@ -43,7 +43,18 @@ from fieldcam.spreadsheets.sheets import (
 )
 from fieldcam.types import Presence, SizeSource, normalize_fruit_name
 
-CLUSTER = ("cluster", "tag", "tag_id", "cluster_id", "spur", "spur_id", "cluster_tag")
+CLUSTER = (
+    "cluster",
+    "tag",
+    "tag_id",
+    "cluster_id",
+    "spur",
+    "spur_id",
+    "cluster_tag",
+    "apriltag",
+    "april_tag",
+)
+TAG = tuple(name for name in CLUSTER if "tag" in name)
 FRUIT = ("fruit", "fruitlet", "fruit_id", "fruitlet_id", "apple")
 DATE = (
     "date",
@@ -274,6 +285,17 @@ def _add_title_column(
             value = title
         else:
             rows.append(replace(row, columns=columns, cells=row.cells | {names[0]: value}))
+    return replace(table, columns=columns, rows=tuple(rows))
+
+
+def name_fruit_by_row(table: HeadedTable) -> HeadedTable:
+    """Name each fruitlet after its row, if a table with a column for each visit has no names."""
+    if table.column(FRUIT) or not visit_columns(table):
+        return table
+    columns = table.columns | {FRUIT[0]: table.columns[_require_column(table, CLUSTER)]}
+    rows = []
+    for row in table.rows:
+        rows.append(replace(row, columns=columns, cells=row.cells | {FRUIT[0]: str(row.number)}))
     return replace(table, columns=columns, rows=tuple(rows))
 
 
