@@ -172,6 +172,8 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     from fieldcam.store.folder import remember_camera
 
     notice = load_verified_models(request.data).notice
+    from fieldcam.importing.pair_folders import UNTAGGED
+
     report = _run_with_progress(request)
     if request.is_phone:
         notice = f"{PHONE_NOTICE} {notice}"
@@ -200,7 +202,8 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     if report.held:
         passes = "1 pass was" if len(report.held) == 1 else f"{len(report.held)} passes were"
         raise CheckFailedError(f"{passes} held back.", report.held[0].note)
-    if not report.scans:
+    is_untagged = all(file.reason.endswith(UNTAGGED.text) for file in report.files)
+    if is_untagged or not report.scans:
         first = min(report.files, key=lambda each: each.outcome is Outcome.SKIPPED)
         raise InputError("No cluster could be measured.", f"{first.name}: {first.reason}")
 

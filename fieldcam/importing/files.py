@@ -23,7 +23,10 @@ VIDEO_SUFFIXES = frozenset(
 )
 PHOTO_SUFFIXES = IMAGE_SUFFIXES | {".avif", ".dng", ".gif", ".heic", ".heif", ".webp"}
 ARCHIVE_SUFFIXES = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
-PHOTO_ADVICE = "It is a photo. fieldcam needs a video of one loop around each cluster."
+PHOTO_ADVICE = (
+    "It is a photo. fieldcam needs a video of one loop around each cluster, or stereo pairs in"
+    " folders named left and right."
+)
 ARCHIVE_ADVICE = "It is an archive. Unpack it, and import the folder."
 MAX_GAP_S = 5.0
 """A video that begins this near the end of another continues it. Recorders split long files."""

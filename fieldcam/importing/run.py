@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import CancelledError, Future, wait
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from dataclasses import dataclass, field, replace
 from datetime import date, timedelta
 from functools import cache as cache_results
@@ -37,6 +37,7 @@ from fieldcam.importing.files import (
     find_files,
     name_files,
 )
+from fieldcam.importing.pair_folders import UNTAGGED, find_pair_folder
 from fieldcam.importing.passes import (
     INCOMPLETE,
     NewPass,
@@ -72,7 +73,6 @@ from fieldcam.importing.withdrawal import (
 from fieldcam.io.capture_folders import (
     CaptureFile,
     CaptureFolder,
-    read_capture_folder,
     recording_day,
 )
 from fieldcam.io.pair_files import read_pair_files
@@ -133,7 +133,7 @@ def run_import(
         WorkerStoppedError: If the analysis cannot go on.
     """
     files = _Files()
-    folder = _find_pair_folder(request)
+    folder = find_pair_folder(request)
     videos = [] if folder else _open_videos(request, files)
     with ExitStack() as stack:
         store = None
@@ -159,7 +159,7 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
     Raises:
         InputError: If none of them has an active import, or only a part of a pass would go.
     """
-    folder = _find_pair_folder(request)
+    folder = find_pair_folder(request, default_day=date.min)  # Only the images matter.
     files: Sequence[Path | CaptureFile]
     if folder:
         files = folder.captures
@@ -240,26 +240,6 @@ class _Files:
     def note(self, path: Path, outcome: Outcome, *texts: str) -> None:
         self.outcomes[path] = outcome
         self.notes.setdefault(path, []).extend(texts)
-
-
-def _find_pair_folder(request: ImportRequest) -> CaptureFolder | None:
-    """Return the request's folder of stereo pairs, or None if it is for videos."""
-    for source in request.sources:
-        folder = None
-        with suppress(InputError):
-            if source.is_dir() and not request.is_phone:
-                folder = read_capture_folder(source)
-        if folder is None:
-            continue
-        if len(request.sources) > 1:
-            raise InputError(f"{source} is a folder of captures.", "Import it by itself.")
-        if request.calibration or request.day:
-            raise InputError(
-                "--calibration and --date are only for a video.",
-                "A folder of captures holds its own calibration and dates.",
-            )
-        return folder
-    return None
 
 
 def _open_videos(request: ImportRequest, files: _Files) -> list[Video]:
@@ -576,9 +556,12 @@ class _Run:
         return new if new.results else self._validator.decisions[new].original or new
 
     def _find_flaw(self, new: NewPass) -> Reason | None:
-        if self._validator.decisions[new].outcome in (Outcome.MEASURED, Outcome.KNOWN):
-            return self._flaw_of(self._get_analyzed(new))
-        return None
+        if self._validator.decisions[new].outcome not in (Outcome.MEASURED, Outcome.KNOWN):
+            return None
+        flaw = self._flaw_of(self._get_analyzed(new))
+        if flaw is not None and flaw.code is ReasonCode.NO_TAG and not new.is_filmed:
+            return UNTAGGED
+        return flaw
 
     def finish(self) -> ImportReport:
         """Store the passes that go in, and return the report."""

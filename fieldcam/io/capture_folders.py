@@ -168,7 +168,7 @@ def _read_members(folder: Path) -> Found:
                 yield FolderProblem(path, f"{path.name} does not belong to any capture.")
         elif DAY_FOLDER.fullmatch(path.name):
             if day := _parse_time(path.name, "%Y-%m-%d"):
-                yield from _read_day(path, day.date(), _find_calibration(path, folder))
+                yield from _read_day(path, day.date(), find_calibration(path, folder))
             else:
                 yield FolderProblem(path, f"{path.name} is not a valid date.")
         elif match := RECORDING_FOLDER.fullmatch(path.name):
@@ -194,7 +194,8 @@ def _is_sidecar(path: Path) -> bool:
     return path.name in CALIBRATION_NAMES
 
 
-def _find_calibration(*folders: Path) -> Path | None:
+def find_calibration(*folders: Path) -> Path | None:
+    """Return the calibration file in the first of some folders that has one."""
     candidates = (folder / name for folder in folders for name in CALIBRATION_NAMES)
     return next((path for path in candidates if path.is_file()), None)
 
@@ -227,7 +228,7 @@ def _read_recordings(folder: Path, recordings: Iterable[tuple[datetime, int, Pat
     calibrations = _dated_calibrations(folder)
     for started, tag_id, path in sorted(recordings):
         day = recording_day(started)
-        calibration = calibrations.get(day) or _find_calibration(folder)
+        calibration = calibrations.get(day) or find_calibration(folder)
         for item in _read_recording(path, day, tag_id, calibration):
             if isinstance(item, CaptureFile):
                 views[day, tag_id] += 1

@@ -19,6 +19,7 @@ import numpy as np
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.calibration.rectification import as_gray
 from fieldcam.errors import VideoError
+from fieldcam.io.images import read_image
 from fieldcam.io.loops import LoopEncoder
 from fieldcam.io.video import Burst, VideoReader
 from fieldcam.phone.passes import MAX_UNREAD_S, ViewSelection, find_passes, guess_camera
@@ -74,6 +75,14 @@ def sample_tags(path: Path, is_phone: bool) -> Iterator[tuple[bool, bool]]:
         gray = as_gray(image)
         is_upright = bool(detect_tags(gray))
         yield is_upright, not is_upright and bool(detect_tags(gray[:, ::-1].copy()))
+
+
+def read_central_tag(path: Path) -> Iterator[int | None]:
+    """Yield the ID of the tag nearest an image's center, or None, or raise ImageReadError."""
+    image = read_image(path)
+    center_px = image.shape[1] / 2, image.shape[0] / 2
+    tag = min(detect_tags(image), key=lambda tag: math.dist(tag.center_px, center_px), default=None)
+    yield None if tag is None else tag.id
 
 
 def _choose_step(info: VideoInfo) -> int:

@@ -157,7 +157,7 @@ def _read_integer(document: CalibrationDocument, name: str) -> int:
 
 
 def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibration:
-    """Load the calibration of an already rectified pair from the right CameraInfo.
+    """Load the calibration of an already rectified pair from the right CameraInfo, or P1 and P2.
 
     The file's D and K are not applied. `size_px` is the images' (width, height), if known.
     """
@@ -168,12 +168,17 @@ def load_rectified(path: Path, size_px: tuple[int, int] | None = None) -> Calibr
         )
     documents = open_documents(path, size_px)
     document = _select_right_document(path, documents)
+    left = documents.get(LEFT) or _find_left_document(path)
+    default_px = None
+    if document.has("P1") and document.has("P2") and not _is_opencv_rig(document):
+        left = replace(document, entries={"P": document.entry("P1")})
+        document = replace(document, entries={**document.entries, "P": document.entry("P2")})
+        default_px = size_px  # OpenCV's files often lack the size.
     if not document.has(*PROJECTION):
         raise _make_no_projection_error(document)
-    seen = read_sensor_window(document, _require_size(document, None))
+    seen = read_sensor_window(document, _require_size(document, default_px))
     check_image_size(document, seen, size_px)
     matrix = read_projection(document, seen)
-    left = documents.get(LEFT) or _find_left_document(path)
     if left is not None and left.has(*PROJECTION):
         _check_shared_intrinsics(document, matrix, read_projection(left, seen))
     width_px, height_px = seen.size_px
