@@ -9,6 +9,7 @@ from typing import Annotated
 from cyclopts import Parameter
 
 from export.evaluate.paper.blocks import Reanalyzer, evaluate_block
+from export.evaluate.paper.clusters import NamedCluster
 from export.evaluate.paper.documents import evaluation_csv, evaluation_report
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.reanalysis import reanalyze_clusters
@@ -17,8 +18,7 @@ from fieldcam._util.atomic import check_target, write_target
 from fieldcam._util.command_line import Json, Roles, Switch
 from fieldcam._util.text import sanitize
 from fieldcam.dataset.forecast import check_records, load_clusters
-from fieldcam.evaluation.blocks import read_caliper_table
-from fieldcam.evaluation.clusters import NamedCluster
+from fieldcam.evaluation.calipers import read_caliper_table
 from fieldcam.growth.assumptions import Question
 from fieldcam.report.growth_text import unread_lines
 from fieldcam.report.growth_warnings import format_warnings

@@ -8,13 +8,13 @@ from itertools import repeat
 from pathlib import Path
 from statistics import mean
 
+from export.evaluate.paper.clusters import NamedCluster
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
 from export.evaluate.study_captures import CLUSTERS, DAYS, SETS, STUDY, Job, StudySet, to_study_date
 from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
-from fieldcam.evaluation.clusters import NamedCluster
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets

@@ -8,11 +8,11 @@ from datetime import date
 
 import numpy as np
 
-from export.evaluate.study_captures import DAYS, Job, StudySet, to_study_date
-from export.simulator import ClusterPlan, FruitletPlan
-from fieldcam.evaluation.clusters import (
+from export.evaluate.paper.clusters import (
     NamedCluster,
 )
+from export.evaluate.study_captures import DAYS, Job, StudySet, to_study_date
+from export.simulator import ClusterPlan, FruitletPlan
 from fieldcam.growth.rates import NOISE
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (

@@ -43,7 +43,10 @@ COMMANDS = {
     },
     "Analysis": {
         "size": ("size:size", "Measure the fruitlets in one stereo pair."),
-        "evaluate": ("evaluate:evaluate", "Compare the camera's sizes with calipers."),
+        "evaluate": (
+            "evaluate:evaluate",
+            "Compare the camera's forecast, counts and sizes with calipers.",
+        ),
         "reprocess": (
             "reprocess:reprocess",
             "Reanalyze stored photos with other networks, settings or calibrations.",

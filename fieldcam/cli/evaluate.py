@@ -12,8 +12,9 @@ from fieldcam.cli.options import DataFolder, Name, answer_to
 from fieldcam.growth.assumptions import Question
 
 if TYPE_CHECKING:
-    from fieldcam.evaluation.blocks import CaliperComparison
+    from fieldcam.evaluation.comparison import CaliperComparison
     from fieldcam.spreadsheets.calipers import CaliperTable
+    from fieldcam.store.seasons import StoredSeason
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"
@@ -30,15 +31,15 @@ def evaluate(
     as_json: Json = False,
     data: DataFolder = None,
 ) -> None:
-    """Compare the camera's sizes with calipers.
+    """Compare the camera's forecast, counts and sizes with calipers.
 
     Args:
         block: The block.
         calipers: A caliper table or workbook (default: the sizes entered in the app).
         csv: Write the metrics as a table.
-        report: Write an HTML report with a Bland-Altman plot.
+        report: Write an HTML report with plots and the pictures of the worst clusters.
     """
-    from fieldcam.evaluation.blocks import compare_block
+    from fieldcam.evaluation.comparison import compare_block
     from fieldcam.evaluation.documents import comparison_document
     from fieldcam.evaluation.text import format_comparison
 
@@ -48,13 +49,13 @@ def evaluate(
         season = choose_season(store, block)
     warn_about_gaps(season)
     found = compare_block(season, table)
-    _write_files(csv, report, found)
+    _write_files(csv, report, found, season)
     emit_either(as_json, comparison_document(found), format_comparison(found))
 
 
 def _read_table(calipers: Path, block: str, blank: str | None, roles: Roles) -> CaliperTable:
-    """Read the table given with `--calipers`, which must hold named caliper sizes."""
-    from fieldcam.evaluation.blocks import read_caliper_table
+    """Read the table given with `--calipers`, and say what was not read of it."""
+    from fieldcam.evaluation.calipers import read_caliper_table
     from fieldcam.report.growth_text import unread_lines
 
     table = read_caliper_table(calipers, block, dict(roles), blank)
@@ -74,14 +75,17 @@ def _check_targets(csv: Path | None, report: Path | None) -> None:
         check_target(report, ".html", HTML_REASON)
 
 
-def _write_files(csv: Path | None, report: Path | None, found: CaliperComparison) -> None:
+def _write_files(
+    csv: Path | None, report: Path | None, found: CaliperComparison, season: StoredSeason
+) -> None:
     from fieldcam._util.atomic import write_target
     from fieldcam.evaluation.documents import comparison_csv
-    from fieldcam.evaluation.page import render_comparison_page
+    from fieldcam.evaluation.page import render_comparison_page, render_worst_clusters
 
     if csv is not None:
         write_target(csv, comparison_csv(found).encode())
         narrate(f"Wrote {csv}.")
     if report is not None:
-        write_target(report, render_comparison_page(found).encode())
+        page = render_comparison_page(found, render_worst_clusters(found, season))
+        write_target(report, page.encode())
         narrate(f"Wrote {report}.")

@@ -1,130 +1,99 @@
-"""The JSON and CSV output of `fieldcam evaluate`."""
+"""The JSON and CSV output of `fieldcam evaluate`. Differences are camera minus calipers."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
-from fieldcam.evaluation.agreement import (
-    SizePair,
-    SizingScore,
-    group_by_day,
-    only_by_calipers,
-    only_by_camera,
-    score_sizes,
-)
-from fieldcam.evaluation.blocks import CaliperComparison
-from fieldcam.evaluation.tracks import RateScore
-from fieldcam.io.output import Json, format_csv, round_all, round_optional
+from fieldcam.evaluation.comparison import CaliperComparison, sum_counts
+from fieldcam.evaluation.forecasts import ComparedForecast
+from fieldcam.evaluation.pairing import FruitletMatch, summarize_matches
+from fieldcam.evaluation.scans import TrialScan
+from fieldcam.io.output import Json, format_csv, round_all
 
-SCHEMA_VERSION = 3
-STORED_RESULTS = "stored results"
-"""The name of the result set that the data folder holds."""
-ALL_DAYS = "all"
-CSV_COLUMNS = ("block", "source", "day", "association", "measure", "value")
-CsvRow = tuple[str, str, str, str, float | int | None]
+SCHEMA_VERSION = 4
+DIGITS = 4
 
 
-def comparison_document(found: CaliperComparison) -> Json:
-    """Return the document that `--json` prints. Differences are camera minus calipers."""
-    sizes = {
-        day.isoformat(): score_document(score_sizes(pairs))
-        for day, pairs in group_by_day(found.pairs).items()
-    }
-    sizes[ALL_DAYS] = score_document(score_sizes(found.pairs))
-    results = {"name": STORED_RESULTS, "sizes": sizes} | pairs_document(found.pairs, found.unnamed)
-    results["lists"] = {day.isoformat(): asdict(each) for day, each in found.tracks.lists.items()}
-    results["rates"] = _describe_rates(found.tracks.rates)
-    results["tags"] = {fault.value: tags for fault, tags in found.tracks.tag_ids.items()}
+def comparison_document(comparison: CaliperComparison) -> Json:
+    """Return the document that `--json` prints."""
+    visits = comparison.visits
     return {
         "schema": SCHEMA_VERSION,
-        "block": found.block,
-        "simulated": found.simulated,
-        "notes": list(found.notes),
-        "refused": list(found.withheld),
-        # A list, so that scripts find each figure where the paper's fuller document has it.
-        "result_sets": [results],
+        "block": comparison.block,
+        "simulated": comparison.simulated,
+        "between": None if visits is None else [str(visit) for visit in visits],
+        **_describe_figures(comparison),
+        "warnings": [asdict(warning) for warning in comparison.warnings],
+        "scans": [_describe_scan(scan, comparison) for scan in comparison.scans],
     }
 
 
-def _describe_rates(score: RateScore) -> Json:
-    bias = score.agreement.reportable_bias_mm if score.agreement else None
-    limits = score.agreement.limits_mm if score.agreement else None
-    return {
-        "by_calipers": score.by_calipers,
-        "by_camera": score.by_camera,
-        "wrong": score.wrong,
-        "bias_mm_per_day": round_optional(bias, 4),
-        "limits95_mm_per_day": None if limits is None else round_all(limits, 4),
-    }
+def comparison_csv(comparison: CaliperComparison) -> str:
+    """Return the known figures of `comparison_document` as CSV, one per row."""
+    figures = flatten_figures(_describe_figures(comparison))
+    rows = [(comparison.block, name, value) for name, value in figures if value is not None]
+    return format_csv([("block", "measure", "value"), *rows])
 
 
-def score_document(score: SizingScore) -> Json:
-    """Convert the counts, the bias and the limits of agreement to JSON."""
-    return {
-        "measured": score.measured,
-        "sized": score.sized,
-        "outliers": score.outliers,
-        "bias_mm": round_optional(score.bias_mm, 4),
-        "limits95_mm": None if score.limits_mm is None else round_all(score.limits_mm, 4),
-    }
-
-
-def pairs_document(pairs: Sequence[SizePair], unnamed: int) -> Json:
-    """Convert all pairs to JSON, and list the fruit that only one instrument measured."""
-    return {
-        "pairs": [_pair(pair) for pair in pairs],
-        "only_by_camera": [_name(pair) for pair in only_by_camera(pairs)],
-        "only_by_calipers": [_name(pair) for pair in only_by_calipers(pairs)],
-        "unnamed": unnamed,
-    }
-
-
-def comparison_csv(found: CaliperComparison) -> str:
-    """Return the statistics of `comparison_document` as CSV."""
-    (results,) = comparison_document(found)["result_sets"]
-    rows = list(flatten_sizes(results))
-    for day, counts in results["lists"].items():
-        rows += flatten_measures(results["name"], day, "", {"list": counts})
-    rows += flatten_measures(results["name"], ALL_DAYS, "", {"rates": results["rates"]})
-    return format_measures(found.block, rows)
-
-
-def format_measures(block: str, rows: Iterable[CsvRow]) -> str:
-    """Format statistics as CSV, one per row, omitting unknown ones."""
-    return format_csv([CSV_COLUMNS, *([block, *row] for row in rows if row[-1] is not None)])
-
-
-def flatten_sizes(results: Json) -> Iterator[CsvRow]:
-    """Flatten the size statistics of one of a document's result sets to CSV rows."""
-    for day, sizes in results["sizes"].items():
-        yield from flatten_measures(results["name"], day, "", sizes)
-    yield (results["name"], ALL_DAYS, "", "unnamed", results["unnamed"])
-
-
-def flatten_measures(source: str, day: str, association: str, figures: Json) -> Iterator[CsvRow]:
-    """Flatten the statistics in `figures` to CSV rows: scalars first, then nested ones.
-
-    Each row starts with `source`, `day` and `association` (the matching method). Nested statistics
-    get their parent's name as a prefix.
-    """
-    for measure, value in sorted(figures.items(), key=lambda item: isinstance(item[1], dict)):
+def flatten_figures(figures: Json) -> Iterator[tuple[str, float | None]]:
+    """Yield a document's numbers by name. Nested ones come last, with their parent as a prefix."""
+    for name, value in sorted(figures.items(), key=lambda item: isinstance(item[1], dict)):
         if isinstance(value, dict):
-            inner = {f"{measure}_{each}": figure for each, figure in value.items()}
-            yield from flatten_measures(source, day, association, inner)
+            yield from ((f"{name}_{inner}", figure) for inner, figure in flatten_figures(value))
         elif isinstance(value, list):
-            ends = zip(("low", "high"), value, strict=True)
-            yield from ((source, day, association, f"{measure}_{end}", mm) for end, mm in ends)
+            yield from zip((f"{name}_low", f"{name}_high"), value, strict=True)
         else:
-            yield (source, day, association, measure, value)
+            yield name, value
 
 
-def _pair(pair: SizePair) -> Json:
-    """Convert one fruit's camera and caliper sizes on one day to JSON."""
-    return _name(pair) | {
-        "camera_mm": round_optional(pair.camera_mm, 3),
-        "calipers_mm": round_optional(pair.calipers_mm, 3),
-        "outlier": pair.outlier,
+def _describe_figures(comparison: CaliperComparison) -> Json:
+    sizes = _describe_agreement(comparison.sizes, "mm")
+    sizes["unrelated_limits95_mm"] = _describe_agreement(comparison.unrelated, "mm")["limits95_mm"]
+    return {
+        "forecast": _describe_forecast(comparison.forecast),
+        "counts": asdict(sum_counts(comparison.scans)),
+        "sizes": sizes,
+        "rates": _describe_agreement(comparison.rates, "mm_per_day"),
+        "corrections_left_out": sum(scan.corrections for scan in comparison.scans),
     }
 
 
-def _name(pair: SizePair) -> Json:
-    return {"date": pair.day.isoformat(), "tag": pair.tag_id, "fruit": pair.fruit}
+def _describe_forecast(forecast: ComparedForecast | None) -> Json:
+    if forecast is None:
+        return dict.fromkeys(("clusters", "camera", "calipers", "difference_interval90"))
+    figures = {"set_pct": forecast.set_pct, "persisting": forecast.persisting}.items()
+    return {
+        "clusters": forecast.clusters,
+        "camera": {name: round(figure.camera, DIGITS) for name, figure in figures},
+        "calipers": {name: round(figure.calipers, DIGITS) for name, figure in figures},
+        "difference_interval90": {
+            name: _round_limits(figure.interval90) for name, figure in figures
+        },
+    }
+
+
+def _describe_agreement(matches: Sequence[FruitletMatch], unit: str) -> Json:
+    agreement = summarize_matches(matches)
+    return {
+        "pairs": len(matches),
+        f"bias_{unit}": None if agreement is None else round(agreement.bias_mm, DIGITS),
+        f"limits95_{unit}": None if agreement is None else _round_limits(agreement.limits_mm),
+    }
+
+
+def _describe_scan(scan: TrialScan, comparison: CaliperComparison) -> Json:
+    camera_mm, calipers_mm = comparison.find_unpaired(scan)
+    matches = (match for match in comparison.sizes if match.scan is scan)
+    return {
+        "tag": scan.tag_id,
+        "date": scan.day.isoformat(),
+        "failed": scan.is_failure,
+        "camera": scan.camera_count,
+        "calipers": scan.caliper_count if scan.is_complete else None,
+        "pairs_mm": [round_all((match.camera, match.calipers), DIGITS) for match in matches],
+        "only_camera_mm": round_all(list(camera_mm.values()), DIGITS),
+        "only_calipers_mm": list(calipers_mm.values()),
+    }
+
+
+def _round_limits(limits: tuple[float, float] | None) -> list[float] | None:
+    return None if limits is None else round_all(limits, DIGITS)

@@ -1,128 +1,133 @@
 """The HTML report of `fieldcam evaluate`."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from datetime import date
-from itertools import groupby
+import io
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
 
-from fieldcam._util.text import format_count, format_signed
-from fieldcam.evaluation.agreement import (
-    MIN_PAIRS_FOR_LIMITS,
-    OUTLIER_Z,
-    SizePair,
-    SizingScore,
-    group_by_day,
-    only_by_calipers,
-    only_by_camera,
-    score_sizes,
+from PIL import Image
+
+from fieldcam._util.text import format_optional
+from fieldcam.commands.state import DisplayedCapture
+from fieldcam.dataset.decoder import load_rectified_region
+from fieldcam.errors import ImageReadError
+from fieldcam.evaluation.comparison import CaliperComparison
+from fieldcam.evaluation.pairing import to_arrays
+from fieldcam.evaluation.plots import format_day, plot_bland_altman
+from fieldcam.evaluation.scans import TrialScan
+from fieldcam.evaluation.text import build_sections, format_headline
+from fieldcam.report.page import (
+    Html,
+    bullet_list,
+    collapsed,
+    element,
+    figure,
+    inline_image,
+    render_page,
+    section,
+    table,
 )
-from fieldcam.evaluation.blocks import CaliperComparison
-from fieldcam.evaluation.plots import plot_bland_altman
-from fieldcam.evaluation.text import format_faults, format_rates, list_list_rows
-from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
+from fieldcam.report.photos import Ring, draw_photo, get_outline
+from fieldcam.report.strip import GOOD_FILL
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.types import DetectionRef, Region
+from fieldcam.types.images import brighten
 
-NO_VALUE = "\N{EN DASH}"
-METHOD = (
-    "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
-    " never by size. If several photos from one day size a fruit, their mean is used, weighted"
-    " by the inverse of each size's variance. A size that disagrees with most of the others is left"
-    " out. If a size has no standard deviation, the plain mean of all is used.",
-    f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
-    " excluded from all statistics except the count of sized fruit.",
-    f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
-)
+PHOTO_PX, LABEL_PX = (720, 540), 28
+PHOTO_MARGIN = 2.5
+"""The photo's size relative to the listed fruitlets, which leaves room for the missed ones."""
 
 
-def render_comparison_page(found: CaliperComparison) -> str:
-    """Render a block's bias, limits of agreement and Bland-Altman plot as an HTML document."""
-    title = f"Camera vs. calipers: {found.block}"
-    overall = score_sizes(found.pairs)
-    head = ["Visit", "By calipers", "Sized", "Outliers", "Bias mm", "95% limits"]
-    rows = [
-        _format_row(format_date(day), score_sizes(pairs))
-        for day, pairs in group_by_day(found.pairs).items()
-    ]
-    rows.append(_format_row("all", overall))
+def render_comparison_page(comparison: CaliperComparison, photos: Mapping[TrialScan, bytes]) -> str:
+    """Render a comparison as an HTML document, with the `photos` of `render_worst_clusters`."""
+    title = f"Camera vs. calipers: {comparison.block}"
     parts = [
         element("h1", title),
-        element("p", _summarize(found.block, overall), "verdict open"),
-        section("Sizes", table(head, rows, "<>>>>>")),
+        element("p", " ".join(format_headline(comparison)), "verdict open"),
     ]
-    if overall.agreement is not None:
-        parts.append(section("Agreement", render_bland_altman(found.block, found.pairs)))
-    heading, *visits = list_list_rows(found)
-    lists = table([each.capitalize() for each in heading], visits, "<>>>>>")
-    sentences = *format_rates(found.tracks.rates), *format_faults(found)
-    parts.append(section("Lists and growth rates", lists, *(element("p", e) for e in sentences)))
-    parts.append(
-        section("Measured by only one method", *list_unmatched(found.pairs, found.unnamed))
+    for answer in build_sections(comparison):
+        figures = table(answer.rows[0], answer.rows[1:], answer.alignment) if answer.rows else ""
+        sentences = (element("p", sentence) for sentence in answer.sentences)
+        parts.append(section(answer.question, figures, *sentences))
+    parts += _render_plots(comparison)
+    if comparison.warnings:
+        parts.append(
+            section("Warnings", bullet_list(warning.text for warning in comparison.warnings))
+        )
+    worst = (_render_scan(scan, comparison, photos.get(scan)) for scan in comparison.find_worst())
+    parts.append(section("The clusters that differ most", *worst))
+    parts.append(collapsed("The counts of all clusters", _render_counts(comparison)))
+    return render_page(title, parts, comparison.simulated)
+
+
+def render_worst_clusters(
+    comparison: CaliperComparison, season: StoredSeason
+) -> dict[TrialScan, bytes]:
+    """Return a JPEG of the view with the most rows, for each worst scan that has a readable one."""
+    photos = {}
+    for scan in comparison.find_worst():
+        numbers = scan.camera.numbers
+        rings: dict[str, list[Ring]] = {}
+        for view in scan.views:
+            for detection in view.fruitlets:
+                if (number := numbers.get(DetectionRef(view.id, detection.id))) is not None:
+                    ring = Ring(get_outline(detection), str(number), GOOD_FILL)
+                    rings.setdefault(view.id, []).append(ring)
+        captures = season.get_scan(scan.tag_id, scan.day).captures
+        best = max(captures, key=lambda capture: len(rings.get(capture.id, ())))
+        shown = DisplayedCapture.load(season, best)
+        if shown.result is None:
+            continue
+        with suppress(OSError, ImageReadError):
+            whole = Region.whole(*shown.result.calibration.size_px)
+            image = brighten(load_rectified_region(shown.files, whole))
+            photo = draw_photo(
+                image, rings.get(best.id, ()), PHOTO_PX, LABEL_PX, margin=PHOTO_MARGIN
+            )
+            jpeg = io.BytesIO()
+            Image.fromarray(photo).save(jpeg, "JPEG")
+            photos[scan] = jpeg.getvalue()
+    return photos
+
+
+def _render_plots(comparison: CaliperComparison) -> Iterator[Html]:
+    for name, unit, matches in (
+        ("sizes", "mm", comparison.sizes),
+        ("growth rates", "mm/day", comparison.rates),
+    ):
+        series = {
+            format_day(day): to_arrays(match for match in matches if match.scan.day == day)
+            for day in sorted({match.scan.day for match in matches})
+        }
+        if series:
+            yield figure(plot_bland_altman(series, unit), f"Bland-Altman plot of the {name}.")
+
+
+def _render_scan(scan: TrialScan, comparison: CaliperComparison, photo: bytes | None) -> Html:
+    """Return a scan's photo beside the sizes by both methods."""
+    partner_mm = {match.row: match.calipers for match in comparison.sizes if match.scan is scan}
+    rows = []
+    for row in scan.camera.fruitlets:
+        if row.refs:
+            sizes_mm = row.diameter_mm, partner_mm.get(row.number)
+            rows.append([str(row.number), *(format_optional(mm, ".1f") for mm in sizes_mm)])
+    _, unpaired_mm = comparison.find_unpaired(scan)
+    rows += [["-", "-", f"{mm:.1f}"] for mm in unpaired_mm.values()]
+    title = f"Tag {scan.tag_id} on {scan.day}{': the scan failed' if scan.is_failure else ''}"
+    picture = (
+        element("p", "No photo can be shown.") if photo is None else inline_image(photo, title)
     )
-    if found.withheld:
-        parts.append(section("Not reported", bullet_list(found.withheld)))
-    parts.append(section("Method", bullet_list([*METHOD, *found.notes])))
-    return render_page(title, parts, found.simulated)
+    sizes = table(["Row", "Camera, mm", "Calipers, mm"], rows, "<>>")
+    return element("div", element("h3", title) + picture + sizes, "photo-and-table")
 
 
-def _summarize(block: str, score: SizingScore) -> str:
-    if score.agreement is None:
-        return f"{block}: no fruit was measured with both the camera and calipers."
-    bias, limits = format_agreement_cells(score)
-    text = f"{block}: {format_count(score.agreement.n, 'size')} compared"
-    if score.bias_mm is not None:
-        text += f", bias {bias} mm"
-    if score.limits_mm is not None:
-        text += f", 95% limits of agreement {limits} mm"
-    return f"{text}."
-
-
-def _format_row(visit: str, score: SizingScore) -> list[str]:
-    counts = [f"{count:,}" for count in (score.measured, score.sized, score.outliers)]
-    return [visit, *counts, *format_agreement_cells(score)]
-
-
-def format_agreement_cells(score: SizingScore) -> tuple[str, str]:
-    """Format the bias and the limits of agreement as table cells."""
-    bias = NO_VALUE if score.bias_mm is None else format_signed(score.bias_mm)
-    if score.limits_mm is None:
-        return bias, NO_VALUE
-    return bias, " to ".join(map(format_signed, score.limits_mm))
-
-
-def render_bland_altman(block: str, pairs: Sequence[SizePair]) -> Html:
-    """Return the Bland-Altman plot of a block with its caption."""
-    caption = f"{block}: Bland-Altman plot of difference against mean size."
-    return figure(plot_bland_altman(pairs), caption)
-
-
-def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> Iterator[Html]:
-    """Yield HTML that counts and lists the sizes measured by only one instrument.
-
-    `block` is a name to prefix to the text, or empty.
-    """
-    sides = (
-        (
-            "measured with calipers but not named in any photo from that day",
-            only_by_calipers(pairs),
-        ),
-        (
-            "measured by the camera but not with calipers on that day",
-            only_by_camera(pairs),
-        ),
-    )
-    affix = f"{block}: " if block else ""
-    for what, only in sides:
-        yield element("p", f"{affix}{format_count(len(only), 'size')} {what}.")
-        yield bullet_list(_by_day(only))
-    yield element("p", f"{affix}{format_count(unnamed, 'unnamed outline')} in the photos.")
-
-
-def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
-    """Yield one line per day that lists the fruit names by tag."""
-    for day, of_day in groupby(pairs, key=lambda pair: pair.day):
-        clusters = groupby(of_day, key=lambda pair: pair.tag_id)
-        names = [f"tag {tag}: {', '.join(p.fruit for p in of_tag)}" for tag, of_tag in clusters]
-        yield f"{format_date(day)}: {'; '.join(names)}"
-
-
-def format_date(day: date) -> Html:
-    """Format a date that stays on one line."""
-    return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")
+def _render_counts(comparison: CaliperComparison) -> Html:
+    head = ["Tag", "Date", "Camera", "Calipers", "Only by camera, mm", "Only by calipers, mm"]
+    rows = []
+    for scan in comparison.scans:
+        row = [str(scan.tag_id), str(scan.day)]
+        row.append("failed" if scan.is_failure else str(scan.camera_count))
+        row.append(str(scan.caliper_count) if scan.is_complete else "-")
+        for sizes_mm in comparison.find_unpaired(scan):
+            row.append(", ".join(f"{mm:.1f}" for mm in sizes_mm.values()))
+        rows.append(row)
+    return table(head, rows, "<<>>>>")

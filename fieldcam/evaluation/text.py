@@ -1,97 +1,147 @@
-"""The text output of `fieldcam evaluate`."""
+"""The wording and the tables of a comparison with calipers, for the terminal and the report."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import astuple
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import astuple, dataclass
 
-from fieldcam._util.text import format_count, format_interval, format_optional, format_table
-from fieldcam.evaluation.agreement import (
-    MIN_CASES,
-    MIN_PAIRS_FOR_LIMITS,
-    OUTLIER_Z,
-    SizePair,
-    SizingScore,
-    group_by_day,
-    only_by_calipers,
-    only_by_camera,
-    score_sizes,
+from fieldcam._util.text import format_count, format_table
+from fieldcam.evaluation.comparison import CaliperComparison, TrialWarningCode, sum_counts
+from fieldcam.evaluation.pairing import FruitletMatch, summarize_matches
+
+PAIRING_CAVEAT = (
+    "Fruitlets are paired by their sizes, and no outlier is dropped. Such pairs make the limits"
+    " about a tenth too narrow, and cannot reveal swapped fruitlets."
 )
-from fieldcam.evaluation.blocks import CaliperComparison
-from fieldcam.evaluation.tracks import RateScore, TrackFault
-
-_FAULT_LABELS = {
-    TrackFault.MISSED: "Tags with a missed fruitlet",
-    TrackFault.ADDED: "Tags with an added row, or one that you have not numbered",
-    TrackFault.UNCHECKED: "Tags that are unchecked, because no row has your number",
-    TrackFault.WRONG: "Tags with a rate of the wrong fruit",
-}
 
 
-def format_comparison(found: CaliperComparison) -> Iterator[str]:
-    """Yield the lines of a comparison: the agreement of each visit, and what was left out."""
-    visits = {str(day): pairs for day, pairs in group_by_day(found.pairs).items()}
-    visits["all"] = list(found.pairs)
-    rows = [("visit", "by calipers", "sized", "outliers", "bias mm", "95% limits mm")]
-    for visit, pairs in visits.items():
-        score = score_sizes(pairs)
-        bias, limits = format_agreement(score)
-        rows.append(
-            (visit, str(score.measured), str(score.sized), str(score.outliers), bias, limits)
+@dataclass(frozen=True, slots=True)
+class TrialSection:
+    """A question with the table and the sentences that answer it."""
+
+    question: str
+    rows: Sequence[Sequence[str]]
+    """The headings and then the rows, or nothing."""
+    sentences: Sequence[str]
+
+    @property
+    def alignment(self) -> str:
+        """The labels are on the left, and the figures on the right."""
+        return "<".ljust(len(self.rows[0]), ">")
+
+
+def format_comparison(comparison: CaliperComparison) -> Iterator[str]:
+    """Yield the lines that `fieldcam evaluate` prints."""
+    yield from format_heading(comparison.block, comparison.simulated)
+    yield from format_headline(comparison)
+    for section in build_sections(comparison):
+        yield from ("", section.question)
+        if section.rows:
+            yield from format_table(section.rows, section.alignment)
+        yield from section.sentences
+    if comparison.warnings:
+        yield from ("", "Warnings")
+        yield from (f"- {warning.text}" for warning in comparison.warnings)
+
+
+def format_headline(comparison: CaliperComparison) -> Iterator[str]:
+    """Yield the few sentences that a reader must not miss."""
+    if any(warning.code is TrialWarningCode.TAGS_MIXED_UP for warning in comparison.warnings):
+        yield "The tags may be mixed up, so check them before you read on."
+    if comparison.forecast is not None:
+        fruit_set = comparison.forecast.set_pct
+        yield (
+            f"Predicted fruit set: {fruit_set.camera:.0f}% by camera,"
+            f" {fruit_set.calipers:.0f}% by calipers."
         )
-    yield from format_heading(found.block, found.simulated)
-    yield ""
-    yield from format_table(rows, "<>>>>>")
-    yield ""
-    yield from format_table(list_list_rows(found), "<>>>>>")
-    yield ""
-    yield from format_rates(found.tracks.rates)
-    yield from format_faults(found)
-    yield from format_unmatched(found.pairs, found.unnamed)
-    yield from found.withheld
-    yield from found.notes
+    failed = sum(scan.is_failure for scan in comparison.scans)
+    yield f"The camera failed in {failed} of {format_count(len(comparison.scans), 'scan')}."
 
 
-def list_list_rows(found: CaliperComparison) -> list[tuple[str, ...]]:
-    """Return a table of the fruitlets that the camera missed or added, with its heading."""
-    rows: list[tuple[str, ...]] = [
-        ("visit", "clusters", "fruitlets", "missed", "added", "unchecked clusters")
+def build_sections(comparison: CaliperComparison) -> tuple[TrialSection, ...]:
+    """Return the answers on the decision, the counts, and the sizes and rates."""
+    return _answer_decision(comparison), _answer_counts(comparison), _answer_sizes(comparison)
+
+
+def _answer_decision(comparison: CaliperComparison) -> TrialSection:
+    question = "1. Would the decision be the same?"
+    forecast = comparison.forecast
+    if forecast is None or comparison.visits is None:
+        return TrialSection(question, (), ["That is unknown. See the warnings."])
+    rows = [["", "camera", "calipers", "difference", "90% CI"]]
+    for label, figure in (
+        ("fruit set, %", forecast.set_pct),
+        ("fruit that sets", forecast.persisting),
+    ):
+        values = f"{figure.camera:.1f}", f"{figure.calipers:.1f}", f"{figure.difference:+z.1f}"
+        rows.append([label, *values, _format_range(figure.interval90, 1)])
+    start, end = comparison.visits
+    sentences = [
+        f"Both use the same {format_count(forecast.clusters, 'cluster')}, {start} to {end}."
     ]
-    for day, score in found.tracks.lists.items():
-        rows.append((str(day), *map(str, astuple(score))))
-    return rows
-
-
-def format_rates(score: RateScore) -> Iterator[str]:
-    """Yield the sentences about the growth rates."""
-    if not score.by_calipers:
-        yield "Growth rates need two visits that have both numbered photos and caliper sizes."
-        return
-    yield (
-        f"Growth rates: {score.by_calipers} by calipers and {score.by_camera} by the camera,"
-        f" {score.wrong} of those of the wrong fruit."
-    )
-    agreement = score.agreement
-    if agreement is None or agreement.reportable_bias_mm is None:
-        yield f"Their bias needs {MIN_CASES} rates in common."
-    elif agreement.limits_mm is None:
-        yield f"Their bias is {agreement.bias_mm:+z.3f} mm/day."
-        yield f"Their 95% limits need {MIN_PAIRS_FOR_LIMITS} rates in common."
+    fruit = forecast.persisting
+    if fruit.interval90 is None or not fruit.calipers:
+        sentences.append("That is too little to tell.")
     else:
-        limits = format_interval(agreement.limits_mm, "+.2f")
-        yield f"Their bias is {agreement.bias_mm:+z.3f} mm/day, with 95% limits of {limits}."
+        low_pct, high_pct = (100 * limit / fruit.calipers for limit in fruit.interval90)
+        sentences.append(
+            f"The camera's crop load differs by {fruit.difference / fruit.calipers:+z.0%}"
+            f" ({_format_range((low_pct, high_pct), 0)}%)."
+        )
+        sentences.append("The decision could differ if the crop load is that near its target.")
+    return TrialSection(question, rows, sentences)
 
 
-def format_faults(found: CaliperComparison) -> Iterator[str]:
-    """Yield the sentences that name the clusters with mistakes, and the sizes that are left out."""
-    for fault, tag_ids in found.tracks.tag_ids.items():
-        if tag_ids:
-            yield f"{_FAULT_LABELS[fault]}: {', '.join(map(str, tag_ids))}."
-    for pair in found.pairs:
-        if pair.outlier and pair.calipers_mm is not None:
-            yield (
-                f"Outlier, {OUTLIER_Z:g} sd or more from the mean size of {pair.day}:"
-                f" tag {pair.tag_id}, fruit {pair.fruit}, {pair.camera_mm:.2f} mm by the camera"
-                f" and {pair.calipers_mm:.2f} mm by calipers."
+def _answer_counts(comparison: CaliperComparison) -> TrialSection:
+    rows = [["visit", "clusters", "camera", "calipers", "same count", "missed", "extra", "failed"]]
+    for day in comparison.days:
+        totals = sum_counts(scan for scan in comparison.scans if scan.day == day)
+        rows.append([str(day), *map(str, astuple(totals))])
+    sentences = []
+    for scan in comparison.find_worst():
+        if scan.is_complete and scan.camera_count != scan.caliper_count:
+            by_camera = "the scan failed" if scan.is_failure else f"{scan.camera_count} by camera"
+            sentences.append(
+                f"Tag {scan.tag_id} on {scan.day}: {by_camera}, {scan.caliper_count} by calipers."
             )
+    return TrialSection("2. Does the camera find the fruit?", rows, sentences)
+
+
+def _answer_sizes(comparison: CaliperComparison) -> TrialSection:
+    rows = [["camera minus calipers", "pairs", "bias", "95% limits"]]
+    rows.append(_format_agreement("sizes, mm", comparison.sizes))
+    for day in comparison.days if len(comparison.days) > 1 else ():
+        matches = [match for match in comparison.sizes if match.scan.day == day]
+        rows.append(_format_agreement(f"  on {day}", matches))
+    label, _, _, limits = _format_agreement("  between unrelated clusters", comparison.unrelated)
+    rows.append([label, "", "", limits])
+    unpaired = [comparison.find_unpaired(scan) for scan in comparison.scans]
+    sentences = [
+        f"Sizes without a partner: {sum(len(camera) for camera, _ in unpaired)} by camera,"
+        f" {sum(len(calipers) for _, calipers in unpaired)} by calipers."
+    ]
+    if comparison.visits is not None:
+        rows.append(_format_agreement("growth rates, mm/day", comparison.rates))
+        sentences.append("The rates are from {} to {}.".format(*comparison.visits))
+    known = sum(match.name in match.scan.known_rows for match in comparison.sizes)
+    if known:
+        sentences.append(f"{format_count(known, 'size')} entered in the app kept the chosen row.")
+    if known < len(comparison.sizes):
+        sentences.append(PAIRING_CAVEAT)
+    return TrialSection("3. Do sizes and rates agree?", rows, sentences)
+
+
+def _format_agreement(label: str, matches: Sequence[FruitletMatch]) -> list[str]:
+    if (agreement := summarize_matches(matches)) is None:
+        return [label, "0", "-", "-"]
+    return [
+        label,
+        str(agreement.n),
+        f"{agreement.bias_mm:+z.2f}",
+        _format_range(agreement.limits_mm, 2),
+    ]
+
+
+def _format_range(limits: Iterable[float] | None, digits: int) -> str:
+    return "-" if limits is None else " to ".join(f"{limit:+z.{digits}f}" for limit in limits)
 
 
 def format_heading(block: str, simulated: bool) -> Iterator[str]:
@@ -99,18 +149,3 @@ def format_heading(block: str, simulated: bool) -> Iterator[str]:
     yield f"Block {block}: camera compared with calipers."
     if simulated:
         yield "The captures are simulated, so these figures do not apply to real fruit."
-
-
-def format_agreement(score: SizingScore) -> tuple[str, str]:
-    """Format the bias and the limits of agreement as table cells."""
-    limits = "-" if score.limits_mm is None else format_interval(score.limits_mm, "+.2f")
-    return format_optional(score.bias_mm, "+z.2f"), limits
-
-
-def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
-    """Yield the counts of sizes that only one instrument measured, and of unnamed outlines."""
-    by_calipers = format_count(len(only_by_calipers(pairs)), "size")
-    by_camera = format_count(len(only_by_camera(pairs)), "size")
-    yield f"Measured by caliper but not named in any photo from that day: {by_calipers}."
-    yield f"Measured by camera but not by caliper: {by_camera}."
-    yield f"The photos show {format_count(unnamed, 'outline')} without a name."

@@ -144,7 +144,12 @@ class Placed:
 
 
 def draw_photo(
-    image: ImageU8, rings: Sequence[Ring], size: Size, label_px: float, line_px: float = 3.0
+    image: ImageU8,
+    rings: Sequence[Ring],
+    size: Size,
+    label_px: float,
+    line_px: float = 3.0,
+    margin: float = MARGIN,
 ) -> ImageU8:
     """Draw the part of a photo that holds some fruitlets, with their rings and labels.
 
@@ -154,12 +159,13 @@ def draw_photo(
         size: The picture's width and height.
         label_px: The height of the labels.
         line_px: The width of the rings' lines.
+        margin: The size of the part relative to the extent of the rings.
 
     Returns:
         The (height, width, 3) uint8 RGB picture.
     """
     if rings:
-        crop = Crop.around(list_extremes(rings), size)
+        crop = Crop.around(list_extremes(rings), size, margin)
     else:
         height, width = image.shape[:2]
         scale = min(width / size[0], height / size[1])

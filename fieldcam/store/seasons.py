@@ -120,8 +120,11 @@ class StoredSeason(Season):
         """Load a result without the operator's corrections, or raise CorruptResultError."""
         return read_result(self.folder.objects.path(result.file.name), result.pass_view)
 
-    def load_view(self, capture: Capture) -> View:
-        """Load an analyzed capture with the operator's corrections, or raise CorruptResultError."""
+    def load_view(self, capture: Capture, is_unaided: bool = False) -> View:
+        """Load an analyzed capture, or raise CorruptResultError.
+
+        It has the operator's outlines, strikes and choice of the cluster, unless it `is_unaided`.
+        """
         assert capture.result is not None
         path = self.folder.objects.path
         own = path(capture.result.file.name)
@@ -132,7 +135,7 @@ class StoredSeason(Season):
             files = tuple(path(each.file.name) for each in of_pass if each)
             result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
         is_kept = capture.is_kept and capture.result.status is Status.RETAKE
-        stated = _list_corrections(capture)
+        stated = () if is_unaided else _list_corrections(capture)
         return _load_view(capture.id, result, stated, capture.correction, is_kept, tag_size_mm)
 
     def load_scans(self, tag_id: int) -> list[ScanInput]:

@@ -30,18 +30,16 @@ def test_json_has_bias_and_pairs(capsys: Capture, field: Path, tmp_path: Path) -
     assert code == ExitCode.OK
     found = json.loads(out)
     assert (found["block"], found["simulated"]) == ("North", False)
-    (results,) = found["result_sets"]
-    assert list(results["sizes"]) == [str(DAYS[0]), str(DAYS[1]), "all"]
-    assert results["sizes"]["all"] == {
-        "measured": 16,
-        "sized": 16,
-        "outliers": 0,
-        "bias_mm": -OFF_MM,
-        "limits95_mm": None,
-    }
-    assert len(results["pairs"]) == 16
-    (refused,) = found["refused"]
-    assert "limits of agreement" in refused
+    assert found["sizes"].items() >= {"pairs": 16, "bias_mm": -OFF_MM, "limits95_mm": None}.items()
+    assert found["rates"] == {"pairs": 8, "bias_mm_per_day": 0, "limits95_mm_per_day": None}
+    assert [found["counts"][key] for key in ("clusters", "camera", "calipers", "equal")] == [
+        4,
+        16,
+        16,
+        4,
+    ]
+    assert found["forecast"]["camera"] == found["forecast"]["calipers"] is not None
+    assert [warning["code"] for warning in found["warnings"]] == ["few_pairs"]
 
 
 def test_text_has_tables_and_files_are_written(
@@ -58,7 +56,9 @@ def test_text_has_tables_and_files_are_written(
     assert all(str(file) in err for file in files)
     rows = list(csv.DictReader(files[0].open()))
     assert {row["block"] for row in rows} == {"North"}
-    assert "16 sizes compared, bias" in extract_page_text(files[1].read_text())
+    page = files[1].read_text()
+    assert "The camera failed in 0 of 4 scans." in extract_page_text(page)
+    assert (page.count("<svg"), page.count("<img")) == (2, 2)
 
 
 def test_typed_sizes_that_differ_from_table_are_reported(
@@ -67,27 +67,13 @@ def test_typed_sizes_that_differ_from_table_are_reported(
     table = caliper_table(tmp_path / "calipers.csv")
     command = "evaluate", "--data", field, "--block", "North", "--calipers", table, "--json"
     _, out, _ = run(capsys, *command)
-    assert json.loads(out)["notes"] == []
+    assert "The table lacks" not in out
     with small_store(field) as store:
         visit = StoredWalk(store).visit()
         for number, mm in ((1, START[11][0] + OFF_MM), (2, 3.0), (3, 4.0), (9, 9.0)):
             store.append(Calipered(visit, 11, number=number, diameter_mm=mm))
     _, out, _ = run(capsys, *command)
-    (note,) = json.loads(out)["notes"]
-    assert (
-        "entered in the field, 2 differ from the table and 1 are not in it. Only the table" in note
-    )
-
-
-def test_numbers_that_a_name_displaces_are_reported(
-    capsys: Capture, field: Path, tmp_path: Path
-) -> None:
-    table = caliper_table(tmp_path / "calipers.csv")
-    table.write_text(table.read_text().replace(",11,2,", ",11,K,").replace(",11,1,", ",11,2,"))
-    command = "evaluate", "--data", field, "--block", "North", "--calipers", table, "--json"
-    _, out, _ = run(capsys, *command)
-    (note,) = json.loads(out)["notes"]
-    assert "tags: 11." in note
+    assert "The table lacks 3 of the caliper sizes" in out
 
 
 def test_calipered_tag_without_a_scan_is_named(
@@ -96,7 +82,7 @@ def test_calipered_tag_without_a_scan_is_named(
     table = caliper_table(tmp_path / "calipers.csv")
     table.write_text(f"{table.read_text()}{DAYS[0]},77,1,8.0\n{DAYS[1]},77,1,10.0\n")
     _, out, _ = run(capsys, "evaluate", "--data", field, "--block", "North", "--calipers", table)
-    assert "missed fruitlet: 77." in out
+    assert "not misses: tag 77 on" in out
 
 
 @pytest.mark.parametrize(
@@ -104,9 +90,8 @@ def test_calipered_tag_without_a_scan_is_named(
     [
         ({"--block": "South"}, 'Blocks: "North".'),
         ({"--calipers": "missing.csv"}, "missing.csv"),
-        ({"--calipers": "nameless.csv"}, "never by size"),
-        ({"--calipers": "others.csv"}, "same tag, number and date"),
-        ({"--calipers": "late.csv"}, "from 2026-05-22 are not compared"),
+        ({"--calipers": "others.csv"}, "a scan and caliper sizes of one day"),
+        ({"--calipers": "late.csv"}, "from 2026-05-22, 2026-05-26, but the photos"),
         ({"--report": "page.txt"}, "must end in .html"),
         ({"--csv": "nowhere/figures.csv"}, "nowhere"),
     ],
@@ -122,7 +107,6 @@ def test_invalid_input_gives_one_line_error(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     caliper_table(tmp_path / "calipers.csv")
-    caliper_table(tmp_path / "nameless.csv", fruit="")
     caliper_table(tmp_path / "others.csv", days=("2026-06-01", "2026-06-05"))
     caliper_table(tmp_path / "late.csv", days=("2026-05-22", "2026-05-26"))
     options = {"--data": str(field), "--block": "North", "--calipers": "calipers.csv"} | change

@@ -2,11 +2,11 @@
 
 import pytest
 
-from export.evaluate.study import compute_study_forecast, count_own_rates
-from export.evaluate.study_captures import DAYS, to_study_date
-from fieldcam.evaluation.clusters import (
+from export.evaluate.paper.clusters import (
     NamedCluster,
 )
+from export.evaluate.study import compute_study_forecast, count_own_rates
+from export.evaluate.study_captures import DAYS, to_study_date
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit, build_block_record

@@ -4,8 +4,12 @@ from datetime import date
 
 import pytest
 
-from fieldcam.evaluation.agreement import SizePair, score_sizes
-from fieldcam.evaluation.notes import explain_unmatched_days, explain_withheld_sizes
+from export.evaluate.paper.pairs import (
+    SizePair,
+    explain_unmatched_days,
+    explain_withheld_sizes,
+    score_sizes,
+)
 
 DAY = date(2026, 5, 14)
 

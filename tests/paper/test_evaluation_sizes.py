@@ -5,7 +5,11 @@ from datetime import timedelta
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
-from fieldcam.evaluation.agreement import (
+from export.evaluate.paper.clusters import (
+    build_ground_truth_records,
+    get_caliper_fruit,
+)
+from export.evaluate.paper.pairs import (
     SizePair,
     find_nearby_days,
     get_paired_sizes,
@@ -13,10 +17,6 @@ from fieldcam.evaluation.agreement import (
     only_by_camera,
     pair_sizes,
     score_sizes,
-)
-from fieldcam.evaluation.clusters import (
-    build_ground_truth_records,
-    get_caliper_fruit,
 )
 from fieldcam.types import Presence
 

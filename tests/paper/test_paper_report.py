@@ -11,11 +11,10 @@ from support.evaluated_block import FOUND, evaluated
 from support.factories.evaluation import caliper_block, day, named_cluster
 from support.html import extract_page_text
 
-from export.evaluate.paper.documents import evaluation_csv, evaluation_report
+from export.evaluate.paper.documents import CSV_COLUMNS, evaluation_csv, evaluation_report
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.scores import Evaluation, FateScore, score_results
 from export.evaluate.paper.text import format_evaluation
-from fieldcam.evaluation.documents import CSV_COLUMNS
 
 pytestmark = pytest.mark.integration
 

@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from support.factories.evaluation import day
 
+from export.evaluate.paper.pairs import SizePair
 from export.evaluate.paper.sizes import compute_size_errors, line_r2
-from fieldcam.evaluation.agreement import SizePair
 
 
 def pairs_of(sizes: list[tuple[float | None, float | None]]) -> list[SizePair]:

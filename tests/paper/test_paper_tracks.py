@@ -5,6 +5,9 @@ from datetime import date
 import pytest
 from support.factories.evaluation import caliper_block, caliper_fruit, day, named_cluster
 
+from export.evaluate.paper.clusters import (
+    NamedCluster,
+)
 from export.evaluate.paper.scores import (
     NO_MATCHES,
     AssociationScore,
@@ -14,9 +17,6 @@ from export.evaluate.paper.scores import (
     score_fates,
     score_results,
     summarize_times,
-)
-from fieldcam.evaluation.clusters import (
-    NamedCluster,
 )
 from fieldcam.tracking.tracks import Association, Track, TrackedVisit
 from fieldcam.types import BlockRecord, DetectionRef, Presence, Sighting

@@ -15,11 +15,11 @@ from support.walks.grown import GROWN, OFF_MM, START, caliper_table, grown_field
 from support.walks.stored import StoredWalk, small_store
 
 from export.evaluate.paper import reanalysis
-from fieldcam.errors import ExitCode, StorageError
-from fieldcam.evaluation.clusters import (
+from export.evaluate.paper.clusters import (
     NamedCluster,
     iter_named_clusters,
 )
+from fieldcam.errors import ExitCode, StorageError
 from fieldcam.store.store import StoreReader, open_read_only
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import dump_json, parse_result

@@ -7,12 +7,11 @@ from pathlib import Path
 
 import pytest
 from mapped_trees import ROWS
-from support.evaluated_block import COMPARED, FOUND
+from support.evaluated_block import FOUND, render_comparison
 from support.factories.blocks import Measuring, measured_block
 
 from export.evaluate.paper.page import render_evaluation_page
 from export.simulator.plan import BlockPlan
-from fieldcam.evaluation.page import render_comparison_page
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.growth_page import render_forecast_page
@@ -64,7 +63,7 @@ def test_wide_tables_label_each_cell_on_a_phone() -> None:
 
 @pytest.mark.integration
 def test_fruit_fates_use_consistent_terms() -> None:
-    for page in (growth(), render_comparison_page(COMPARED), render_evaluation_page([FOUND])):
+    for page in (growth(), render_comparison(), render_evaluation_page([FOUND])):
         phrase = re.sub(r"<style>.*</style>", "", page, flags=re.DOTALL)
         assert not re.search(r"persist|abscis(?!sion\))", phrase, re.IGNORECASE)
 
@@ -75,7 +74,7 @@ def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
     if name == "growth":
         page = growth()
     elif name == "comparison":
-        page = render_comparison_page(COMPARED)
+        page = render_comparison()
     else:
         page = render_evaluation_page([FOUND])
     (tmp_path / "page.html").write_text(page, encoding="utf-8")

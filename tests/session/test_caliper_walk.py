@@ -19,7 +19,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import InputError
-from fieldcam.evaluation.blocks import compare_block
+from fieldcam.evaluation.comparison import compare_block
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal.events import BlockCreated, Calipered
@@ -208,11 +208,9 @@ def test_evaluate_uses_the_entered_sizes_without_a_file(made: StoredWalk) -> Non
     apply(visit, do(go_to, 11))
     for _ in made.tags:
         enter(visit, [size_mm + 0.25 for size_mm in FIRST_MM])
-    pairs = compare_block(made.season).pairs
+    pairs = compare_block(made.season).sizes
     assert len(pairs) == 20
-    assert {
-        each.calipers_mm - each.camera_mm for each in pairs if each.calipers_mm and each.camera_mm
-    } == {0.25}
+    assert {pair.calipers - pair.camera for pair in pairs} == {0.25}
 
 
 def test_sql_tables_give_growth_across_camera_and_calipers(made: StoredWalk) -> None:

@@ -31,7 +31,7 @@ from fieldcam.commands.navigation import go_to, skip_cluster
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
-from fieldcam.evaluation.blocks import compare_block
+from fieldcam.evaluation.comparison import compare_block
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.journal import events
 from fieldcam.types import Answer, Presence, SizeSource
@@ -69,8 +69,8 @@ def test_size_by_hand_wins_and_the_cameras_is_kept(made: StoredWalk) -> None:
     assert read_counted(visit) == before | {1: (SIZED, 9.6)}
     sql = "SELECT measured_by, camera_mm, calipers_mm FROM fruitlets WHERE number = 1"
     assert select(made.store, sql) == [("calipers", pytest.approx(9.0), 9.6)]
-    (pair,) = (each for each in compare_block(made.season).pairs if each.calipers_mm)
-    assert [pair.camera_mm, pair.calipers_mm] == pytest.approx([9.0, 9.6])
+    (pair,) = compare_block(made.season).sizes
+    assert [pair.camera, pair.calipers] == pytest.approx([9.0, 9.6])
     apply(visit, do(undo_last))
     assert read_counted(visit) == before
 

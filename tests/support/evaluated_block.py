@@ -2,7 +2,11 @@
 
 from export.__main__ import main
 from export.evaluate.paper.scores import Evaluation, score_results, summarize_times
-from fieldcam.evaluation.blocks import CaliperComparison
+from fieldcam.evaluation.comparison import compare_scans
+from fieldcam.evaluation.page import render_comparison_page
+from fieldcam.evaluation.scans import TrialScan
+from fieldcam.tracking.scans import list_visits
+from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.types import BlockRecord, SizeSource
 from support.cli import Capture
 from support.factories.evaluation import caliper_block, caliper_fruit, named_cluster
@@ -30,8 +34,17 @@ def evaluated(name: str = "North", simulated: bool = False, clusters: int = 4) -
 
 
 FOUND = evaluated()
-COMPARED = CaliperComparison("North", caliper_block([]), FOUND.result_sets[0].pairs, unnamed=8)
-"""The same sizes, as `fieldcam evaluate` compares them."""
+
+
+def render_comparison() -> str:
+    """Return the report of `fieldcam evaluate` for a few clusters, without their photos."""
+    scans = []
+    for tag in range(4):
+        cluster = named_cluster(tag, {0: [[9.0, 8.0, 7.5]], 4: [[12.0, 9.0, 9.5]]})
+        for day, listed in list_visits(track_fruitlets(cluster.visits)).items():
+            calipers = {str(row.number): row.sighting for row in listed.fruitlets}
+            scans.append(TrialScan(tag, day, listed, calipers))
+    return render_comparison_page(compare_scans("North", scans), {})
 
 
 def run_evaluate_block(capsys: Capture, *arguments: object) -> tuple[int, str, str]:

@@ -23,8 +23,11 @@ from export.evaluate.pass_scores import (
     takes_stray,
 )
 from export.evaluate.passes import format_report, load_cluster
+from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
-from fieldcam.types import Presence
+from fieldcam.evaluation.comparison import compare_scans
+from fieldcam.evaluation.scans import TrialScan
+from fieldcam.types import Presence, Sighting
 
 LOOPS = Path(__file__).parents[1] / "samples/loops"
 BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
@@ -58,6 +61,32 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert figures["doubted_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:])) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+
+
+@pytest.mark.integration
+def test_pairing_by_size_gives_the_agreement_of_the_true_identities() -> None:
+    """The caliper table has the true sizes with 0.3 mm of noise."""
+    rng = np.random.default_rng(0)
+    scans = []
+    true_errors_mm = []
+    for tag_id, loop in enumerate([*load_loops("daylight"), *load_loops("flash")]):
+        calipers: dict[str, Sighting] = {}
+        for day in DAYS:
+            calipers = dict.fromkeys(calipers, Sighting(Presence.FALLEN))
+            for fruit, size_mm in loop.get_sizes_mm(day).items():
+                calipers[str(fruit)] = Sighting(Presence.SIZED, rng.normal(size_mm, 0.3))
+            scan = TrialScan(tag_id, to_study_date(day), loop.lists[to_study_date(day)], calipers)
+            scans.append(scan)
+            for row in scan.camera.fruitlets:
+                if row.number in scan.camera_mm and (fruit_id := loop.find_owner(row)) is not None:
+                    true_errors_mm.append(
+                        scan.camera_mm[row.number] - scan.calipers_mm[str(fruit_id)]
+                    )
+    for is_numbered in True, False:
+        matches = compare_scans("Loops", scans, is_numbered).sizes
+        errors_mm = [match.camera - match.calipers for match in matches]
+        assert np.mean(errors_mm) == pytest.approx(np.mean(true_errors_mm), abs=0.05)
+        assert np.std(errors_mm) == pytest.approx(np.std(true_errors_mm), rel=0.15)
 
 
 def test_own_cluster_gets_rates_and_another_rarely_does(clusters: list[PassedCluster]) -> None:

@@ -1,23 +1,33 @@
 """The paper's scores for a stored block: its sizes, association, forecasts and timing."""
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import replace
 from datetime import date
 
+from export.evaluate.paper.clusters import NamedCluster, iter_named_clusters
+from export.evaluate.paper.pairs import (
+    explain_unmatched_days,
+    explain_withheld_sizes,
+)
 from export.evaluate.paper.scores import Evaluation, Timing, score_results, summarize_times
 from fieldcam._util.text import format_count
 from fieldcam.errors import InputError
-from fieldcam.evaluation.blocks import compare_block
-from fieldcam.evaluation.clusters import NamedCluster, iter_named_clusters
-from fieldcam.evaluation.documents import STORED_RESULTS
+from fieldcam.evaluation.calipers import explain_no_overlap, list_table_notes, load_entered_table
+from fieldcam.growth.blanks import fill_blanks
 from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
+from fieldcam.growth.warnings import WarningCode, warn_of
 from fieldcam.journal.season import Season
+from fieldcam.report.growth_warnings import format_choice, format_warnings
 from fieldcam.spreadsheets.calipers import CaliperTable
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
-from fieldcam.types import BlockRecord, is_pause
+from fieldcam.types import BlockRecord, is_pause, parse_fruit_number
 
+STORED_RESULTS = "stored results"
+"""The name of the result set that the data folder holds."""
 MIN_CLUSTERS = 10
 """The minimum for comparing forecasts. With fewer clusters, one fruitlet shifts the set by points.
 """
@@ -36,30 +46,82 @@ def evaluate_block(
     Raises:
         InputError: If the camera and the calipers have no fruit in common.
     """
-    compared = compare_block(season, table)
-    calipers = compared.calipers
+    calipers, table_notes = _interpret_table(season, table or load_entered_table(season))
+    days = [visit.day for visit in season.visits.values() if visit.finished and visit.captures]
     photographed = frozenset(
         s.tag_id for v in season.visits.values() for s in v.scans if s.state.is_finished and s.views
     )
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
-    forecasts = _Forecasts(calipers, compared.photo_days, photographed & measured)
+    forecasts = _Forecasts(calipers, days, photographed & measured)
     predict = forecasts.predict_set_pct
     scores = [score_results(STORED_RESULTS, iter_named_clusters(season), calipers, predict)]
+    if not any(pair.shown and pair.calipers_mm is not None for pair in scores[0].pairs):
+        raise InputError(
+            f"No fruit in block {season.block.label} has the same tag, number and date in the"
+            " photos and in the caliper table.",
+            f"{explain_no_overlap(calipers.visits, days)} The fruitlets need the table's numbers,"
+            " from the Cluster screen.",
+        )
     if by_sgbm is not None:
         again = by_sgbm(iter_named_clusters(season), len(photographed))
         methods = [Association.GEOMETRY]
         scores.append(score_results("reanalyzed with SGBM", again, calipers, predict, methods))
     persist_pct = predict(calipers)
-    notes = (*compared.notes, _describe_unshared_tags(photographed, measured), *forecasts.reasons)
+    notes = (*table_notes, _describe_unshared_tags(photographed, measured), *forecasts.reasons)
     return Evaluation(
-        compared.block,
+        season.block.label,
         persist_pct,
         tuple(scores),
         _summarize_times(season),
-        compared.simulated,
+        season.is_simulated,
         tuple(note for note in notes if note),
-        (*compared.withheld, *explain_withheld_forecasts(len(photographed & measured))),
+        (
+            *explain_withheld_sizes(scores[0].all_days),
+            *explain_unmatched_days(calipers.visits, days),
+            *explain_withheld_forecasts(len(photographed & measured)),
+        ),
     )
+
+
+def _interpret_table(season: Season, table: CaliperTable) -> tuple[BlockRecord, list[str]]:
+    """Return a table's numbered sizes without blanks and suspected typos, and notes on those."""
+    if not table.observed.table.is_numbered:
+        raise InputError(
+            "The paper's tables match sizes by fruit name, never by size, but the table has none.",
+            "Fill in the `fruit` column, or use `fieldcam evaluate`.",
+        )
+    calipers, choices = fill_blanks(table.observed, table.assumptions)
+    calipers, renumbered = _number_named_fruitlets(calipers)
+    typos = find_season_typos(calipers)
+    notes = [*list_table_notes(season, table), renumbered]
+    notes += [f"{format_choice(choice)}." for choice in choices]
+    notes += format_warnings(warn_of(WarningCode.SUSPECTED_TYPO, typos))
+    calipers = exclude_sizes(calipers, (typo.size for typo in typos))
+    return replace(calipers, name=season.block.label), notes
+
+
+def _number_named_fruitlets(calipers: BlockRecord) -> tuple[BlockRecord, str]:
+    """Replace the names that a table gives in a cluster (king, L1, L2) by numbers, in order.
+
+    The note, which is usually empty, names the clusters in which that changes a number.
+    """
+    named = {
+        each.tag_id for each in calipers.fruitlets if parse_fruit_number(each.fruitlet) is None
+    }
+    counts = Counter[int]()
+    fruitlets = []
+    changed = set()
+    for each in calipers.fruitlets:
+        counts[each.tag_id] += 1
+        number = str(counts[each.tag_id]) if each.tag_id in named else each.fruitlet
+        if parse_fruit_number(each.fruitlet) not in (None, parse_fruit_number(number)):
+            changed.add(each.tag_id)
+        fruitlets.append(replace(each, fruitlet=number))
+    note = (
+        f"The table mixes names and numbers at these tags: {', '.join(map(str, sorted(changed)))}."
+        " Their fruitlets are numbered by their order instead."
+    )
+    return replace(calipers, fruitlets=tuple(fruitlets)), note if changed else ""
 
 
 def explain_withheld_forecasts(clusters: int) -> Iterator[str]:

@@ -1,22 +1,23 @@
 """The JSON and CSV output of `python -m export evaluate-block`."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict
 
+from export.evaluate.paper.pairs import (
+    SizePair,
+    SizingScore,
+    only_by_calipers,
+    only_by_camera,
+)
 from export.evaluate.paper.scores import Evaluation, ResultSetScore, Timing, TrackingScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
-from fieldcam.evaluation.documents import (
-    ALL_DAYS,
-    CsvRow,
-    flatten_measures,
-    flatten_sizes,
-    format_measures,
-    pairs_document,
-    score_document,
-)
-from fieldcam.io.output import Json, round_optional
+from fieldcam.evaluation.documents import flatten_figures
+from fieldcam.io.output import Json, format_csv, round_all, round_optional
 
 SCHEMA_VERSION = 2
+ALL_DAYS = "all"
+CSV_COLUMNS = ("block", "source", "day", "association", "measure", "value")
+CsvRow = tuple[str, str, str, str, float | int | None]
 
 
 def evaluation_report(found: Evaluation) -> Json:
@@ -119,3 +120,55 @@ def _timing(found: Timing) -> Json:
         "median_s": round(found.median_s, 2),
         "times_faster_than_calipers": round_optional(found.times_faster, 1),
     }
+
+
+def score_document(score: SizingScore) -> Json:
+    """Convert the counts, the bias and the limits of agreement to JSON."""
+    return {
+        "measured": score.measured,
+        "sized": score.sized,
+        "outliers": score.outliers,
+        "bias_mm": round_optional(score.bias_mm, 4),
+        "limits95_mm": None if score.limits_mm is None else round_all(score.limits_mm, 4),
+    }
+
+
+def pairs_document(pairs: Sequence[SizePair], unnamed: int) -> Json:
+    """Convert all pairs to JSON, and list the fruit that only one instrument measured."""
+    return {
+        "pairs": [_pair(pair) for pair in pairs],
+        "only_by_camera": [_name(pair) for pair in only_by_camera(pairs)],
+        "only_by_calipers": [_name(pair) for pair in only_by_calipers(pairs)],
+        "unnamed": unnamed,
+    }
+
+
+def format_measures(block: str, rows: Iterable[CsvRow]) -> str:
+    """Format statistics as CSV, one per row, omitting unknown ones."""
+    return format_csv([CSV_COLUMNS, *([block, *row] for row in rows if row[-1] is not None)])
+
+
+def flatten_sizes(results: Json) -> Iterator[CsvRow]:
+    """Flatten the size statistics of one of a document's result sets to CSV rows."""
+    for day, sizes in results["sizes"].items():
+        yield from flatten_measures(results["name"], day, "", sizes)
+    yield (results["name"], ALL_DAYS, "", "unnamed", results["unnamed"])
+
+
+def _pair(pair: SizePair) -> Json:
+    """Convert one fruit's camera and caliper sizes on one day to JSON."""
+    return _name(pair) | {
+        "camera_mm": round_optional(pair.camera_mm, 3),
+        "calipers_mm": round_optional(pair.calipers_mm, 3),
+        "outlier": pair.outlier,
+    }
+
+
+def _name(pair: SizePair) -> Json:
+    return {"date": pair.day.isoformat(), "tag": pair.tag_id, "fruit": pair.fruit}
+
+
+def flatten_measures(source: str, day: str, association: str, figures: Json) -> Iterator[CsvRow]:
+    """Flatten statistics to CSV rows that start with their source, day and matching method."""
+    for measure, value in flatten_figures(figures):
+        yield source, day, association, measure, value

@@ -1,7 +1,18 @@
 """The HTML report of camera versus calipers, with the paper's figures for comparison."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import date
+from itertools import groupby
 
+from export.evaluate.paper.pairs import (
+    OUTLIER_Z,
+    SizePair,
+    SizingScore,
+    get_paired_sizes,
+    group_by_day,
+    only_by_calipers,
+    only_by_camera,
+)
 from export.evaluate.paper.plots import Sets, plot_line_fits, plot_size_boxes, plot_size_cdfs
 from export.evaluate.paper.scores import (
     CALIPERS_S,
@@ -12,20 +23,21 @@ from export.evaluate.paper.scores import (
 )
 from export.evaluate.paper.sizes import SizeErrors, reportable_pct
 from fieldcam._util.text import format_count, format_signed
-from fieldcam.evaluation.agreement import (
-    SizePair,
-)
-from fieldcam.evaluation.page import METHOD as SIZE_METHOD
-from fieldcam.evaluation.page import (
-    NO_VALUE,
-    format_agreement_cells,
-    format_date,
-    list_unmatched,
-    render_bland_altman,
-)
+from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS
+from fieldcam.evaluation.plots import format_day, plot_bland_altman
 from fieldcam.report.page import Html, bullet_list, element, figure, render_page, section, table
 from fieldcam.tracking.tracks import Association
 
+NO_VALUE = "\N{EN DASH}"
+SIZE_METHOD = (
+    "Camera and caliper sizes are matched by the fruit names assigned in the photos,"
+    " never by size. If several photos from one day size a fruit, their mean is used, weighted"
+    " by the inverse of each size's variance. A size that disagrees with most of the others is left"
+    " out. If a size has no standard deviation, the plain mean of all is used.",
+    f"Camera sizes {OUTLIER_Z:g} or more standard deviations from their day's mean are"
+    " excluded from all statistics except the count of sized fruit.",
+    f"The 95% limits of agreement require at least {MIN_PAIRS_FOR_LIMITS} sizes.",
+)
 METHOD_LABELS = {
     Association.GEOMETRY: "matched by 3D position (fieldcam)",
     Association.PAPER: "matched by ICP registration (paper)",
@@ -258,3 +270,53 @@ def _unmatched_section(found: Sequence[Evaluation]) -> Html:
 
 def _format_number(value: float | None, digits: int, unit: str = "") -> str:
     return NO_VALUE if value is None else f"{value:.{digits}f}{unit}"
+
+
+def format_agreement_cells(score: SizingScore) -> tuple[str, str]:
+    """Format the bias and the limits of agreement as table cells."""
+    bias = NO_VALUE if score.bias_mm is None else format_signed(score.bias_mm)
+    if score.limits_mm is None:
+        return bias, NO_VALUE
+    return bias, " to ".join(map(format_signed, score.limits_mm))
+
+
+def render_bland_altman(block: str, pairs: Sequence[SizePair]) -> Html:
+    """Return the Bland-Altman plot of a block with its caption."""
+    caption = f"{block}: Bland-Altman plot of difference against mean size."
+    series = {format_day(day): get_paired_sizes(own) for day, own in group_by_day(pairs).items()}
+    return figure(plot_bland_altman(series, "mm"), caption)
+
+
+def list_unmatched(pairs: Sequence[SizePair], unnamed: int, block: str = "") -> Iterator[Html]:
+    """Yield HTML that counts and lists the sizes measured by only one instrument.
+
+    `block` is a name to prefix to the text, or empty.
+    """
+    sides = (
+        (
+            "measured with calipers but not named in any photo from that day",
+            only_by_calipers(pairs),
+        ),
+        (
+            "measured by the camera but not with calipers on that day",
+            only_by_camera(pairs),
+        ),
+    )
+    affix = f"{block}: " if block else ""
+    for what, only in sides:
+        yield element("p", f"{affix}{format_count(len(only), 'size')} {what}.")
+        yield bullet_list(_by_day(only))
+    yield element("p", f"{affix}{format_count(unnamed, 'unnamed outline')} in the photos.")
+
+
+def _by_day(pairs: Iterable[SizePair]) -> Iterator[str]:
+    """Yield one line per day that lists the fruit names by tag."""
+    for day, of_day in groupby(pairs, key=lambda pair: pair.day):
+        clusters = groupby(of_day, key=lambda pair: pair.tag_id)
+        names = [f"tag {tag}: {', '.join(p.fruit for p in of_tag)}" for tag, of_tag in clusters]
+        yield f"{format_date(day)}: {'; '.join(names)}"
+
+
+def format_date(day: date) -> Html:
+    """Format a date that stays on one line."""
+    return Html(f"{day.day}\N{NO-BREAK SPACE}{day:%b}\N{NO-BREAK SPACE}{day:%Y}")

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from export.evaluate.paper.clusters import NamedCluster
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.evaluation.clusters import NamedCluster
 from fieldcam.journal.lists import align_corrections, apply_corrections
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View

@@ -9,13 +9,14 @@ from itertools import pairwise
 from operator import add
 from statistics import mean, median
 
-from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
-from fieldcam.evaluation.agreement import SizePair, group_by_day, if_reportable, pair_sizes
-from fieldcam.evaluation.clusters import (
+from export.evaluate.paper.clusters import (
     NamedCluster,
     build_ground_truth_records,
     get_caliper_fruit,
 )
+from export.evaluate.paper.pairs import SizePair, group_by_day, pair_sizes
+from export.evaluate.paper.sizes import SizeErrors, compute_size_errors, reportable_pct
+from fieldcam.evaluation.agreement import if_reportable
 from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets

@@ -5,13 +5,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from fieldcam.evaluation.agreement import (
-    SizePair,
-    SizingScore,
-    get_paired_sizes,
-    if_reportable,
-    score_sizes,
-)
+from export.evaluate.paper.pairs import SizePair, SizingScore, get_paired_sizes, score_sizes
+from fieldcam.evaluation.agreement import if_reportable
 from fieldcam.types import Floats
 
 

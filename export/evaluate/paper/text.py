@@ -1,11 +1,17 @@
 """The text output of `evaluate-block`: sizes, forecasts, missing fruitlets and speed."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from export.evaluate.paper.pairs import (
+    SizePair,
+    SizingScore,
+    only_by_calipers,
+    only_by_camera,
+)
 from export.evaluate.paper.scores import CALIPERS_S, Evaluation, FateScore, ResultSetScore, aapd
 from export.evaluate.paper.sizes import SizeErrors
-from fieldcam._util.text import format_count, format_optional, format_table
-from fieldcam.evaluation.text import format_agreement, format_heading, format_unmatched
+from fieldcam._util.text import format_count, format_interval, format_optional, format_table
+from fieldcam.evaluation.text import format_heading
 
 CALIPER_BASELINE = f"the paper's {CALIPERS_S:.0f} s for calipers"
 
@@ -104,3 +110,18 @@ def _format_missing(results: ResultSetScore) -> Iterator[str]:
         if run.fates.cases:
             yield format_fates(run.fates)
     yield from format_unmatched(results.pairs, results.unnamed)
+
+
+def format_agreement(score: SizingScore) -> tuple[str, str]:
+    """Format the bias and the limits of agreement as table cells."""
+    limits = "-" if score.limits_mm is None else format_interval(score.limits_mm, "+.2f")
+    return format_optional(score.bias_mm, "+z.2f"), limits
+
+
+def format_unmatched(pairs: Sequence[SizePair], unnamed: int) -> Iterator[str]:
+    """Yield the counts of sizes that only one instrument measured, and of unnamed outlines."""
+    by_calipers = format_count(len(only_by_calipers(pairs)), "size")
+    by_camera = format_count(len(only_by_camera(pairs)), "size")
+    yield f"Measured by caliper but not named in any photo from that day: {by_calipers}."
+    yield f"Measured by camera but not by caliper: {by_camera}."
+    yield f"The photos show {format_count(unnamed, 'outline')} without a name."

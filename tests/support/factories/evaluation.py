@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from datetime import date, timedelta
 
-from fieldcam.evaluation.clusters import (
+from export.evaluate.paper.clusters import (
     NamedCluster,
 )
 from fieldcam.tracking.tracks import ScanInput
