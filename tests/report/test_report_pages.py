@@ -88,7 +88,7 @@ def test_nothing_is_clipped_on_a_phone(tmp_path: Path, name: str) -> None:
 
 
 @pytest.mark.browser
-def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> None:
+def test_the_forecast_of_fifty_clusters_prints_on_one_page(tmp_path: Path) -> None:
     record = measured_block(BlockPlan.plan(5, 50), Measuring(SizeSource.CAMERA, (0, 4, 8)), 1)
     found = compute_growth_report(record, plan=CropPlan(70, 100, 14))
     page, printed = tmp_path / "page.html", tmp_path / "page.pdf"
@@ -97,4 +97,4 @@ def test_the_forecast_of_fifty_clusters_prints_on_two_pages(tmp_path: Path) -> N
         encoding="utf-8",
     )
     browsed(page, f"--print-to-pdf={printed}")
-    assert re.findall(rb"/Count (\d+)", printed.read_bytes()) == [b"2"]
+    assert re.findall(rb"/Count (\d+)", printed.read_bytes()) == [b"1"]
