@@ -162,7 +162,8 @@ class DemoApp(FieldcamApp):
             return
         has_moved = self.state is None or self.state.tag_id != state.tag_id
         super()._show_state(state)
-        if has_moved:
+        has_message = isinstance(self.screen, WalkScreen) and self.screen.notice.text
+        if has_moved and not has_message:
             self._caption()
 
     def _caption(self) -> None:

@@ -9,7 +9,7 @@ from unittest.mock import patch
 import cv2
 import numpy as np
 import pytest
-from support.factories.states import AIM, CAPTURE, live_frame, verdict
+from support.factories.states import AIM, CAPTURE, live_frame, shown_with, verdict
 from support.requests import SHOOT, by_number, do
 from support.screens import SMALL, AppDriver, drive, until
 from support.viewfinder import pair_client, wait_until
@@ -22,12 +22,12 @@ from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.subject import TOO_LATE, CommandSubject
 from fieldcam.commands.undo import undo_last
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.session.messages import StorageFailed
+from fieldcam.session.messages import CorruptionFound, StorageFailed
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.viewfinder.link_dialog import QrSketch
 from fieldcam.tui.viewfinder.presenter import PagePresenter, name_buttons
-from fieldcam.types import Answer, Status
+from fieldcam.types import Action, Answer, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
@@ -152,6 +152,31 @@ def test_pause_stops_the_preview_until_either_side_resumes() -> None:
     drive(SMALL, script)
 
 
+def test_pause_moves_no_button_under_the_finger(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        for state in AIM, verdict(tmp_path, Status.ACCEPT):
+            await driven.send(state)
+            position = list(phone.tokens).index("Pause")
+            await phone.tap("Pause")
+            assert list(phone.tokens)[position] == "Resume"
+            await phone.tap("Resume")
+
+    drive(SMALL, script)
+
+
+def test_discarded_photo_is_not_offered_and_a_prompt_hides_no_error(tmp_path: Path) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(replace(AIM, shown=shown_with(tmp_path, action=Action.RETAKE)))
+        assert phone.content.photo is None
+        await phone.tap("Count")
+        await driven.send(CorruptionFound("A photo is corrupted."))
+        assert phone.content.choices and phone.content.message == "A photo is corrupted."
+
+    drive(SMALL, script)
+
+
 def test_other_screens_take_no_taps_but_errors_still_show() -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
@@ -195,6 +220,10 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
                 while (content := await page.receive()) and content.headline != "○ AIM":
                     pass
                 assert driven.title == "Walk" and BrowserPairing(tmp_path).browser
+                await driven.press("f9", "down", "enter")
+                assert viewfinder.link.startswith(f"http://{LOOPBACK}:")
+                await driven.press("escape")  # Nobody has used that link.
+                assert viewfinder.link == link
                 await driven.press("f9", "end", "enter")
             assert BrowserPairing(tmp_path).browser is None
             with pytest.raises(OSError):

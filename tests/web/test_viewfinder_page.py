@@ -63,12 +63,13 @@ async def run_app(walk: WalkHarness, pair_with: Page | None = None) -> AsyncIter
     if pair_with is not None:
         app.viewfinder.open(ListenAddress(LOOPBACK, 0))
     with closing(app.viewfinder):
-        async with app.run_test():
+        async with app.run_test() as pilot:
             assert app.walk is not None
             with closing(app.walk):
                 if pair_with is not None:
                     await pair_with.goto(app.viewfinder.link)
                 yield
+            await pilot.pause()  # The walk's last messages need the widgets.
 
 
 async def tap(page: Page, label: str) -> None:
@@ -105,7 +106,7 @@ def test_operator_answers_retakes_and_undoes(walk: WalkHarness) -> None:
             await tap(page, "Retake")
             await page.locator("#message", has_text="Retake").wait_for()
             assert len(walk.now.load_list(TAG).used) == 9
-            await page.locator("#photo .tappable:not([aria-disabled])").wait_for()
+            await page.locator("#photo img").wait_for(state="detached")
             await tap(page, "Undo")
             await wait_until(lambda: len(walk.now.load_list(TAG).used) == 10)
 

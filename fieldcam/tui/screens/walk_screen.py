@@ -126,6 +126,7 @@ class WalkScreen(RoutePage):
         """What the screen shows, or None before the first state."""
         self.is_paused = False
         self._wants_preview = True
+        self._viewfinder_line = PlainText(id="viewfinder")
         self._is_watched = False
         """Whether the viewfinder is open."""
         self._unsaved = ""
@@ -151,7 +152,7 @@ class WalkScreen(RoutePage):
         """Yield the band, the scan, the answers to a question and the status line."""
         yield BandPanel()
         yield ScanPanel(self.appearance)
-        yield PlainText(id="viewfinder")
+        yield self._viewfinder_line
         yield PlainText(id="message")
         with Horizontal(id="answers"):
             yield BigButton(id="do-fallen", action="screen.fallen")
@@ -178,7 +179,7 @@ class WalkScreen(RoutePage):
 
     def show_viewfinder(self, status: str, is_watched: bool) -> None:
         """Show the viewfinder's status, if it has one, and note whether its page is open."""
-        line = self.query_one("#viewfinder", PlainText)
+        line = self._viewfinder_line
         if status != line.content:
             line.update(status)
             line.display = bool(status)

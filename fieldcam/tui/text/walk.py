@@ -65,6 +65,13 @@ def build_question_band(question: str) -> Band:
     return Band(Tone.ASK, "? CONFIRM", question)
 
 
+def build_covered_band(state: WalkState, cover: str) -> Band:
+    """Return the band of a walk that waits behind `cover`, such as "the Growth screen"."""
+    if state.route.is_complete and state.route.planned:
+        return Band(Tone.GOOD, "✓ ALL DONE", f"The laptop shows {cover}.")
+    return Band(Tone.PLAIN, "○ PAUSED", f"The walk waits while the laptop shows {cover}.")
+
+
 def format_strike_question(number: int) -> str:
     """Ask whether to strike a row of the list."""
     return f"Strike number {number}? Do that if it is not a fruitlet of this cluster."

@@ -73,6 +73,7 @@ class Viewfinder:
                     "Choose another port, or another address of this computer.",
                 ) from error
             self._start_server(address, listener)
+        self._failure = ""
         self._pairing.renew_secret()
 
     def resume(self) -> None:
@@ -97,6 +98,8 @@ class Viewfinder:
 
     def refresh(self, tap: Tap | None = None) -> None:
         """Handle any tap, and bring the page and the Walk screen's status line up to date."""
+        if not self._app.is_running:  # The heartbeat outlives the widgets during shutdown.
+            return
         server = self._server
         presenter = self._find_presenter()
         is_watched = server is not None and server.has_viewers
@@ -163,10 +166,20 @@ class Viewfinder:
         except InputError:
             self.open(ListenAddress(host, 0))
         self.resume()
-        self._app.push_screen(LinkDialog(lambda: self.link, is_for_phone=host != LOOPBACK))
+        dialog = LinkDialog(lambda: self.link, is_for_phone=host != LOOPBACK)
+        self._app.push_screen(dialog, lambda _: self._return_to_paired())
         if host == LOOPBACK:
             open_link = partial(system.open_in_browser, self.link)
             self._app.run_worker(open_link, description="browser", thread=True)
+
+    def _return_to_paired(self) -> None:
+        """Serve the paired browser again, if nobody used the link for another address."""
+        paired = self._pairing.browser
+        if paired is None or self._server is None or paired.address == self._server.address:
+            return
+        if paired.address.is_assigned():
+            self.close()
+            self.resume()
 
     def _switch_off(self) -> None:
         self.close()

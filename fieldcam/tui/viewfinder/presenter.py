@@ -33,7 +33,7 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, draw_sketch
-from fieldcam.types import Answer, ImageU8
+from fieldcam.types import Action, Answer, ImageU8
 from fieldcam.types.scans import ListedFruitlet
 from fieldcam.web.protocol import (
     PageButton,
@@ -162,9 +162,9 @@ class PagePresenter:
         top = self.screen.app.screen
         if self._prompt is not None and not _is_current(self._prompt, view):
             self._prompt = None
+        notice = self.screen.notice
+        message = name_buttons(notice.text)
         if top is self.screen and self._prompt is None:
-            notice = self.screen.notice
-            message = name_buttons(notice.text)
             return replace(self._show_walk(view), message=message, is_error=notice.bad)
         if isinstance(top, WalkQuestion):
             answers = {"Yes": partial(top.dismiss, True), "No": partial(top.dismiss, False)}
@@ -173,14 +173,16 @@ class PagePresenter:
         elif top is self.screen and self._prompt is not None:
             content = self._show_prompt(self._prompt, view)
         else:
-            content = _show_band(_describe_other_screen(top))
+            content = _show_band(_describe_other_screen(top, view))
         if view.band.tone is Tone.BAD:
             return replace(content, message=name_buttons(view.band.sentence), is_error=True)
-        return content
+        return replace(content, message=message, is_error=True) if notice.bad else content
 
     def _show_walk(self, view: WalkView) -> PageContent:
         main, others = self._list_buttons(view)
-        is_checking = view.is_paused or (view.band.is_result and not view.is_aiming)
+        # The photo waits for the close-ups, which would push it away from under a finger.
+        is_loading = view.needs_comparison and view.comparison is None
+        is_checking = view.is_paused or (view.band.is_result and not (view.is_aiming or is_loading))
         photo = self._offer_photo(view) if is_checking or view.live is None else None
         rows = [row for row in view.state.fruitlets.fruitlets if row.is_listed]
         # A question leaves out the other fruitlets, so that the photo needs no scrolling.
@@ -237,7 +239,7 @@ class PagePresenter:
             pick = None if view.asked is None else _to_pick(view.asked, view)
             question = subject, text.format_question(state.fruitlets), pick
             return self._offer_all(answers, question), buttons
-        if view.band.is_result and not view.is_paused:
+        if view.band.is_result:
             return buttons[2:4], buttons[:2] + buttons[4:]
         return buttons[:2], buttons[2:]
 
@@ -254,7 +256,8 @@ class PagePresenter:
 
     def _offer_photo(self, view: WalkView) -> PagePicture | None:
         """Return the last photo, in which a tap measures a fruitlet, or None if there is none."""
-        if (sketch := view.sketch_photo()) is None:
+        sketch = view.sketch_photo()
+        if sketch is None or sketch.shown.capture.action is Action.RETAKE:
             return None
         key = sketch.shown.id, sketch.shown.stage, sketch.marks.rings
         name = self._pictures.add(key, _SketchRenderer(sketch.widen(PHOTO_FIELD_MM), PHOTO_PX))
@@ -345,11 +348,11 @@ def _show_band(band: Band) -> PageContent:
     return PageContent(FILLS[band.tone], band.headline, name_buttons(band.sentence))
 
 
-def _describe_other_screen(screen: Screen[object]) -> Band:
+def _describe_other_screen(screen: Screen[object], view: WalkView) -> Band:
     if isinstance(screen, ConfirmDialog):
         return text.build_question_band(f"Answer on the laptop: {screen.question}")
     name = f"the {screen.TITLE} screen" if isinstance(screen, FullScreen) else "a menu or a dialog"
-    return Band(Tone.PLAIN, "○ PAUSED", f"The laptop shows {name}. Close it there to go on.")
+    return text.build_covered_band(view.state, name)
 
 
 def _to_pick(row: ListedFruitlet, view: WalkView) -> Pick:
