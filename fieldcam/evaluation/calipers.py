@@ -5,7 +5,7 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam.commands.caliper_sheet import build_caliper_record
-from fieldcam.errors import InputError
+from fieldcam.errors import InputError, MissingDatesError
 from fieldcam.growth.assumptions import Assumptions, Question
 from fieldcam.growth.visits import find_days_in_other_year
 from fieldcam.growth.warnings import check_dates
@@ -33,7 +33,11 @@ def read_caliper_table(
         InputError: If the table is invalid, has no tags, or holds a camera's sizes.
     """
     answers = Assumptions(frozenset([Question.BLANK.answers[blank]] if blank else ()))
-    table = read_calipers(path, block=block, roles=roles, assumptions=answers, by_tag=True)
+    try:
+        table = read_calipers(path, block=block, roles=roles, assumptions=answers, by_tag=True)
+    except MissingDatesError as error:
+        hint = "Give each size a date, in a `date` column or as its column's heading."
+        raise InputError(error.message, hint) from error
     if table.observed.source.is_camera:
         raise InputError(
             f"{path.name} contains sizes measured by the camera, from `fieldcam export wide`.",

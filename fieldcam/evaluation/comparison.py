@@ -39,6 +39,8 @@ MIN_UNRELATED_RATIO = 1.3
 """Unrelated clusters whose limits are not this many times wider suggest mixed-up tags."""
 MAX_LINKED_RATIO = 1.5
 """If pairs across visits are this much worse than those of each visit, the matches differ."""
+OUTLIER_RATIO, MIN_OUTLIER_MM = 3.0, 0.3
+"""A scan is named if its mean error exceeds both this multiple of the median, and this size."""
 SIGNIFICANT_Z = 3.0
 ScanKey = tuple[int, date]
 """A tag and a day."""
@@ -49,6 +51,7 @@ class TrialWarningCode(StrEnum):
 
     TAGS_MIXED_UP = "tags_mixed_up"
     SCALE_ERROR = "scale_error"
+    OUTLIER_SCANS = "outlier_scans"
     FAILED_SCANS = "failed_scans"
     MISSED_FRUIT = "missed_fruit"
     EXTRA_FRUIT = "extra_fruit"
@@ -152,15 +155,15 @@ def compare_scans(
     """Compare the forecasts, counts, sizes and rates of some scans. See `pair_sizes`."""
     sizes = pair_sizes(scans, is_numbered)
     by_visit = pair_sizes(scans, is_numbered=False)
-    matches_differ = _compute_sd_mm(sizes) > MAX_LINKED_RATIO * _compute_sd_mm(by_visit)
+    matches_differ = _compute_spread_mm(sizes) > MAX_LINKED_RATIO * _compute_spread_mm(by_visit)
     if matches_differ:  # That is an error of the rates, and not of the sizes.
         sizes = by_visit
     unrelated = pair_unrelated(scans, is_numbered and not matches_differ)
-    warnings = [*_check_sizes(sizes, unrelated), *_check_counts(scans)]
+    warnings = [*_check_sizes(sizes, unrelated), *_check_clusters(by_visit), *_check_counts(scans)]
     if matches_differ:
         text = (
             "The table and the camera match some fruitlets differently between the visits. If the"
-            ' table numbers them anew on each visit, add --role "fruit numbers=ignore".'
+            ' table renumbers them on each visit, add --role "fruit numbers=ignore".'
         )
         warnings.append(TrialWarning(TrialWarningCode.MATCHES_DIFFER, text))
     visits = choose_visits(block, scans)
@@ -175,8 +178,8 @@ def compare_scans(
         warnings.append(TrialWarning(TrialWarningCode.NO_FORECAST, text))
     if visits is not None and not is_numbered:
         text = (
-            "Without reliable fruit numbers, the calipers' forecast matches the visits by size"
-            " order, and can be up to a quarter too low. Their rates follow the camera's matches."
+            "Where fruit numbers are lacking, the calipers' forecast matches the visits by size"
+            " order, and can be off by a third either way. Their rates follow the camera's matches."
         )
         warnings.append(TrialWarning(TrialWarningCode.SIZE_ORDER, text))
     if corrections := sum(scan.corrections for scan in scans):
@@ -223,7 +226,7 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
 
     notes = list_table_notes(season, table)
     notes += [
-        f"{format_choice(choice)}."
+        f"{format_choice(choice)}. NA and missing rows count as blank. --blank changes that."
         for choice in choices
         if choice.chosen is not Assumption.SKIPPED_NONE
     ]
@@ -240,19 +243,40 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     return replace(comparison, warnings=warnings, simulated=season.is_simulated)
 
 
-def _compute_sd_mm(sizes: Iterable[FruitletMatch]) -> float:
-    """Return the standard deviation of the differences, or NaN, which fails every comparison."""
+def _compute_spread_mm(sizes: Iterable[FruitletMatch]) -> float:
+    """Return the differences' mean absolute deviation, which one typo hardly moves.
+
+    With too few pairs it is NaN, which fails every comparison.
+    """
     differences_mm = np.subtract(*to_arrays(sizes))
-    return float(differences_mm.std()) if len(differences_mm) >= MIN_CASES else math.nan
+    if len(differences_mm) < MIN_CASES:
+        return math.nan
+    return float(np.abs(differences_mm - np.median(differences_mm)).mean())
 
 
 def _may_be_bare(calipers: BlockRecord, scan: TrialScan) -> bool:
     """Return whether a table leaves a cluster blank from the visit of a scan onward."""
-    for fruit in calipers.fruitlets:
-        for day in fruit.sightings if fruit.tag_id == scan.tag_id else ():
-            if (scan.day - day).days < MIN_DAYS:
-                return False
-    return True
+    fruitlets = (fruit for fruit in calipers.fruitlets if fruit.tag_id == scan.tag_id)
+    return all((scan.day - max(fruit.sightings)).days >= MIN_DAYS for fruit in fruitlets)
+
+
+def _check_clusters(sizes: Sequence[FruitletMatch]) -> Iterator[TrialWarning]:
+    """Name the scans whose sizes agree far worse than those of the others."""
+    if len(sizes) < MIN_PAIRS_FOR_LIMITS:
+        return
+    differences_mm = np.subtract(*to_arrays(sizes))
+    errors_mm = np.abs(differences_mm - np.median(differences_mm))
+    limit_mm = max(OUTLIER_RATIO * float(np.median(errors_mm)), MIN_OUTLIER_MM)
+    outliers = []
+    for scan in {match.scan for match in sizes}:
+        if errors_mm[[match.scan is scan for match in sizes]].mean() > limit_mm:
+            outliers.append((scan.tag_id, scan.day))
+    if outliers:
+        text = (
+            f"These scans agree far worse than the rest: {_format_scans(outliers)}. They are"
+            " still in the figures. Check the table for a typo or swapped tags."
+        )
+        yield TrialWarning(TrialWarningCode.OUTLIER_SCANS, text)
 
 
 def _check_sizes(
@@ -270,7 +294,7 @@ def _check_sizes(
             continue
         errors = np.divide(*to_arrays(matches)) - 1
         standard_error = errors.std(ddof=1) / math.sqrt(len(errors))
-        if _compute_sd_mm(control) < MIN_UNRELATED_RATIO * _compute_sd_mm(matches):
+        if _compute_spread_mm(control) < MIN_UNRELATED_RATIO * _compute_spread_mm(matches):
             mixed.append(label)
         elif abs(errors.mean()) > max(CAMERA_VISIT_SCALE_SD, SIGNIFICANT_Z * standard_error):
             scales.append(f"{errors.mean():+.1%} {label}")

@@ -54,7 +54,13 @@ class ComparedForecast:
 def choose_visits(block: str, scans: Sequence[TrialScan]) -> VisitPair | None:
     """Return the two visits that a forecast would use, or None if there is only one."""
     record = _build_caliper_record(block, scans)
-    return select_interval(record) if len(group_visits(record)) > 1 else None
+    later = group_visits(record)[1:]
+    if not later:
+        return None
+    # A last look at a few clusters must not take the place of the whole trial.
+    most = max(len(visit.clusters) for visit in later)
+    *_, end = (visit for visit in later if 2 * len(visit.clusters) > most)
+    return select_interval(record, end=end.first)
 
 
 def pair_rates(

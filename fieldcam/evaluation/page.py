@@ -48,11 +48,11 @@ def render_comparison_page(comparison: CaliperComparison, photos: Mapping[TrialS
         figures = table(answer.rows[0], answer.rows[1:], answer.alignment) if answer.rows else ""
         sentences = (element("p", sentence) for sentence in answer.sentences)
         parts.append(section(answer.question, figures, *sentences))
-    parts += _render_plots(comparison)
     if comparison.warnings:
         parts.append(
             section("Warnings", bullet_list(warning.text for warning in comparison.warnings))
         )
+    parts.append(section("Agreement", *_render_plots(comparison)))
     worst = (_render_scan(scan, comparison, photos.get(scan)) for scan in comparison.find_worst())
     parts.append(section("The clusters that differ most", *worst))
     parts.append(collapsed("The counts of all clusters", _render_counts(comparison)))
@@ -104,14 +104,14 @@ def _render_plots(comparison: CaliperComparison) -> Iterator[Html]:
 
 def _render_scan(scan: TrialScan, comparison: CaliperComparison, photo: bytes | None) -> Html:
     """Return a scan's photo beside the sizes by both methods."""
-    partner_mm = {match.row: match.calipers for match in comparison.sizes if match.scan is scan}
+    partners = {match.row: match.name for match in comparison.sizes if match.scan is scan}
+    cells = {name: f"{mm:.1f} (fruit {name})" for name, mm in scan.calipers_mm.items()}
     rows = []
     for row in scan.camera.fruitlets:
         if row.refs:
-            sizes_mm = row.diameter_mm, partner_mm.get(row.number)
-            rows.append([str(row.number), *(format_optional(mm, ".1f") for mm in sizes_mm)])
-    _, unpaired_mm = comparison.find_unpaired(scan)
-    rows += [["-", "-", f"{mm:.1f}"] for mm in unpaired_mm.values()]
+            by_calipers = cells.pop(partners.get(row.number, ""), "-")
+            rows.append([str(row.number), format_optional(row.diameter_mm, ".1f"), by_calipers])
+    rows += [["-", "-", unpaired] for unpaired in cells.values()]
     title = f"Tag {scan.tag_id} on {scan.day}{': the scan failed' if scan.is_failure else ''}"
     picture = (
         element("p", "No photo can be shown.") if photo is None else inline_image(photo, title)

@@ -120,9 +120,11 @@ def _find_rows(
     names: Mapping[int, str | None], corrected: FruitletList, unaided: FruitletList
 ) -> dict[str, int | None]:
     """Return by name the unaided row that has the detections of each named row of the app."""
+    if not corrected.used:  # The sheet was not made beside these photos.
+        return {}
     rows: dict[str, int | None] = {}
     numbers = unaided.numbers
-    for row in corrected.fruitlets if corrected.used else ():
+    for row in corrected.fruitlets:
         if (name := names.get(row.number)) is not None:
             shared = [numbers[ref] for ref in row.refs if ref in numbers]
             number = max(shared, key=shared.count, default=None)

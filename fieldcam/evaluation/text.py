@@ -44,7 +44,8 @@ def format_comparison(comparison: CaliperComparison) -> Iterator[str]:
 
 def format_headline(comparison: CaliperComparison) -> Iterator[str]:
     """Yield the few sentences that a reader must not miss."""
-    if any(warning.code is TrialWarningCode.TAGS_MIXED_UP for warning in comparison.warnings):
+    codes = {warning.code for warning in comparison.warnings}
+    if TrialWarningCode.TAGS_MIXED_UP in codes:
         yield "The tags may be mixed up, so check them before you read on."
     if comparison.forecast is not None:
         fruit_set = comparison.forecast.set_pct
@@ -52,6 +53,10 @@ def format_headline(comparison: CaliperComparison) -> Iterator[str]:
             f"Predicted fruit set: {fruit_set.camera:.0f}% by camera,"
             f" {fruit_set.calipers:.0f}% by calipers."
         )
+        if fruit_set.interval90 is None:
+            yield "There are too few clusters to judge that."
+        if codes & {TrialWarningCode.SIZE_ORDER, TrialWarningCode.MATCHES_DIFFER}:
+            yield "A difference may be due to the table's fruit numbers. See the warnings."
     failed = sum(scan.is_failure for scan in comparison.scans)
     yield f"The camera failed in {failed} of {format_count(len(comparison.scans), 'scan')}."
 
@@ -86,7 +91,9 @@ def _answer_decision(comparison: CaliperComparison) -> TrialSection:
             f"The camera's crop load differs by {fruit.difference / fruit.calipers:+z.0%}"
             f" ({_format_range((low_pct, high_pct), 0)}%)."
         )
-        sentences.append("The decision could differ if the crop load is that near its target.")
+        sentences.append(
+            "A block whose crop load is that close to its target could get other advice."
+        )
     return TrialSection(question, rows, sentences)
 
 
@@ -110,8 +117,8 @@ def _answer_sizes(comparison: CaliperComparison) -> TrialSection:
     rows.append(_format_agreement("sizes, mm", comparison.sizes))
     for day in comparison.days if len(comparison.days) > 1 else ():
         matches = [match for match in comparison.sizes if match.scan.day == day]
-        rows.append(_format_agreement(f"  on {day}", matches))
-    label, _, _, limits = _format_agreement("  between unrelated clusters", comparison.unrelated)
+        rows.append(_format_agreement(f"sizes on {day}", matches))
+    label, _, _, limits = _format_agreement("sizes of unrelated clusters", comparison.unrelated)
     rows.append([label, "", "", limits])
     unpaired = [comparison.find_unpaired(scan) for scan in comparison.scans]
     sentences = [

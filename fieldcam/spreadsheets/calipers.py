@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from datetime import date
 from functools import partial
-from itertools import product
+from itertools import pairwise, product
 from pathlib import Path
 from types import MappingProxyType
 from typing import Self
@@ -180,8 +180,9 @@ def read_calipers(
             "Add a column named `tag` with the number on each cluster's tag.",
         )
     if by_tag:
-        numbered = _expand_bare_clusters(numbered)
-    if given.get(FRUIT_NUMBERS) == IGNORE or (by_tag and _has_unreliable_names(numbered)):
+        numbered, note = _prepare_for_trial(numbered)
+        notes.append(note)
+    if given.get(FRUIT_NUMBERS) == IGNORE:
         numbered = [replace(each, fruit="") for each in numbered]
     named = name_by_size_rank(numbered, problems)
     if not named:
@@ -249,9 +250,29 @@ def _expand_bare_clusters(sizes: Sequence[FruitOnDay]) -> list[FruitOnDay]:
     return expanded
 
 
-def _has_unreliable_names(sizes: Sequence[FruitOnDay]) -> bool:
-    """Return whether some fruitlets have no name, or they seem to be named anew on each visit."""
-    return not all(size.fruit for size in sizes) or any(check_fruit_numbers(sizes))
+def _find_misnamed_clusters(sizes: Sequence[FruitOnDay]) -> set[int]:
+    """Return the clusters in which a name is missing, or gives way to another between visits."""
+    names: dict[int, dict[date, set[str]]] = {}
+    for size in sorted(sizes, key=lambda size: size.day):
+        names.setdefault(size.cluster, {}).setdefault(size.day, set()).add(size.fruit)
+    if all(size.fruit for size in sizes) and any(check_fruit_numbers(sizes)):
+        return set(names)
+    misnamed = {size.cluster for size in sizes if not size.fruit}
+    for cluster, by_day in names.items():
+        if any(before - after and after - before for before, after in pairwise(by_day.values())):
+            misnamed.add(cluster)
+    return misnamed
+
+
+def _prepare_for_trial(sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
+    """Return the cells without the names that cannot link visits, and a note on any such."""
+    sizes = _expand_bare_clusters(sizes)
+    misnamed = _find_misnamed_clusters(sizes)
+    cleaned = [replace(size, fruit="") if size.cluster in misnamed else size for size in sizes]
+    if cleaned == sizes:
+        return cleaned, ""
+    tags = ", ".join(map(str, sorted(misnamed)))
+    return cleaned, f"Fruit names are missing or change between visits at these tags: {tags}."
 
 
 def _select_tables(

@@ -96,6 +96,34 @@ def test_numbers_that_change_between_visits_are_reported(good: Trial) -> None:
     assert "matches_differ" in result["warnings"]
 
 
+@pytest.mark.parametrize("name", ["", "K"])
+def test_one_odd_name_costs_only_its_cluster_the_numbers(good: Trial, name: str) -> None:
+    (day, tag, _, size_mm), *rest = good.list_rows(0, 4)
+    forecast = good.evaluate([(day, tag, name, size_mm), *rest])["forecast"]["calipers"]
+    assert forecast["persisting"] == pytest.approx(24, abs=1)
+    assert forecast["set_pct"] == pytest.approx(100 * forecast["persisting"] / 60, abs=0.01)
+
+
+def test_swapped_tags_and_a_typo_are_named(good: Trial) -> None:
+    (*first, size_mm), *rest = good.list_rows(0)
+    swapped = [(day, {3: 4, 4: 3}.get(tag, tag), n, mm) for day, tag, n, mm in good.list_rows(4)]
+    warnings = good.evaluate([(*first, size_mm + 10), *rest, *swapped])["warnings"]
+    assert "tags_mixed_up" not in warnings
+    assert f"tag 1 on 2026-05-21; tags 3, 4 on {LATER}" in warnings["outlier_scans"]
+
+
+def test_short_last_visit_does_not_replace_the_trial(trial: Trial) -> None:
+    trial.scan(0, 4)
+    trial.scan(8, tags=[1, 2])
+    result = trial.evaluate(trial.list_rows(0, 4) + trial.list_rows(8, tags=[1, 2]))
+    assert result["forecast"]["clusters"] == 12
+
+
+def test_numbered_visits_get_a_remedy_that_works(good: Trial) -> None:
+    with pytest.raises(InputError, match="`date` column"):
+        good.evaluate([(1, 1, 8.0, 9.0)], "tag,fruit,diam.1,diam.2")
+
+
 def test_row_of_a_wide_table_is_one_fruitlet(good: Trial) -> None:
     pairs = zip(good.list_rows(0), good.list_rows(4), strict=True)
     result = good.evaluate([(a[1], a[3], b[3]) for a, b in pairs], f"tag,2026-05-21,{LATER}")
