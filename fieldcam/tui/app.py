@@ -285,6 +285,8 @@ class FieldcamApp(BaseApp[None]):
         """Return whether an action exists with the present equipment."""
         if action == "start" and self._start_options is None:
             return False
+        if action == "viewfinder" and self.viewfinder is not None and self.viewfinder.is_on:
+            return True  # It must be possible to switch it off.
         if action == "pause":
             pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
             return bool(pages) and isinstance(pages[-1], WalkScreen)

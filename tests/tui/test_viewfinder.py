@@ -224,6 +224,7 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
                 assert viewfinder.link.startswith(f"http://{LOOPBACK}:")
                 await driven.press("escape")  # Nobody has used that link.
                 assert viewfinder.link == link
+                driven.app.has_camera = False
                 await driven.press("f9", "end", "enter")
             assert BrowserPairing(tmp_path).browser is None
             with pytest.raises(OSError):

@@ -43,6 +43,11 @@ class Viewfinder:
         self._failure = ""
 
     @property
+    def is_on(self) -> bool:
+        """Whether the page is being served, or will be once its address is back."""
+        return self._server is not None
+
+    @property
     def link(self) -> str:
         """The URL that pairs a browser, or an empty string if there is no valid one."""
         return "" if self._server is None else self._server.link
