@@ -3,14 +3,11 @@
 `best_views.py` chooses the views, and `report.strip` draws the cards.
 """
 
-import io
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import date
 from functools import lru_cache
 from math import ceil
-
-from PIL import Image
 
 from fieldcam.dataset.best_views import (
     Comparison,
@@ -22,7 +19,7 @@ from fieldcam.dataset.best_views import (
 from fieldcam.dataset.decoder import load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.journal.lists import ClusterLists
-from fieldcam.report.canvas import Rect, Size
+from fieldcam.report.canvas import Rect, Size, encode_jpeg
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
 from fieldcam.report.strip import (
@@ -60,7 +57,6 @@ PAPER_COLORS = {
     "warning": "#92400e",
 }
 PAPER_CARD_PX, PAPER_LINE_PX, PAPER_COLUMNS = (300, 190), 22, 3
-JPEG_QUALITY = 80
 
 
 def draw_comparison(
@@ -106,9 +102,7 @@ def render_strips(
         width_px, height_px = PAPER_CARD_PX
         size = PAPER_COLUMNS * width_px, ceil(len(comparison.pairs) / PAPER_COLUMNS) * height_px
         picture, _ = draw_comparison(comparison, size, PAPER_LINE_PX, PAPER_COLORS)
-        jpeg = io.BytesIO()
-        Image.fromarray(picture).save(jpeg, "JPEG", quality=JPEG_QUALITY)
-        found[tag_id] = jpeg.getvalue()
+        found[tag_id] = encode_jpeg(picture)
     return found
 
 

@@ -1,10 +1,7 @@
 """The HTML report of `fieldcam evaluate`."""
 
-import io
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-
-from PIL import Image
 
 from fieldcam._util.text import format_optional
 from fieldcam.commands.state import DisplayedCapture
@@ -15,6 +12,7 @@ from fieldcam.evaluation.pairing import to_arrays
 from fieldcam.evaluation.plots import format_day, plot_bland_altman
 from fieldcam.evaluation.scans import TrialScan
 from fieldcam.evaluation.text import build_sections, format_headline
+from fieldcam.report.canvas import encode_jpeg
 from fieldcam.report.page import (
     Html,
     bullet_list,
@@ -83,9 +81,7 @@ def render_worst_clusters(
             photo = draw_photo(
                 image, rings.get(best.id, ()), PHOTO_PX, LABEL_PX, margin=PHOTO_MARGIN
             )
-            jpeg = io.BytesIO()
-            Image.fromarray(photo).save(jpeg, "JPEG")
-            photos[scan] = jpeg.getvalue()
+            photos[scan] = encode_jpeg(photo)
     return photos
 
 

@@ -4,6 +4,7 @@ This uses only Pillow, because the UI process must not load OpenCV. Coordinates 
 top left pixel reaches from (0, 0) to (1, 1).
 """
 
+import io
 import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -133,6 +134,13 @@ class Canvas:
     def _paint_mask(self, mask: Image.Image, corner: tuple[int, int], color: Color) -> None:
         if mask.width and mask.height:
             self._picture.paste(color, corner, mask.reduce(OVERSAMPLE))
+
+
+def encode_jpeg(image: ImageU8, quality: int = 80) -> bytes:
+    """Encode an (H, W, 3) RGB image for display, with a quality from 1 to 95."""
+    jpeg = io.BytesIO()
+    Image.fromarray(image).save(jpeg, "JPEG", quality=quality)
+    return jpeg.getvalue()
 
 
 def trace_circle(center: Point, radius_px: float) -> Floats:

@@ -5,7 +5,6 @@ update once it has acknowledged its earlier ones, so a slow one skips frames and
 """
 
 import asyncio
-import io
 import logging
 import socket
 from collections.abc import Callable
@@ -17,10 +16,10 @@ from threading import Thread
 import msgspec
 from aiohttp import WSCloseCode, WSMsgType, web
 from aiohttp.typedefs import Handler
-from PIL import Image
 
 from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import ImageReadError
+from fieldcam.report.canvas import encode_jpeg
 from fieldcam.web.addresses import ListenAddress, is_local_host
 from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import Acknowledgment, PageUpdate, Renderer, Tap
@@ -223,14 +222,8 @@ class ViewfinderServer:
 
     async def _encode(self, render: Renderer, quality: int) -> bytes | None:
         """Draw a picture in a worker thread, and return it as a JPEG, or None if that fails."""
-
-        def encode() -> bytes:
-            jpeg = io.BytesIO()
-            Image.fromarray(render()).save(jpeg, "JPEG", quality=quality)
-            return jpeg.getvalue()
-
         try:
-            return await asyncio.to_thread(encode)
+            return await asyncio.to_thread(lambda: encode_jpeg(render(), quality))
         except (OSError, ImageReadError):
             return None
         except Exception as error:  # The band and the buttons work without the picture.
