@@ -43,7 +43,7 @@ def check_agreement(trial: Trial, result: Json) -> None:
 
 
 def approximate_limits(errors: list[float] | Floats) -> object:
-    reach = 1.96 * np.std(errors)
+    reach = 1.96 * float(np.std(errors))
     return pytest.approx([np.mean(errors) - reach, np.mean(errors) + reach], abs=0.15 * reach)
 
 
