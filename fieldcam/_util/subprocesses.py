@@ -279,11 +279,11 @@ class Subprocess:
 class FunctionProcess:
     """A long-lived subprocess that calls module-level functions. Any thread may use it.
 
-    Its output is discarded, because the terminal belongs to the app.
+    Its output goes to `log` or is discarded, because the terminal belongs to the app.
     """
 
-    def __init__(self) -> None:
-        self._process = Subprocess((*PYTHON, "-m", __name__))
+    def __init__(self, log: Path | None = None) -> None:
+        self._process = Subprocess((*PYTHON, "-m", __name__), log)
         self._lock = threading.Lock()
         self._closed = False
 
@@ -305,6 +305,7 @@ class FunctionProcess:
             try:
                 reply = self._process.request((function, arguments), timeout_s)
             except TimeoutError:
+                self._closed = True  # A late reply must not answer the next call.
                 self._process.kill()
                 raise
         result, error = pickle.loads(reply)  # The subprocess runs our own code.

@@ -11,19 +11,18 @@ import logging
 import os
 import traceback
 from collections.abc import Callable, Iterator
-from concurrent.futures import CancelledError, Executor, Future
-from contextlib import contextmanager
+from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from hashlib import sha256
-from multiprocessing import get_context
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from threading import Timer
-from typing import TYPE_CHECKING, Any, ParamSpec, Self, TypeVar
+from threading import Lock, Timer, get_ident
+from typing import TYPE_CHECKING, ParamSpec, Self, TypeVar
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam._util.subprocesses import describe_exit, open_log
+from fieldcam._util.subprocesses import FunctionProcess, ProtocolError, SubprocessExitedError
 from fieldcam._version import __version__
 from fieldcam.errors import (
     AnalysisError,
@@ -40,7 +39,7 @@ from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
-from fieldcam.worker.main import prepare_worker
+from fieldcam.worker.main import limit_worker
 
 if TYPE_CHECKING:
     from fieldcam.worker.analyzer import VisionBackend
@@ -234,47 +233,61 @@ def local_pool(setup: WorkerConfig, size: int, log: Path) -> Iterator[Pool]:
 
     A pair that crashes its process does not affect other pairs.
     """
-    with _PebbleExecutor(size, log) as executor:
+    with _SubprocessExecutor(size, log) as executor:
         yield Pool(
             executor, size, analyze_locally, setup, lambda saved: saved, _explain_local_error
         )
 
 
-class _PebbleExecutor(Executor):
-    """An executor around Pebble's pool, with a timeout for each task."""
+class _SubprocessExecutor(Executor):
+    """An executor in which each thread runs its tasks in a subprocess of its own.
+
+    The subprocesses share no queue, so a crash can only fail the task that was sent to it.
+    """
 
     def __init__(self, size: int, log: Path) -> None:
-        from pebble import ProcessPool
-
-        # Spawn, because a fork would inherit the locks of this process's threads.
-        self._pool = ProcessPool(
-            size,
-            initializer=_init_process,
-            initargs=(os.getpid(), log),
-            context=get_context("spawn"),
-        )
+        self._log = log
+        self._threads = ThreadPoolExecutor(size)
+        self._processes: dict[int, FunctionProcess] = {}
+        """The subprocess of each thread, by the thread's identifier."""
+        self._lock = Lock()
+        self._is_closed = False
 
     def submit(
         self, fn: Callable[_Given, _Result], /, *args: _Given.args, **kwargs: _Given.kwargs
     ) -> Future[_Result]:
-        """Schedule a call in the process pool with a time limit of `PAIR_TIMEOUT_S`."""
-        return self._pool.schedule(fn, args, kwargs, timeout=PAIR_TIMEOUT_S)
+        """Schedule a call in a subprocess with a time limit of `PAIR_TIMEOUT_S`."""
+        task = partial(fn, *args, **kwargs)
+        return self._threads.submit(
+            lambda: self._ensure_process().call(task, timeout_s=PAIR_TIMEOUT_S)
+        )
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """Stop the pool's processes at once, ignoring both arguments.
+        """Stop the subprocesses at once, ignoring both arguments.
 
         Running tasks are abandoned, which is safe because they have not stored anything yet.
         """
-        self._pool.stop()
-        self._pool.join()
+        with self._lock:
+            self._is_closed = True
+        for process in self._processes.values():
+            process.close()
+        self._threads.shutdown(cancel_futures=True)
 
-
-def _init_process(parent_pid: int, log: Path) -> None:
-    """Tie a pool process to its parent, redirect its output and limit its resources."""
-    prepare_worker(parent_pid)
-    with open_log(log) as output:
-        for descriptor in (1, 2):
-            os.dup2(output.fileno(), descriptor)
+    def _ensure_process(self) -> FunctionProcess:
+        """Return this thread's subprocess, starting a new one unless it responds."""
+        process = self._processes.get(get_ident())
+        if process is not None:
+            with suppress(SubprocessExitedError, ProtocolError, TimeoutError):
+                process.call(os.getpid, timeout_s=PAIR_TIMEOUT_S)
+                return process
+            process.close()
+        with self._lock:
+            if self._is_closed:
+                raise CancelledError
+            process = FunctionProcess(self._log)
+            self._processes[get_ident()] = process
+        process.call(limit_worker, timeout_s=PAIR_TIMEOUT_S)
+        return process
 
 
 def _explain_local_error(error: BaseException) -> FieldcamError:
@@ -283,8 +296,7 @@ def _explain_local_error(error: BaseException) -> FieldcamError:
         return AnalysisTimeoutError(
             f"The analysis took longer than {PAIR_TIMEOUT_S:g} s and was stopped."
         )
-    code: Any = getattr(error, "exitcode", None)
-    cause = type(error).__name__ if code is None else describe_exit(code)
+    cause = error if isinstance(error, SubprocessExitedError) else type(error).__name__
     return AnalysisError(f"The analysis crashed ({cause}).")
 
 

@@ -24,15 +24,15 @@ _MEMORY_BYTES = 4 << 30
 
 def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> None:
     """Handle requests until the app closes the pipe or dies."""
-    prepare_worker(parent_pid)
+    subprocesses.prepare_child(parent_pid)
+    limit_worker()
     from fieldcam.worker.protocol import Service
 
     subprocesses.serve(Service(open_backend).answer)
 
 
-def prepare_worker(parent_pid: int) -> None:
-    """Tie this process to its parent, lower its priority and limit its memory."""
-    subprocesses.prepare_child(parent_pid)
+def limit_worker() -> None:
+    """Lower this process's priority, limit its memory, and log a traceback if it crashes."""
     system.limit_resources(_MEMORY_BYTES)
     system.lower_priority(NICENESS)
     faulthandler.enable()

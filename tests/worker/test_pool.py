@@ -1,5 +1,6 @@
 """Local and distributed worker pools: a capture that crashes a worker affects no others."""
 
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -7,8 +8,10 @@ from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, date, datetime
 from pathlib import Path
+from time import sleep
 
 import numpy as np
+import psutil
 import pytest
 from distributed import LocalCluster
 from support.factories.results import CAMERA
@@ -58,6 +61,11 @@ CARD_MM = 30.0
 EXPECTED = Expectation(17, 4)
 
 
+@pytest.fixture(autouse=True)
+def let_workers_import_scripts(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]), prepend=os.pathsep)
+
+
 @contextmanager
 def loopback() -> Iterator[str]:
     """Yield the address of a scheduler with one worker, both running in this process."""
@@ -105,6 +113,24 @@ def test_crashing_capture_affects_no_others(tmp_path: Path) -> None:
             scripts.outcome(promised["refuse"])
         with pytest.raises(AnalysisError, match="ZeroDivisionError"):
             scripts.outcome(promised["stumble"])
+
+
+@pytest.mark.integration
+def test_worker_that_dies_between_captures_costs_none(tmp_path: Path) -> None:
+    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
+        worker = psutil.Process(pool.executor.submit(os.getpid).result())
+        assert pool.executor.submit(os.getpid).result() == worker.pid
+        worker.kill()
+        assert pool.executor.submit(os.getpid).result() != worker.pid
+
+
+@pytest.mark.integration
+def test_closing_the_pool_stops_running_and_queued_captures(tmp_path: Path) -> None:
+    with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
+        worker = psutil.Process(pool.executor.submit(os.getpid).result())
+        futures = [pool.executor.submit(sleep, 600) for _ in range(3)]
+    assert all(future.done() for future in futures)
+    assert not worker.is_running()
 
 
 @pytest.mark.integration
