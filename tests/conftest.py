@@ -283,7 +283,7 @@ def fresh_networks() -> None:
 def pipeline(monkeypatch: pytest.MonkeyPatch) -> FakePipeline:
     """A fake pipeline that replaces the shipped networks."""
     fake = FakePipeline()
-    monkeypatch.setattr(Pipeline, "from_models", lambda models: fake)
+    monkeypatch.setattr(Pipeline, "from_models", lambda models, threads=None: fake)
     return fake
 
 

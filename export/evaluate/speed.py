@@ -11,8 +11,8 @@ from export.common import format_markdown_table
 from export.data.render_orchard import VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair
 from fieldcam._util.command_line import PositiveCount
+from fieldcam._util.cores import count_threads
 from fieldcam.vision.model_registry import find_models
-from fieldcam.vision.onnx_session import THREADS
 from fieldcam.vision.pipeline import Pipeline
 
 DISPARITIES = 128
@@ -42,7 +42,7 @@ def evaluate_speed(*, repeats: PositiveCount = 7) -> None:
     pipeline = Pipeline.from_models(find_models())
     images = pair.images
     own_s = measure_median_s(lambda: pipeline.analyze(images, pair.calibration), repeats)
-    cv2.setNumThreads(THREADS)
+    cv2.setNumThreads(count_threads())
     matcher = cv2.StereoSGBM.create(0, DISPARITIES, 5, mode=cv2.STEREO_SGBM_MODE_SGBM_3WAY)
     left, right = (cv2.cvtColor(each, cv2.COLOR_RGB2GRAY) for each in (images.left, images.right))
     sgbm_s = measure_median_s(lambda: matcher.compute(left, right), repeats)

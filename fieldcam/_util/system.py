@@ -7,6 +7,7 @@ systems use psutil where they lack one, which is imported late because Linux nev
 
 import ctypes
 import errno
+import math
 import os
 import re
 import signal
@@ -262,11 +263,15 @@ def get_uptime_ns() -> int:
     return time.clock_gettime_ns(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
-def count_cores() -> int:
-    """Return the number of cores that this process may use."""
-    if sys.platform == "linux":
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+def count_cores(quota_file: Path = Path("/sys/fs/cgroup/cpu.max")) -> int:
+    """Return the number of cores that this process's affinity and its container's quota allow."""
+    if sys.platform != "linux":
+        return os.cpu_count() or 1
+    cores = len(os.sched_getaffinity(0))
+    with suppress(OSError, ValueError):  # Without a quota, the file is missing or says "max".
+        quota_us, period_us = map(int, quota_file.read_text("ascii").split())
+        cores = min(cores, math.ceil(quota_us / period_us))
+    return cores
 
 
 def measure_free_memory_bytes() -> int:

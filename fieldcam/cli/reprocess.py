@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import date
 from pathlib import Path
 from shlex import quote
@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from cyclopts import Parameter
 
-from fieldcam._util import system
 from fieldcam._util.command_line import Json, PositiveCount, Switch, make_exclusive
+from fieldcam._util.cores import allocate_batch
 from fieldcam._util.text import format_count, format_optional, format_table
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate, show_analysis_progress
@@ -198,7 +198,8 @@ def _open_pool(
     if scheduler is not None:
         return dask_pool(setup, scheduler)
     log = store.folder.path / "logs" / "reprocess.log"
-    return local_pool(setup, workers or system.count_cores(), log)
+    allocation = allocate_batch(workers)
+    return local_pool(replace(setup, threads=allocation.threads), allocation.workers, log)
 
 
 def _analyze(

@@ -9,17 +9,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from queue import SimpleQueue
 from typing import Generic, TypeVar
 
-from fieldcam._util import system
-
 _Worker = TypeVar("_Worker")
 _Result = TypeVar("_Result")
-WORKER_CORES, WORKER_BYTES = 2, 1_500_000_000
-
-
-def count_workers(videos: int) -> int:
-    """Return how many workers the cores and the free memory allow, and some videos can use."""
-    by_memory = system.measure_free_memory_bytes() // WORKER_BYTES
-    return max(min(system.count_cores() // WORKER_CORES, by_memory, videos), 1)
 
 
 class WorkerPool(Generic[_Worker]):

@@ -13,6 +13,7 @@ from pathlib import Path
 from threading import Event
 from typing import TypeVar
 
+from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
 from fieldcam.calibration.history import find_current_calibration
@@ -48,7 +49,7 @@ from fieldcam.importing.passes import (
     list_stored_passes,
     locate_footage,
 )
-from fieldcam.importing.pool import WorkerPool, count_workers
+from fieldcam.importing.pool import WorkerPool
 from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
     FileReport,
@@ -142,8 +143,9 @@ def run_import(
             store.operator = IMPORT_OPERATOR
         cache = stack.enter_context(open_cache(request.data, lambda: notify(Progress(0.0, ()))))
         services = [] if service is None else [service]
-        config = WorkerConfig(None, data=request.data)
-        for _ in range(0 if services else count_workers(len(videos))):
+        allocation = allocate_import(len(videos))
+        config = WorkerConfig(None, data=request.data, threads=allocation.threads)
+        for _ in range(0 if services else allocation.workers):
             services.append(stack.enter_context(analysis.start_analysis(config, request.data)))
         run = stack.enter_context(closing(_Run(request, store, cache, services, files, notify)))
         if folder is None:

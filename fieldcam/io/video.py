@@ -18,6 +18,7 @@ import numpy as np
 from av.stream import Disposition
 from av.video.reformatter import VideoReformatter
 
+from fieldcam._util.cores import count_usable_cores
 from fieldcam._util.limits import MAX_PIXELS
 from fieldcam.errors import VideoError
 from fieldcam.io.images import encode_jpeg, measure_sharpness
@@ -201,7 +202,7 @@ class VideoReader:
         if not stream.codec_context:  # FFmpeg has no decoder for it.
             return
         stream.thread_type = "AUTO"
-        stream.thread_count = DECODER_THREADS
+        stream.thread_count = min(DECODER_THREADS, count_usable_cores())
         try:
             packets = self._container.demux(stream)
             for packet in _thin_packets(packets, self._sample_s) if self._sample_s else packets:

@@ -15,6 +15,7 @@ from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
 from fieldcam._util import system
+from fieldcam._util.cores import count_walk_threads
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
@@ -542,7 +543,9 @@ class WalkConfig:
         """
         size_mm = VisitReader(store, visit).now.season.tag_size_mm  # Previews need it too.
         worker_config = replace(
-            self.config, settings=replace(self.config.settings, tag_size_mm=size_mm)
+            self.config,
+            settings=replace(self.config.settings, tag_size_mm=size_mm),
+            threads=count_walk_threads(),
         )
         return LiveWalk(
             store,

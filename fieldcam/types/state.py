@@ -38,6 +38,8 @@ class WorkerConfig:
     """The data folder, which may hold custom networks. None selects the bundled ones."""
     models: Path | None = None
     """A folder of networks that takes precedence over all others."""
+    threads: int | None = None
+    """The number of threads for the analysis, or None to use all cores."""
 
 
 @dataclass(frozen=True, slots=True)

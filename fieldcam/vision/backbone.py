@@ -13,9 +13,10 @@ from typing import Self
 import cv2
 import numpy as np
 
+from fieldcam._util.cores import count_threads
 from fieldcam.types import FloatMap, ImageU8
 from fieldcam.types.images import brighten
-from fieldcam.vision.onnx_session import THREADS, Network, OnnxModel, Signature, to_network_input
+from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 
 SIGNATURE = Signature(frozenset({"image"}), frozenset({"features"}), channel_axis=0)
 PATCH_PX = 14
@@ -40,10 +41,10 @@ class Backbone:
         self._threads = threads
 
     @classmethod
-    def from_file(cls, path: Path, threads: int = THREADS) -> Self:
+    def from_file(cls, path: Path, threads: int | None = None) -> Self:
         """Create a backbone from its ONNX file, which is loaded on first use."""
         # Tiles run side by side, and a single one gets all of the threads.
-        return cls(OnnxModel(path, SIGNATURE, threads), threads)
+        return cls(OnnxModel(path, SIGNATURE, threads), threads or count_threads())
 
     def encode(self, image: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> FloatMap:
         """Compute the (C, h, w) float32 features of a grid of patches that covers an image.

@@ -22,12 +22,11 @@ from onnxruntime.capi.onnxruntime_pybind11_state import (
     NotImplemented as OperatorMissing,
 )
 
+from fieldcam._util.cores import count_threads
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
 
-THREADS = 2
-"""The number of cores on the field laptop. More threads than cores slow down every run."""
 FEATURES = "features"
 """The name of the only input that is not an RGB image."""
 FLOAT32 = "tensor(float)"
@@ -81,12 +80,12 @@ class Network(Protocol):
 
 
 class OnnxModel:
-    """A network in an ONNX file, which is loaded on the first run."""
+    """A network in an ONNX file, which is loaded on the first run. It uses all cores by default."""
 
-    def __init__(self, path: Path, signature: Signature, threads: int = THREADS) -> None:
+    def __init__(self, path: Path, signature: Signature, threads: int | None = None) -> None:
         self.path = path
         self._signature = signature
-        self._threads = threads
+        self._threads = threads or count_threads()
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
         """Run the network; outputs are keyed by their names in the graph."""

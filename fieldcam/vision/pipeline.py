@@ -75,13 +75,16 @@ class Pipeline:
         self.models = dict(models or {})
 
     @classmethod
-    def from_models(cls, models: Models) -> Self:
-        """Create a pipeline that uses the given networks."""
+    def from_models(cls, models: Models, threads: int | None = None) -> Self:
+        """Create a pipeline that runs the given networks on `threads`, or else on all cores."""
         masks = models.segmentation
         sizing = SizingParameters(uncertainty=masks.uncertainty, edge_bias_px=masks.edge_bias_px)
         return cls(
-            Segmenter.from_model(masks),
-            {Matcher.RAFT: RaftMatcher.from_model(models.stereo), Matcher.SGBM: SgbmMatcher()},
+            Segmenter.from_model(masks, threads),
+            {
+                Matcher.RAFT: RaftMatcher.from_model(models.stereo, threads),
+                Matcher.SGBM: SgbmMatcher(),
+            },
             models.hashes,
             Parameters(sizing=sizing, max_width_sd=masks.max_width_sd),
         )

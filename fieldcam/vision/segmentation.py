@@ -28,7 +28,6 @@ from fieldcam.vision.backbone import USUAL_PX_PER_MM, Backbone
 from fieldcam.vision.model_registry import BACKBONE_PATH, SegmentationModel
 from fieldcam.vision.onnx_session import (
     FEATURES,
-    THREADS,
     Arrays,
     Network,
     OnnxModel,
@@ -105,7 +104,7 @@ class Segmenter:
         self._max_faint_width_sd = max_faint_width_sd
 
     @classmethod
-    def from_model(cls, model: SegmentationModel, threads: int = THREADS) -> Self:
+    def from_model(cls, model: SegmentationModel, threads: int | None = None) -> Self:
         """Create a segmenter from a model file and its manifest entry."""
         has_backbone = model.backbone_sha256 is not None
         return cls(

@@ -230,9 +230,9 @@ class RaftMatcher:
     """The offset added to disparities for a network that was trained only on positive ones."""
 
     @classmethod
-    def from_model(cls, model: StereoModel) -> Self:
+    def from_model(cls, model: StereoModel, threads: int | None = None) -> Self:
         """Create a matcher from a model file and its manifest entry."""
-        network = OnnxModel(model.path, SIGNATURE)
+        network = OnnxModel(model.path, SIGNATURE, threads)
         return cls(network, model.search_px, model.multiple, model.scale, model.offset_px)
 
     @property

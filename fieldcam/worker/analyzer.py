@@ -76,7 +76,7 @@ class VisionBackend:
         models = find_models(self._setup.data, named=self._setup.models)
         for model in models.files:
             verify_model(model)
-        return Pipeline.from_models(models)
+        return Pipeline.from_models(models, self._setup.threads)
 
     @functools.cached_property
     def analyzer(self) -> CaptureAnalyzer:

@@ -173,8 +173,9 @@ class _Workspace:
         self._folder = Path(self._temp_dir.name)
         for name, content in bundle.networks:
             (self._folder / name).write_bytes(content)
+        # Dask already runs one task for each core.
         self._analyzer = _get_backend(
-            WorkerConfig(bundle.camera, bundle.settings, models=self._folder)
+            WorkerConfig(bundle.camera, bundle.settings, models=self._folder, threads=1)
         ).analyzer
 
     def analyze(self, packed: PackedCapture, expectation: Expectation) -> AnyResult:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from fieldcam.worker.protocol import Backend
 
 NICENESS = 10
-"""The networks keep two cores busy, and the UI's response to a key must take priority."""
+"""The networks keep the cores busy, and the UI's response to a key must take priority."""
 _MEMORY_BYTES = 4 << 30
 """Four times the memory of a whole-image run, so only a runaway process reaches it."""
 

@@ -14,11 +14,10 @@ from support.cli import Capture, run
 from support.fake_clips import FIRST, SECOND, Loop, Phone
 from support.phone_loops import DIAMETERS_MM
 
-from fieldcam._util import system
+from fieldcam._util.cores import Allocation
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.importing.pool import count_workers
 from fieldcam.importing.requests import DoubtKind, ImportReport, Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session.setup import WalkSetup
@@ -272,18 +271,6 @@ def test_replacing_one_visit_with_another_tag_size_gets_a_warning(phone: Phone) 
     assert not phone.run(replaces=True, tag_size_mm=27).warnings
 
 
-@pytest.mark.parametrize(
-    ("cores", "free_gb", "videos", "workers"),
-    [(1, 8, 70, 1), (2, 8, 70, 1), (8, 8, 70, 4), (8, 4, 70, 2), (8, 1, 70, 1), (8, 8, 3, 3)],
-)
-def test_workers_fit_the_cores_the_memory_and_the_videos(
-    monkeypatch: pytest.MonkeyPatch, cores: int, free_gb: int, videos: int, workers: int
-) -> None:
-    monkeypatch.setattr(system, "count_cores", lambda: cores)
-    monkeypatch.setattr(system, "measure_free_memory_bytes", lambda: free_gb << 30)
-    assert count_workers(videos) == workers
-
-
 def test_several_workers_analyze_at_once_and_rule_in_order(
     phone: Phone, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -295,7 +282,7 @@ def test_several_workers_analyze_at_once_and_rule_in_order(
         return analyze(self, saved, expectation)
 
     monkeypatch.setattr(Phone, "analyze", meet)
-    monkeypatch.setattr("fieldcam.importing.run.count_workers", lambda videos: 3)
+    monkeypatch.setattr("fieldcam.importing.run.allocate_import", lambda videos: Allocation(3, 1))
     phone.film("1.mov", FIRST, Loop())
     phone.film("2.mov", SECOND, GROWN)
     phone.film("3.mov", SECOND + timedelta(days=1), GROWN)
