@@ -1026,14 +1026,14 @@ def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
 
 def _load_pipeline(networks: Models) -> Pipeline:
     """Verify and load the networks, unless the previous call loaded the same ones."""
-    from fieldcam.vision.pipeline import Pipeline
+    from fieldcam.vision.provider_selection import load_pipeline
 
     for loaded, pipeline in _loaded_pipeline:
         if loaded == networks:
             return pipeline
     for model in networks.files:
         verify_model(model)
-    pipeline = Pipeline.from_models(networks)
+    pipeline = load_pipeline(networks)
     _loaded_pipeline[:] = [(networks, pipeline)]
     return pipeline
 

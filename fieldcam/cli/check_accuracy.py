@@ -129,9 +129,9 @@ def _measure_photos(
     from fieldcam.calibration.rectification import load_calibrated_camera
     from fieldcam.io.images import find_damaged_sides, read_views
     from fieldcam.vision.accuracy import measure_balls
-    from fieldcam.vision.pipeline import Pipeline
+    from fieldcam.vision.provider_selection import load_pipeline
 
-    pipeline = Pipeline.from_models(load_verified_models(data))
+    pipeline = load_pipeline(load_verified_models(data))
     camera = None
     sizes: list[BallSize] = []
     for photo in photos:

@@ -9,17 +9,19 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 from fieldcam._util.atomic import to_storage_error
+from fieldcam._util.cores import count_usable_cores
 from fieldcam.cli.console import narrate, show_progress
 from fieldcam.errors import ModelError
 from fieldcam.store.folder import find_data_path
-from fieldcam.types import TAG_SIZE_MM
+from fieldcam.types import TAG_SIZE_MM, Matcher
 from fieldcam.vision.model_registry import ModelFile, Models, find_models, verify_model
+from fieldcam.vision.providers import check_providers
 
 if TYPE_CHECKING:
     from fieldcam.store.seasons import StoredSeason
     from fieldcam.store.store import StoreReader
     from fieldcam.types import StereoPair
-    from fieldcam.vision.segmentation import Segmenter
+    from fieldcam.vision.segmentation import Segmentation
     from fieldcam.vision.stereo import StereoMatcher
 
 
@@ -67,7 +69,14 @@ def load_verified_models(data: Path | None, named: Path | None = None) -> Models
 
     They come from the folder `named` if it is given, and are otherwise those in use for the data
     folder `data`.
+
+    Raises:
+        ModelError: If a network is missing or corrupted.
+        InputError: If `FIELDCAM_THREADS` or `FIELDCAM_PROVIDERS` is invalid, which a worker process
+            would otherwise report for each capture.
     """
+    count_usable_cores()
+    check_providers()
     models = find_models(find_data_path(data), named=named)
     for model in models.files:
         verify_model(model)
@@ -110,18 +119,18 @@ def _is_usable(model: ModelFile, pair: StereoPair) -> bool:
     return True
 
 
-def open_segmenter(models: Models) -> Segmenter:
+def open_segmenter(models: Models) -> Segmentation:
     """Load the segmentation network."""
-    from fieldcam.vision.segmentation import Segmenter
+    from fieldcam.vision.provider_selection import load_pipeline
 
-    return Segmenter.from_model(models.segmentation)
+    return load_pipeline(models).stages.segmenter
 
 
 def open_raft(models: Models) -> StereoMatcher:
     """Load the RAFT-Stereo network."""
-    from fieldcam.vision.stereo import RaftMatcher
+    from fieldcam.vision.provider_selection import load_pipeline
 
-    return RaftMatcher.from_model(models.stereo)
+    return load_pipeline(models).stages.matchers[Matcher.RAFT]
 
 
 def resolve_tag_size(given_mm: float | None, block: str | None, data: Path | None) -> float:

@@ -17,7 +17,8 @@ from uuid import uuid4
 from fieldcam._util import system
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Json
-from fieldcam._util.text import format_table, sanitize
+from fieldcam._util.cores import count_walk_threads
+from fieldcam._util.text import format_count, format_table, sanitize
 from fieldcam._version import __version__
 from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
 from fieldcam.cli.console import emit_either
@@ -27,6 +28,7 @@ from fieldcam.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.vision.model_registry import Models, find_models, verify_model
+from fieldcam.vision.providers import format_provider
 
 if TYPE_CHECKING:
     from fieldcam.camera.usb3vision.devices import AttachedCamera
@@ -79,7 +81,7 @@ def run_checks(data: Path) -> Iterator[Check]:
         yield Check("networks", Health.BAD, str(error))
     if models is not None:
         yield Check("networks", Health.GOOD, f"intact. {models.notice}")
-        yield _run_self_test(models)
+        yield from _run_self_test(models)
     yield (calibration := check_calibration(data))
     if calibration.health is Health.GOOD:
         yield check_accuracy(data)
@@ -168,27 +170,37 @@ def _load_verified_models(data: Path) -> Models:
     return models
 
 
-def _run_self_test(models: Models) -> Check:
-    """Analyze a synthetic stereo pair to check that the networks work, and time it.
+def _run_self_test(models: Models) -> Iterator[Check]:
+    """Report each network's execution provider, and time the analysis of a sample pair.
 
     The second of two runs is timed, because the first loads the networks.
     """
-    from fieldcam.vision.pipeline import Pipeline
-    from fieldcam.vision.self_test import CAMERA, TAG_ID, make_synthetic_pair
+    from fieldcam.vision.provider_selection import load_pipeline
+    from fieldcam.vision.self_test import SAMPLE_CAMERA, SAMPLE_TAG_ID, load_sample_pair
 
-    pipeline = Pipeline.from_models(models)
-    pair = make_synthetic_pair()
+    pair = load_sample_pair()
+    problems: list[str] = []
     try:
-        pipeline.analyze(pair, CAMERA)
-        started = perf_counter()
-        result = pipeline.analyze(pair, CAMERA)
+        threads = count_walk_threads()
+        pipeline = load_pipeline(models, threads, problems.append)
+        pipeline.analyze(pair, SAMPLE_CAMERA)
+        started_s = perf_counter()
+        result = pipeline.analyze(pair, SAMPLE_CAMERA)
     except FieldcamError as error:
-        return Check("self-test", Health.BAD, str(error))
-    took_s = perf_counter() - started
-    if result.tag is None or result.tag.id != TAG_ID:
-        return Check("self-test", Health.BAD, "the tag in the synthetic pair was not detected")
-    health = Health.GOOD if took_s <= SLOW_S else Health.WARNING
-    return Check("self-test", health, f"a synthetic pair took {took_s:.2f} s")
+        yield Check("self-test", Health.BAD, str(error))
+        return
+    took_s = perf_counter() - started_s
+    chosen = (f"{name} on {format_provider(used)}" for name, used in result.providers.items())
+    health = Health.WARNING if problems else Health.GOOD
+    yield Check("providers", health, ", ".join(chosen))
+    for problem in problems:
+        yield Check("fallback", Health.WARNING, problem)
+    if result.tag is None or result.tag.id != SAMPLE_TAG_ID:
+        yield Check("self-test", Health.BAD, "the tag in the sample pair was not detected")
+        return
+    text = f"a pair with {format_count(len(result.target), 'fruitlet')} took {took_s:.2f} s"
+    health = Health.GOOD if took_s <= SLOW_S and result.target else Health.WARNING
+    yield Check("self-test", health, f"{text} on {format_count(threads, 'thread')}")
 
 
 def check_calibration(data: Path) -> Check:

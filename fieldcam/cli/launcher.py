@@ -7,7 +7,7 @@ from pathlib import Path
 from fieldcam._util import system
 from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import is_terminal
-from fieldcam.errors import FieldcamError, InputError
+from fieldcam.errors import InputError, ModelError
 from fieldcam.store.folder import get_demo_path, resolve_data_path
 from fieldcam.vision.model_registry import Models
 from fieldcam.web.addresses import ListenAddress
@@ -57,5 +57,5 @@ def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:
     """
     try:
         return load_verified_models(data), []
-    except FieldcamError as error:
+    except ModelError as error:
         return None, [str(error)]

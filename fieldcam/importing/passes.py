@@ -3,7 +3,7 @@
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path, PureWindowsPath
@@ -28,6 +28,7 @@ from fieldcam.types.passes import FittedView
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot
+from fieldcam.vision.providers import describe_fallback
 
 MOMENT = "#t="
 """What separates a video's path from the time of a view, as in a URL."""
@@ -262,6 +263,8 @@ class PassAnalyzer:
     models: dict[str, str]
     """The hashes of the service's networks."""
     wait: Callable[[Future[EncodedResult]], EncodedResult]
+    warnings: set[str] = field(default_factory=set)
+    """The warnings about execution providers so far."""
 
     def analyze(self, new: NewPass) -> NewPass:
         """Return a pass with its results, and without any view whose analysis keeps failing.
@@ -308,6 +311,8 @@ class PassAnalyzer:
             except AnalysisError as error:  # The machine may have been busy.
                 if attempt == MAX_ATTEMPTS or isinstance(error, WorkerStoppedError):
                     raise
+        if warning := describe_fallback(result.decoded.providers):
+            self.warnings.add(warning)
         name = new.cache.save(result.content, RESULT_SUFFIX)
         new.cache.put(key, name.encode())
         return name

@@ -583,6 +583,8 @@ class _Run:
             report.warnings += self._list_unmet_options(self._store)
             report.retakes = list(self._list_retakes(self._store, list(rows.values())))
             report.warnings += _check_block(find_season(self._store, self._block))
+        for analyzer in self._analyzers:
+            report.warnings += sorted(analyzer.warnings)
         report.files = list(self._report_files(rows))
         report.warnings = list(dict.fromkeys(report.warnings))
         report.rows = list(rows.values())

@@ -112,6 +112,7 @@ def analyze_pass(
         pipeline.models,
         __version__,
         detect_cpu_class(),
+        pipeline.providers,
     )
     return _mark_clusters(stages, views, result)
 

@@ -65,6 +65,13 @@ class PositionLost:
     message: str
 
 
+@dataclass(frozen=True, slots=True)
+class ProviderFailed:
+    """A network runs on the CPU instead of the requested execution provider."""
+
+    message: str
+
+
 class SyncOutcome(Enum):
     """How a sync to one remote ended."""
 
@@ -158,6 +165,7 @@ Message = (
     ShutterMessage
     | CorruptionFound
     | PositionLost
+    | ProviderFailed
     | VerdictReady
     | AnalysisFailed
     | SyncEnded

@@ -29,11 +29,12 @@ from fieldcam.errors import (
 )
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.session.messages import CorruptionFound, Done, Listener, Refused
+from fieldcam.session.messages import CorruptionFound, Done, Listener, ProviderFailed, Refused
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
+from fieldcam.vision.providers import describe_fallback
 from fieldcam.worker.protocol import Analyze
 
 
@@ -89,6 +90,8 @@ class AnalysisQueue:
     """The captures that were analyzed again because their result was unreadable."""
     _views: dict[int, deque[EntryId]] = field(default_factory=dict)
     """The new views that await their result, by tag. Only the first of each is at the worker."""
+    _warnings: set[str] = field(default_factory=set)
+    """The warnings about execution providers that were already sent."""
 
     @property
     def tags(self) -> frozenset[int]:
@@ -262,6 +265,11 @@ class AnalysisQueue:
         finally:
             self._release_view(saved.key)
         self.notify(self._continue_scan(message))
+        if isinstance(message, VerdictReady):
+            warning = describe_fallback(done.result().decoded.providers)
+            if warning and warning not in self._warnings:
+                self._warnings.add(warning)
+                self.notify(ProviderFailed(warning))
 
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed

@@ -88,6 +88,7 @@ class PassResult:
     models: dict[str, str] = field(default_factory=dict)
     software_version: str = ""
     processor: str = ""
+    providers: dict[str, str] = field(default_factory=dict)
     schema_version: int = PASS_SCHEMA_VERSION
 
     @cached_property
@@ -112,6 +113,7 @@ class PassResult:
                 models=self.models,
                 software_version=self.software_version,
                 processor=self.processor,
+                providers=self.providers,
             )
             for index, view in enumerate(self.views)
         )

@@ -330,6 +330,8 @@ class AnalysisResult:
     software_version: str = ""
     processor: str = ""
     """The CPU class that ran the networks. Rounding differs slightly between classes."""
+    providers: dict[str, str] = field(default_factory=dict)
+    """The ONNX Runtime execution provider of each network. Versions before 0.8.0 used the CPU."""
     schema_version: int = RESULT_SCHEMA_VERSION
 
     @property

@@ -37,7 +37,7 @@ class Backbone:
 
     def __init__(self, network: Network, threads: int = 1) -> None:
         """Run the network on up to `threads` tiles at a time."""
-        self._network = network
+        self.network = network
         self._threads = threads
 
     @classmethod
@@ -69,7 +69,7 @@ class Backbone:
         top, left = (max(each.start - OVERLAP_PATCHES, 0) for each in (rows, columns))
         bottom, right = (each.stop + OVERLAP_PATCHES for each in (rows, columns))
         tile = pixels[:, top * PATCH_PX : bottom * PATCH_PX, left * PATCH_PX : right * PATCH_PX]
-        features = self._network.run({"image": np.ascontiguousarray(tile)})["features"]
+        features = self.network.run({"image": np.ascontiguousarray(tile)})["features"]
         return features[:, rows.start - top :, columns.start - left :][
             :, : len(rows), : len(columns)
         ]

@@ -12,7 +12,6 @@ from dataclasses import dataclass, fields
 from enum import StrEnum
 from hashlib import file_digest
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any
 
 from fieldcam._util.atomic import write_durably
@@ -215,7 +214,7 @@ def describe_model(
     target = models_folder(data) / f"{role}-{digest[:12]}.onnx"
     metadata = _read_sidecar(source) or _inherit_settings(role, data, shipped)
     metadata |= {"file": target.name, "sha256": digest, "added_from": source.name}
-    model = ModelFile(role, target, digest, Origin.USER, MappingProxyType(metadata))
+    model = ModelFile(role, target, digest, Origin.USER, dict(metadata))
     return _parse_segmentation(model) if role is NetworkRole.SEGMENTATION else _parse_stereo(model)
 
 
@@ -287,7 +286,7 @@ def _parse_entry(folder: Path, role: NetworkRole, metadata: object, origin: Orig
     digest = metadata.get("sha256")
     if not isinstance(name, str) or not isinstance(digest, str) or Path(name).name != name:
         raise ModelError(f"The manifest in {folder} lacks the name or hash of the {role} file.")
-    return ModelFile(role, folder / name, digest.lower(), origin, MappingProxyType(metadata))
+    return ModelFile(role, folder / name, digest.lower(), origin, dict(metadata))
 
 
 def _read_manifest(folder: Path) -> dict[str, Any]:

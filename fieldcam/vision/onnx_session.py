@@ -1,10 +1,11 @@
 """Lazily loaded ONNX networks."""
 
-import functools
+import logging
 import threading
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from textwrap import shorten
 from typing import Any, Protocol
 
 import numpy as np
@@ -26,14 +27,14 @@ from fieldcam._util.cores import count_threads
 from fieldcam.errors import ModelError
 from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
+from fieldcam.vision.providers import CPU
 
 FEATURES = "features"
 """The name of the only input that is not an RGB image."""
 FLOAT32 = "tensor(float)"
 """onnxruntime's name for the float32 type."""
 Arrays = Mapping[str, npt.NDArray[Any]]
-_OPENING = threading.Lock()
-"""Keeps threads that share a network from loading it twice."""
+log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,10 +87,43 @@ class OnnxModel:
         self.path = path
         self._signature = signature
         self._threads = threads or count_threads()
+        self._session: onnxruntime.InferenceSession | None = None
+        self._lock = threading.RLock()
+        self.provider = CPU
+        self.failure = ""
+        """Why the network fell back to the CPU, or an empty string."""
+
+    def use_provider(self, provider: str) -> None:
+        """Run on an execution provider from now on, until that fails."""
+        with self._lock:
+            self.provider = provider
+            self._session = None
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
-        """Run the network; outputs are keyed by their names in the graph."""
-        with _OPENING:
+        """Run the network; outputs are keyed by their names in the graph.
+
+        If a provider fails, the CPU repeats the run and does all later ones.
+        """
+        with self._lock:  # Only the CPU runs outside it, because DirectML is not thread-safe.
+            if self.provider != CPU:
+                try:
+                    return self._run_on_provider(inputs)
+                except Exception as error:  # ONNX Runtime's errors have no common base class.
+                    self.failure = f"it failed ({shorten(str(error.__cause__ or error), 160)})"
+                    log.warning("%s now runs on the CPU: %s.", self.path.name, self.failure)
+                    self.use_provider(CPU)
+        return self._run_session(inputs)
+
+    def _run_on_provider(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
+        outputs = self._run_session(inputs)
+        if not all(np.isfinite(values).all() for values in outputs.values()):
+            raise ValueError("an output is not finite")
+        return outputs
+
+    def _run_session(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
+        with self._lock:
+            if self._session is None:
+                self._session = self._load_session()
             session = self._session
         names = [output.name for output in session.get_outputs()]
         try:
@@ -101,15 +135,16 @@ class OnnxModel:
             ) from error
         return dict(zip(names, given, strict=True))
 
-    @functools.cached_property
-    def _session(self) -> onnxruntime.InferenceSession:
-        """The ONNX Runtime session, opened on first use and checked against the signature."""
+    def _load_session(self) -> onnxruntime.InferenceSession:
+        """Open an ONNX Runtime session, and check its provider and its signature."""
         if not self.path.is_file():
             raise ModelError(
                 f"The network {self.path.name} is missing from {self.path.parent}.",
                 "Run `fieldcam models verify` to see which files are missing.",
             )
         session = self._open()
+        if self.provider not in session.get_providers():
+            raise ModelError("The provider could not load its driver or libraries.")
         if mismatch := self._signature.find_mismatch(session):
             raise ModelError(
                 f"{self.path.name} is the wrong kind of network: {mismatch}.",
@@ -119,12 +154,13 @@ class OnnxModel:
         return session
 
     def _open(self) -> onnxruntime.InferenceSession:
-        """Load the network for CPU inference, raising ModelError if the file is unusable."""
+        """Load the network, raising ModelError if the file is unusable."""
         try:
             return onnxruntime.InferenceSession(
                 str(self.path),
                 _make_session_options(self._threads),
-                providers=["CPUExecutionProvider"],
+                providers=[self.provider],
+                enable_fallback=False,  # The result would record the wrong provider.
             )
         except InvalidProtobuf as error:
             raise ModelError(

@@ -24,6 +24,7 @@ from fieldcam.types import (
 from fieldcam.types.images import check_size
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.vision.manual import check_position, insert_manual, measure_manually
+from fieldcam.vision.onnx_session import OnnxModel
 from fieldcam.vision.quality import PhotoEvidence, add_fruit_quality, measure_pair_quality
 from fieldcam.vision.search import AnalysisTask
 from fieldcam.vision.segmentation import Segmentation, Segmenter
@@ -73,21 +74,33 @@ class Pipeline:
     ) -> None:
         self.stages = Stages(segmenter, matchers, parameters or Parameters(), read_tags)
         self.models = dict(models or {})
+        self.networks: dict[str, OnnxModel] = {}
+        """The ONNX graphs of the stages, by name."""
 
     @classmethod
     def from_models(cls, models: Models, threads: int | None = None) -> Self:
-        """Create a pipeline that runs the given networks on `threads`, or else on all cores."""
+        """Create a pipeline that runs the given networks on the CPU, by default on all cores."""
         masks = models.segmentation
         sizing = SizingParameters(uncertainty=masks.uncertainty, edge_bias_px=masks.edge_bias_px)
-        return cls(
-            Segmenter.from_model(masks, threads),
-            {
-                Matcher.RAFT: RaftMatcher.from_model(models.stereo, threads),
-                Matcher.SGBM: SgbmMatcher(),
-            },
+        segmenter = Segmenter.from_model(masks, threads)
+        raft = RaftMatcher.from_model(models.stereo, threads)
+        pipeline = cls(
+            segmenter,
+            {Matcher.RAFT: raft, Matcher.SGBM: SgbmMatcher()},
             models.hashes,
             Parameters(sizing=sizing, max_width_sd=masks.max_width_sd),
         )
+        backbone = None if segmenter.backbone is None else segmenter.backbone.network
+        networks = {"backbone": backbone, "segmentation": segmenter.network, "stereo": raft.network}
+        for name, network in networks.items():
+            if isinstance(network, OnnxModel):
+                pipeline.networks[name] = network
+        return pipeline
+
+    @property
+    def providers(self) -> dict[str, str]:
+        """The execution provider that each network runs on now."""
+        return {name: network.provider for name, network in self.networks.items()}
 
     def analyze(
         self,
@@ -214,6 +227,7 @@ class Pipeline:
             models=self.models,
             software_version=__version__,
             processor=detect_cpu_class(),
+            providers=self.providers,
         )
 
 

@@ -100,7 +100,7 @@ class Segmenter:
         self.network = network
         self._score_threshold = score_threshold
         self._scale = scale
-        self._backbone = backbone
+        self.backbone = backbone
         self._max_faint_width_sd = max_faint_width_sd
 
     @classmethod
@@ -142,7 +142,7 @@ class Segmenter:
         Raises:
             ModelError: If the network cannot outline boxes that it is given.
         """
-        if self._backbone is None:
+        if self.backbone is None:
             raise ModelError(
                 "This segmentation network cannot measure from a point.",
                 "Use the bundled network, or one made with `python -m export train-segmentation`.",
@@ -175,7 +175,7 @@ class Segmenter:
     def make_inputs(self, crop: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> Arrays:
         """Return the graph's inputs for an (H, W, 3) or (H, W) image."""
         features = (
-            {} if self._backbone is None else {FEATURES: self._backbone.encode(crop, px_per_mm)}
+            {} if self.backbone is None else {FEATURES: self.backbone.encode(crop, px_per_mm)}
         )
         if self._scale != 1.0:
             size = (round(crop.shape[1] * self._scale), round(crop.shape[0] * self._scale))

@@ -1,6 +1,7 @@
-"""Self-tests without a camera: a synthetic stereo pair and a trial run of a network."""
+"""Self-tests without a camera: two stereo pairs and a trial run of a network."""
 
 from collections.abc import Mapping
+from importlib.resources import files
 
 import cv2
 import numpy as np
@@ -16,11 +17,21 @@ from fieldcam.vision.onnx_session import OnnxModel, to_network_input
 TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
+SAMPLE_CAMERA = Calibration(1440, 1080, 1716.03, 732.9, 488.7, 60.18)
+SAMPLE_TAG_ID = 8
 _MARGIN_FRACTION = 0.25
 """The width of the tag's white margin, as a fraction of its side."""
 ANY = None
 """A dimension of any size."""
 _Shape = tuple[int | None, ...]
+
+
+def load_sample_pair() -> StereoPair:
+    """Load a rendered pair of a tagged cluster, as `SAMPLE_CAMERA` sees it with a flash."""
+    content = files("fieldcam.vision").joinpath("sample_pair.jpg").read_bytes()
+    frame = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_COLOR_RGB)
+    left, right = np.hsplit(np.asarray(frame, np.uint8), 2)
+    return StereoPair(left.copy(), right.copy())
 
 
 def make_synthetic_pair() -> StereoPair:

@@ -6,8 +6,10 @@ import functools
 from dataclasses import replace
 from pathlib import Path
 
+import cv2
 import numpy as np
 
+from fieldcam._util.cores import count_threads
 from fieldcam.calibration.rectification import (
     CalibratedCamera,
     demosaic_pair,
@@ -35,6 +37,7 @@ from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
+from fieldcam.vision.provider_selection import load_pipeline
 
 _WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
 
@@ -76,7 +79,8 @@ class VisionBackend:
         models = find_models(self._setup.data, named=self._setup.models)
         for model in models.files:
             verify_model(model)
-        return Pipeline.from_models(models, self._setup.threads)
+        cv2.setNumThreads(self._setup.threads or count_threads())
+        return load_pipeline(models, self._setup.threads)
 
     @functools.cached_property
     def analyzer(self) -> CaptureAnalyzer:

@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Callable, Iterator
 from concurrent.futures import CancelledError, Executor, Future, ThreadPoolExecutor
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from hashlib import sha256
 from pathlib import Path
@@ -39,6 +39,7 @@ from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
+from fieldcam.vision.providers import describe_fallback
 from fieldcam.worker.main import limit_worker
 
 if TYPE_CHECKING:
@@ -209,6 +210,8 @@ class Pool:
     pack: Callable[[SavedCapture], object]
     explain: Callable[[BaseException], FieldcamError]
     """A function that converts an executor's exception to the pair's error."""
+    _warnings: set[str] = field(default_factory=set)
+    """The warnings about execution providers that were already logged."""
 
     def submit(self, saved: SavedCapture, expectation: Expectation) -> Future[bytes]:
         """Submit a pair for analysis and return a future for its result as JSON.
@@ -223,9 +226,14 @@ class Pool:
         if done.cancelled():
             raise self.explain(CancelledError())
         error = done.exception()
-        if error is None:
-            return parse_result(done.result())
-        raise error if isinstance(error, FieldcamError) else self.explain(error)
+        if error is not None:
+            raise error if isinstance(error, FieldcamError) else self.explain(error)
+        result = parse_result(done.result())
+        warning = describe_fallback(result.decoded.providers)
+        if warning and warning not in self._warnings:
+            self._warnings.add(warning)
+            logging.getLogger(__name__).warning(warning)
+        return result
 
 
 @contextmanager

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from fieldcam._util import subprocesses, system
+from fieldcam.vision.providers import read_requested_providers
 
 if TYPE_CHECKING:
     from fieldcam.types.state import WorkerConfig
@@ -33,7 +34,8 @@ def serve(open_backend: Callable[[WorkerConfig], Backend], parent_pid: int) -> N
 
 def limit_worker() -> None:
     """Lower this process's priority, limit its memory, and log a traceback if it crashes."""
-    system.limit_resources(_MEMORY_BYTES)
+    if not read_requested_providers():  # A GPU's driver maps far more memory than it uses.
+        system.limit_resources(_MEMORY_BYTES)
     system.lower_priority(NICENESS)
     faulthandler.enable()
 

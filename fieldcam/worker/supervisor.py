@@ -4,9 +4,10 @@ A background thread talks to the process, and callers get a future immediately. 
 the process, so the kernel kills the process when the thread ends.
 """
 
+import os
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
@@ -32,6 +33,7 @@ from fieldcam.types.state import (
     WorkerConfig,
     WorkerLimits,
 )
+from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from fieldcam.worker.protocol import (
     Analyze,
     MeasureManually,
@@ -229,9 +231,15 @@ class WorkerProcess:
     Every method raises AnalysisError once the process has died, and WorkerStoppedError on shutdown.
     """
 
-    def __init__(self, command: Sequence[str], log: Path | None, wakeup: Wakeup) -> None:
+    def __init__(
+        self,
+        command: Sequence[str],
+        log: Path | None,
+        wakeup: Wakeup,
+        environment: Mapping[str, str] | None = None,
+    ) -> None:
         try:
-            self.subprocess = Subprocess(command, log, wakeup)
+            self.subprocess = Subprocess(command, log, wakeup, environment)
         except OSError as error:
             message = f"Cannot start the analysis: {error.strerror}."
             raise AnalysisError(message, PHOTO_SAVED_HINT) from error
@@ -391,8 +399,13 @@ class Supervisor:
 
     def _run_process(self) -> WorkerStoppedError | None:
         """Run one process until it ends. Return the reason to stop, or None to restart."""
+        environment = dict(os.environ)
+        if self.status.restarts:  # The provider may be what crashed or hung, so use the CPU.
+            environment.pop(PROVIDERS_VARIABLE, None)
         try:
-            with closing(WorkerProcess(self._command, self._log, self._wakeup)) as process:
+            with closing(
+                WorkerProcess(self._command, self._log, self._wakeup, environment)
+            ) as process:
                 self._process = process
                 self._serve(process)
         except WorkerStoppedError as stopped:

@@ -67,7 +67,7 @@ def size(
 ) -> Size:
     """A function that writes a pair and runs `fieldcam size --json` on it."""
 
-    def opened(_: Models) -> Pipeline:
+    def opened(_: Models, threads: int | None) -> Pipeline:
         return shipped
 
     def run(pair: StereoPair, calibration: Calibration, *options: object) -> Reading:

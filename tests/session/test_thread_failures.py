@@ -1,6 +1,7 @@
 """An unexpected exception in a thread of the walk is reported, and never stops it silently."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 from unittest.mock import patch
@@ -44,6 +45,18 @@ def test_failed_command_is_reported_and_logged(walk: WalkHarness, tmp_path: Path
     assert isinstance(failed.error, InternalError)
     assert "ZeroDivisionError" in (tmp_path / "state/fieldcam/fieldcam.log").read_text()
     assert_shutter_works(walk)
+
+
+def test_fallback_to_the_cpu_is_reported_once(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FIELDCAM_PROVIDERS", "CUDA")
+    walk.start()
+    result = replace(make_walk_result(11), providers={"stereo": "CPUExecutionProvider"})
+    for _ in range(2):
+        walk.analysis.outcomes.append(result)
+        walk.after(SHOOT, VerdictReady)
+    assert sum(isinstance(event, messages.ProviderFailed) for event in walk.listener.events) == 1
 
 
 def test_capture_can_be_analyzed_after_a_failed_submission(walk: WalkHarness) -> None:

@@ -34,6 +34,11 @@ def segfault() -> None:
     ctypes.string_at(0)
 
 
+def segfault_on_provider() -> None:
+    if os.environ.get("FIELDCAM_PROVIDERS"):
+        segfault()
+
+
 def leave() -> None:
     os._exit(0)
 
@@ -86,7 +91,7 @@ ACTIONS: dict[str, Callable[[], None]] = {
     action.__name__: action
     for action in (
         hang, hang_with_interpreter, segfault, leave, fall, chatter, garbage, huge, forged,
-        gorge, refuse, stumble, nothing,
+        gorge, refuse, stumble, nothing, segfault_on_provider,
     )
 }  # fmt: skip
 

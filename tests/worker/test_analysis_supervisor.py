@@ -106,6 +106,15 @@ def test_worker_crash_loses_only_its_capture(watch: Watch) -> None:
     assert LOSSES["forged"] in status.last_error
 
 
+def test_capture_that_crashes_a_provider_is_analyzed_on_the_cpu(
+    watch: Watch, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FIELDCAM_PROVIDERS", "CUDA")
+    watched = watch()
+    assert watched.submit(pair("segfault_on_provider"), Expectation()).result(LONG_S)
+    assert watched.supervisor.status.restarts == 1
+
+
 def test_capture_that_crashed_twice_is_retried_only_on_request(watch: Watch) -> None:
     watched = watch()
     watched.error("segfault")

@@ -28,6 +28,7 @@ def result_document(
         "fruitlets": [_fruitlet_report(fruitlet) for fruitlet in result.fruitlets],
         "timing_ms": {stage: round(float(ms), 1) for stage, ms in result.timing_ms.items()},
         "models": dict(result.models),
+        "providers": dict(result.providers),
     } | {key: reports for key, reports in manual.items() if reports}
 
 

@@ -1,0 +1,170 @@
+"""A network uses an execution provider only while that gives the CPU's results."""
+
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import numpy as np
+import onnxruntime
+import pytest
+from support.factories.results import made_fruitlet
+
+from fieldcam._util.subprocesses import SubprocessExitedError
+from fieldcam.cli import main
+from fieldcam.errors import InputError
+from fieldcam.types.serialization import dump_json, parse_result
+from fieldcam.vision import provider_selection, stereo
+from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.onnx_session import Arrays, OnnxModel
+from fieldcam.vision.provider_selection import find_difference, load_pipeline
+from fieldcam.vision.providers import (
+    CPU,
+    PROVIDERS_VARIABLE,
+    check_providers,
+    describe_fallback,
+    read_requested_providers,
+)
+from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair
+
+CUDA = "CUDAExecutionProvider"
+Fault = Callable[[np.ndarray], np.ndarray]
+
+
+@dataclass
+class FakeGpu:
+    """A provider that runs on the CPU, and then spoils the outputs that are named in `faults`."""
+
+    faults: dict[str, Fault] = field(default_factory=dict)
+    has_driver: bool = True
+
+
+@pytest.fixture
+def gpu(monkeypatch: pytest.MonkeyPatch) -> FakeGpu:
+    fake = FakeGpu()
+
+    class Session(onnxruntime.InferenceSession):
+        def __init__(
+            self,
+            path: str,
+            options: onnxruntime.SessionOptions,
+            providers: Sequence[str],
+            **_: object,
+        ) -> None:
+            super().__init__(path, options)
+            self.is_gpu = CUDA in providers and fake.has_driver
+
+        def get_providers(self) -> list[str]:
+            return [CUDA, CPU] if self.is_gpu else [CPU]
+
+        def run(self, output_names: Sequence[str] | None, input_feed: Arrays) -> list[np.ndarray]:
+            assert output_names is not None
+            outputs = zip(output_names, super().run(output_names, input_feed), strict=True)
+            faults = fake.faults if self.is_gpu else {}
+            return [faults.get(name, np.asarray)(values) for name, values in outputs]
+
+    monkeypatch.setenv(PROVIDERS_VARIABLE, "cuda")
+    monkeypatch.setattr(onnxruntime, "InferenceSession", Session)
+    monkeypatch.setattr(onnxruntime, "get_available_providers", lambda: [CUDA, CPU])
+    monkeypatch.setattr(provider_selection, "run_task", lambda task, *given, **_: task(*given))
+    return fake
+
+
+def run_out_of_memory(values: np.ndarray) -> np.ndarray:
+    raise RuntimeError("out of memory")
+
+
+@pytest.mark.parametrize(
+    ("value", "providers"),
+    [
+        ("", []),
+        ("cpu,cuda", []),
+        (f"{CUDA},{CPU}", [CUDA]),
+        (" DirectML, cuda,dml,", ["DmlExecutionProvider", CUDA]),
+    ],
+)
+def test_names_may_be_short(
+    monkeypatch: pytest.MonkeyPatch, value: str, providers: list[str]
+) -> None:
+    monkeypatch.setenv(PROVIDERS_VARIABLE, value)
+    assert read_requested_providers() == providers
+    assert bool(describe_fallback({"stereo": CPU})) is bool(providers)
+    assert not describe_fallback({"stereo": CUDA})
+
+
+@pytest.mark.parametrize(
+    ("value", "remedy"),
+    [("CUDA", "onnxruntime-gpu"), ("directml", "onnxruntime-directml"), ("gpu", "OpenVINO")],
+)
+def test_absent_provider_gets_a_remedy(
+    monkeypatch: pytest.MonkeyPatch, value: str, remedy: str
+) -> None:
+    monkeypatch.setenv(PROVIDERS_VARIABLE, value)
+    with pytest.raises(InputError, match=remedy):
+        check_providers([CPU])
+
+
+@pytest.mark.parametrize("variable", [PROVIDERS_VARIABLE, "FIELDCAM_THREADS"])
+def test_walk_does_not_start_with_an_invalid_variable(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, variable: str
+) -> None:
+    monkeypatch.setenv(variable, "openvino")
+    assert main(["demo", "--headless", "--data", str(tmp_path / "data")]) == 2
+
+
+@pytest.mark.parametrize("fault", [run_out_of_memory, lambda values: values * np.nan, None])
+def test_failed_run_is_repeated_on_the_cpu(gpu: FakeGpu, fault: Fault | None) -> None:
+    image = np.random.default_rng(0).uniform(0, 255, (1, 3, 64, 64)).astype(np.float32)
+    inputs = {"left": image, "right": image}
+    network = OnnxModel(find_models().stereo.path, stereo.SIGNATURE)
+    expected = network.run(inputs)["disparity"]
+    network.use_provider(CUDA)
+    if fault is None:
+        gpu.has_driver = False
+    else:
+        network.run(inputs)
+        assert network.provider == CUDA
+        gpu.faults["disparity"] = fault
+    np.testing.assert_array_equal(network.run(inputs)["disparity"], expected)
+    assert network.provider == CPU
+
+
+def test_comparison_needs_the_same_fruit_in_any_order() -> None:
+    first = replace(made_fruitlet(0, (100.0, 100.0)), diameter_mm=8.0)
+    second = made_fruitlet(1, (200.0, 100.0))
+    assert not find_difference([second, replace(first, diameter_mm=8.02)], [first, second])
+    assert find_difference([second, replace(first, diameter_mm=8.1)], [first, second])
+    assert find_difference([replace(first, score=0.5)], [first])
+    assert find_difference([made_fruitlet(1, (210.0, 100.0))], [second])
+    assert find_difference([first, second], [first])
+    assert find_difference([], [])
+
+
+@pytest.mark.integration
+def test_only_networks_that_agree_use_the_provider(gpu: FakeGpu) -> None:
+    gpu.faults = {"scores": np.zeros_like, "disparity": lambda values: values + 2}
+    warnings: list[str] = []
+    pipeline = load_pipeline(find_models(), warn=warnings.append)
+    result = parse_result(dump_json(pipeline.analyze(load_sample_pair(), SAMPLE_CAMERA))).decoded
+    assert result.providers == {"backbone": CUDA, "segmentation": CPU, "stereo": CPU}
+    assert len(warnings) == 2
+    assert len(result.fruitlets) >= 3
+
+
+@pytest.mark.integration
+def test_doctor_reports_trials_that_crash_or_hang(
+    gpu: FakeGpu,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    errors = [SubprocessExitedError(-11), TimeoutError(), TimeoutError()]
+
+    def fail(*_: object, timeout_s: float) -> str:
+        raise errors.pop()
+
+    monkeypatch.setattr(provider_selection, "run_task", fail)
+    main(["doctor", "--json", "--data", str(tmp_path)])
+    checks = json.loads(capsys.readouterr().out)["checks"]
+    assert sum(check["name"] == "fallback" for check in checks) == 3
+    assert {check["name"]: check["health"] for check in checks}["self-test"] != "bad"
