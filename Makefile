@@ -13,6 +13,8 @@ WORKERS ?= $(shell expr $$(nproc) + 1)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/reference/data-sets.md describes this folder.
 REAL ?= ../shared/real
+# The last release, 0.7.0.
+BASE ?= 9d6f3794
 RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
@@ -70,11 +72,8 @@ test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
 test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
-bench: $(VENV)/.test-ready ## Time a farm's season, the demo and its viewfinder, and measure memory
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.farm_season
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.viewfinder
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.demo_walk --views 1000
+bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and check the limits
+	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
 
 run-benchmark: $(VENV)/.test-ready ## Run SCRIPT=NAME from tests/benchmarks
 	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(SCRIPT_ARGS)

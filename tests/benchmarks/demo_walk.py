@@ -1,20 +1,12 @@
-"""Time the demo in a terminal with sixel graphics, or measure the memory of a long walk.
+"""Time the demo in a terminal with sixel graphics, and measure the memory of a long walk."""
 
-    PYTHONPATH=tests python -m benchmarks.demo_walk [--views 1000]
-
-With `--views`, the first video is repeated with new tags, as fast as it can be analyzed. It fails
-if a figure is a third worse than its record in `records.py`.
-"""
-
-import argparse
 import json
 import os
-import sys
+from bisect import bisect
 from collections.abc import Callable
-from contextlib import ExitStack
-from dataclasses import replace
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import pairwise
 from pathlib import Path
 from select import select
 from statistics import median, quantiles
@@ -24,80 +16,36 @@ from typing import Any
 
 import psutil
 from support.terminals import Terminal
-from textual.events import Key
 
-from benchmarks.records import measure_pace_s, report
+from benchmarks.checkouts import ROOT, TERMINAL_SIZE, Checkout
+from benchmarks.figures import Figure, Run
+from benchmarks.workloads import ANSWER, KEY, log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.capturing.analysis import VerdictReady
-from fieldcam.demo.app import DemoApp, DemoRun, run_demo
-from fieldcam.demo.block import CALIBRATION, VISITS
+from fieldcam.demo.block import VISITS
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session import messages
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.store import open_store
 from fieldcam.tui.runner import run_app
-from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.text.notices import Notice
-from fieldcam.types import DataKind, Presence, Preview, SideBySideFrame
+from fieldcam.types import DataKind, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewProcess
 
-SIZE, SIXEL, PATIENCE_S = (120, 36), b"\x1bP0;1q", 300.0
-STEADY_AFTER_S = 0.5
-"""The time into each pass of the recording at which the camera has come to rest."""
+PAIR = Figure("analysis of one pair", goal=0.35)
+TOTAL_CPU = Figure("CPU time of the demo's walk")
+APP_CPU = Figure("  the app's own process")
+WORKER_CPU = Figure("  the analysis worker")
+PREVIEW_CPU = Figure("  previews, decoding and the rest")
+VERDICT = Figure("last view to verdict", goal=0.5)
+KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
+FRAME = Figure("time between live pictures", "ms")
+MEMORY_GROWTH = Figure("growth of memory from 200 to 1,000 views", "MB", limit=50)
+MEMORY = Figure("memory of all processes up to 500 views", "MB", goal=1200)
+SIXEL, PATIENCE_S = b"\x1bP0;1q", 600.0
 PASS_S, TAGS = 9.5, 2
-KEY, ANSWER, KEY_EVERY_S, LOST_KEY_S = "~", "Pressed", 0.4, 3.0
+KEY_EVERY_S, LOST_KEY_S = 0.4, 3.0
 Log = list[dict[str, Any]]
-
-
-def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
-    """Return a listener that also appends the events of interest to a file."""
-
-    def hear(event: messages.Message) -> None:
-        listener(event)
-        facts: dict[str, object] = {}
-        match event:
-            case messages.Previewed():
-                facts = {"kind": "frame"}
-            case messages.Saved(tag_id=tag_id, duration_ms=duration_ms):
-                facts = {"kind": "saved", "tag": tag_id, "saving_s": duration_ms / 1000}
-            case VerdictReady(tag_id=tag_id):
-                facts = {"kind": "result", "tag": tag_id}
-            case messages.Changed(state):
-                facts = {"kind": "state", "sized": state.fruitlets.count(Presence.SIZED)}
-        with path.open("a") as file:
-            file.write(
-                json.dumps({"kind": type(event).__name__, "at_s": monotonic(), **facts}) + "\n"
-            )
-
-    return hear
-
-
-def use_sixel(folder: Path) -> None:
-    os.environ.update(FIELDCAM_IMAGES="sixel", TERM="xterm-256color", XDG_STATE_HOME=str(folder))
-
-
-def run_logged_demo(folder: Path) -> None:
-    """Run the demo, logging its events and when each frame of the video is due."""
-    start, preview = DemoRun.start_walk, RecordedCamera.preview
-
-    def log_rest(camera: RecordedCamera, deadline_s: float) -> Preview | None:
-        found = preview(camera, deadline_s)
-        if found is not None and found.time_s % PASS_S == STEADY_AFTER_S:
-            with (folder / "log").open("a") as file:
-                file.write(json.dumps({"kind": "steady", "at_s": monotonic()}) + "\n")
-        return found
-
-    def answer(app: DemoApp, event: Key) -> None:
-        if event.character == KEY and isinstance(app.screen, FullScreen):
-            app.screen.show_notice(Notice(f"{ANSWER} {monotonic()}"))
-
-    use_sixel(folder)
-    DemoApp.on_key = answer  # type: ignore[method-assign, assignment]
-    RecordedCamera.preview = log_rest  # type: ignore[method-assign, assignment]
-    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
-    run_demo(folder / "data", folder)
 
 
 def read_terminal(terminal: Terminal) -> bytes:
@@ -109,71 +57,103 @@ def read_log(folder: Path) -> Log:
     return [json.loads(line) for line in lines if line.endswith("\n")]
 
 
-def time_api(folder: Path) -> dict[str, float]:
-    """Return the median times of `fieldcam.size` and `Scan.add` on the recording."""
-    from benchmarks import speed
-
-    loops = speed.write_demo_loops(folder)
-    with ExitStack() as stack:
-        timers = [speed.start_timer(stack, speed.HERE)]
-        names = "one pair", "a later view of a scan"
-        return {name: speed.time_views_s(timers, name, CALIBRATION, loops)[0] for name in names}
+def list_times_s(log: Log, kind: str) -> list[float]:
+    return sorted(event["at_s"] for event in log if event["kind"] == kind)
 
 
-def time_demo(folder: Path) -> dict[str, float]:
-    """Watch the whole demo, pressing a key now and then, and return its figures."""
-    started_s, pictures_s, tail = monotonic(), list[float](), b""
-    pressed_s, answered_s = [started_s], [started_s]
-    command = sys.executable, sys.executable, "-m", "benchmarks.demo_walk", "--child", str(folder)
-    with Terminal(partial(os.execl, *command), SIZE) as terminal:
-        while b"THIN" not in tail and b"ON TARGET" not in tail:
-            assert monotonic() - started_s < PATIENCE_S, "The demo has stalled."
-            tail = tail[-20:] + (new := read_terminal(terminal))
-            pictures_s += [monotonic()] * (SIXEL in new)
-            if len(answered_s) < len(pressed_s):
-                # A change of the visit may take the answer away.
-                is_lost = monotonic() > pressed_s[-1] + LOST_KEY_S
-                answered_s += [monotonic()] * (ANSWER.encode() in tail or is_lost)
-            elif pictures_s and monotonic() > answered_s[-1] + KEY_EVERY_S:
-                tail = b""
-                pressed_s.append(monotonic())
-                terminal.press(KEY)
-        total_s = monotonic() - started_s
-        terminal.press("\x11")
-        terminal.ended()
-    log = read_log(folder)
+def time_pair(checkout: Checkout) -> Run:
+    """Time `fieldcam.size` on a frame of the recording."""
+    frame = ROOT / "fieldcam/vision/sample_pair.jpg"
+    return {PAIR: float(checkout.run_workload("time_pair", frame))}
 
-    def list_times_s(kind: str) -> list[float]:
-        return [each["at_s"] for each in log if each["kind"] == kind]
 
-    passes = list(zip(list_times_s("PassStarted"), list_times_s("PassEnded"), strict=True))
-    views_s = [e["at_s"] - e["saving_s"] for e in log if e["kind"] == "saved"]
-    counts = [sum(at_s <= end_s for at_s in views_s) for _, end_s in passes]
-    verdicts_s = [sorted(list_times_s("result"))[count - 1] for count in counts]
-    aim_s = [b - a for a, b in zip(list_times_s("steady"), verdicts_s, strict=True)]
-    wait_s = [at_s - views_s[count - 1] for at_s, count in zip(verdicts_s, counts, strict=True)]
-    frames_s = [[at_s for at_s in list_times_s("frame") if a <= at_s <= b] for a, b in passes]
-    shown_s = [[at_s for at_s in pictures_s if a <= at_s <= b] for a, b in passes]
-    rates = [
-        min(len(f), len(s)) / (b - a)
-        for f, s, (a, b) in zip(frames_s, shown_s, passes, strict=True)
-    ]
-    first_s = next(e["at_s"] for e in log if e["kind"] == "state" and e["sized"]) - started_s
-    keys_ms = [
-        1000 * (at_s - since_s)
-        for since_s, at_s in zip(pressed_s, answered_s, strict=False)
-        if any(a <= since_s <= b for a, b in passes)
-    ]
+@dataclass
+class Observations:
+    """What is seen of the demo from outside. Times are on the monotonic clock."""
+
+    pictures_s: list[float] = field(default_factory=list)
+    key_delays_s: dict[float, float] = field(default_factory=dict)
+    """The time until each key was answered, by the time at which it was pressed."""
+    worker_cpu_s: dict[int, float] = field(default_factory=dict)
+    """By process ID, because each visit has its own worker."""
+    app_cpu_s: float = 0.0
+    total_cpu_s: float = 0.0
+
+    def sample_cpu(self, app: psutil.Process) -> None:
+        """Update the CPU times, which include those of the subprocesses that have ended."""
+        times = app.cpu_times()
+        self.app_cpu_s = times.user + times.system
+        self.total_cpu_s = self.app_cpu_s + times.children_user + times.children_system
+        for child in app.children(recursive=True):
+            with suppress(psutil.NoSuchProcess):
+                times = child.cpu_times()
+                self.total_cpu_s += times.user + times.system
+                if "fieldcam.worker.main" in child.cmdline():
+                    self.worker_cpu_s[child.pid] = times.user + times.system
+
+
+def watch_demo(terminal: Terminal) -> Observations:
+    """Watch the demo up to its recommendation, pressing a key now and then."""
+    seen = Observations()
+    app = psutil.Process(terminal.pid)
+    started_s = monotonic()
+    answered_s = started_s
+    pressed_s = None
+    tail = b""
+    while b"Crop load" not in tail:
+        assert monotonic() - started_s < PATIENCE_S, "The demo has stalled."
+        output = read_terminal(terminal)
+        assert output or app.status() != psutil.STATUS_ZOMBIE, "The demo has ended early."
+        tail = tail[-20:] + output
+        if SIXEL in output:
+            seen.pictures_s.append(monotonic())
+        if pressed_s is not None:
+            # A change of the visit may take the answer away.
+            if ANSWER.encode() in tail or monotonic() > pressed_s + LOST_KEY_S:
+                answered_s = monotonic()
+                seen.key_delays_s[pressed_s] = answered_s - pressed_s
+                pressed_s = None
+                seen.sample_cpu(app)
+        elif seen.pictures_s and monotonic() > answered_s + KEY_EVERY_S:
+            tail = tail.replace(ANSWER.encode(), b"")
+            pressed_s = monotonic()
+            terminal.press(KEY)
+    seen.sample_cpu(app)
+    terminal.press("\x11")
+    terminal.ended()
+    return seen
+
+
+def time_demo(checkout: Checkout) -> Run:
+    """Play the whole demo. Keys and pictures are timed during its passes, when the networks run."""
+    with TemporaryDirectory() as folder:
+        with checkout.start_in_terminal("-m", "benchmarks.workloads", "play_demo", folder) as demo:
+            seen = watch_demo(demo)
+        log = read_log(Path(folder))
+    views_s = list_times_s(log, "Saved")
+    verdicts_s = list_times_s(log, "VerdictReady")
+    assert len(views_s) == len(verdicts_s), "Some views were not analyzed."
+    waits_s = []
+    key_delays_s = []
+    frame_times_s = []
+    passes = zip(list_times_s(log, "PassStarted"), list_times_s(log, "PassEnded"), strict=True)
+    for start_s, end_s in passes:
+        last_view = bisect(views_s, end_s) - 1
+        waits_s.append(verdicts_s[last_view] - views_s[last_view])
+        for pressed_s, delay_s in seen.key_delays_s.items():
+            if start_s <= pressed_s <= end_s:
+                key_delays_s.append(delay_s)
+        pictures = bisect(seen.pictures_s, end_s) - bisect(seen.pictures_s, start_s)
+        frame_times_s.append((end_s - start_s) / pictures)
+    worker_cpu_s = sum(seen.worker_cpu_s.values())
     return {
-        "passes": len(passes),
-        "views": len(views_s),
-        "first size, s": first_s,
-        "recommendation, s": total_s,
-        "steady aim to verdict": median(aim_s),
-        "last view to verdict": median(wait_s),
-        "key press to screen, 95th percentile": quantiles(keys_ms, n=20)[-1],
-        "live frames per second in the slowest pass": min(rates),
-        "longest gap in a pass, s": max(b - a for each in shown_s for a, b in pairwise(each)),
+        TOTAL_CPU: seen.total_cpu_s,
+        APP_CPU: seen.app_cpu_s,
+        WORKER_CPU: worker_cpu_s,
+        PREVIEW_CPU: seen.total_cpu_s - seen.app_cpu_s - worker_cpu_s,
+        VERDICT: median(waits_s),
+        KEY_PRESS: 1000 * quantiles(key_delays_s, n=20)[-1],
+        FRAME: 1000 * median(frame_times_s),
     }
 
 
@@ -231,23 +211,28 @@ def run_long_walk(folder: Path) -> None:
         run_app(start)
 
 
-def measure_memory(folder: Path, views: int) -> dict[str, float]:
-    """Walk until enough views are analyzed, and return the peak memory and how it has grown."""
-    peaks_mb, done, checked_s = [0.0] * 5, 0, 0.0
-    with Terminal(partial(run_long_walk, folder), SIZE) as terminal:
-        while done < views:
-            read_terminal(terminal)
-            if monotonic() - checked_s < 1:
-                continue
-            app, checked_s = psutil.Process(terminal.pid), monotonic()
-            _painter, *helpers = sorted(
-                app.children(recursive=True), key=psutil.Process.create_time
-            )
-            used_mb = sum(map(measure_resident_mb, (app, *helpers)))
-            peaks_mb[5 * done // views] = max(peaks_mb[5 * done // views], used_mb)
-            done = (folder / "log").read_text().count('"result"')
-        terminal.press("\x11")
-    return {"growth, MB": peaks_mb[-1] - peaks_mb[0], "peak memory of all processes": max(peaks_mb)}
+def measure_memory() -> Run:
+    """Analyze 1,000 views, and compare the peak memory of the first 200 with that of the last."""
+    peaks_mb = [0.0] * 10
+    views = 0
+    checked_s = 0.0
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        (folder / "log").touch()
+        with Terminal(partial(run_long_walk, folder), TERMINAL_SIZE) as terminal:
+            app = psutil.Process(terminal.pid)
+            while views < 1000:
+                read_terminal(terminal)
+                if monotonic() - checked_s < 1:
+                    continue
+                checked_s = monotonic()
+                assert app.status() != psutil.STATUS_ZOMBIE, "The walk has ended early."
+                children = sorted(app.children(recursive=True), key=psutil.Process.create_time)
+                # The first subprocess paints the new tags, and is no part of the app.
+                used_mb = sum(map(measure_resident_mb, (app, *children[1:])))
+                peaks_mb[views // 100] = max(peaks_mb[views // 100], used_mb)
+                views = (folder / "log").read_text().count('"VerdictReady"')
+    return {MEMORY_GROWTH: max(peaks_mb[-2:]) - max(peaks_mb[:2]), MEMORY: max(peaks_mb[:5])}
 
 
 def measure_resident_mb(process: psutil.Process) -> float:
@@ -255,25 +240,3 @@ def measure_resident_mb(process: psutil.Process) -> float:
         return float(process.memory_info().rss) / 1e6
     except psutil.NoSuchProcess:
         return 0.0
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--views", type=int, help="measure the memory over this many views")
-    parser.add_argument("--child", type=Path, help=argparse.SUPPRESS)
-    options = parser.parse_args()
-    if options.child:
-        run_logged_demo(options.child)
-        return
-    with TemporaryDirectory() as name:
-        (Path(name) / "log").touch()
-        pace_s = measure_pace_s()
-        if options.views:
-            figures = measure_memory(Path(name), options.views)
-        else:
-            figures = time_demo(Path(name)) | time_api(Path(name))
-    sys.exit(not report(figures, max(pace_s, measure_pace_s())))
-
-
-if __name__ == "__main__":
-    main()

@@ -5,12 +5,10 @@ the real command in a terminal, so the first screen includes starting Python.
 """
 
 import os
-import sys
-from compileall import compile_dir
+from concurrent.futures import ThreadPoolExecutor
 from datetime import date, timedelta
-from functools import partial
 from pathlib import Path
-from statistics import quantiles
+from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter
 
@@ -18,20 +16,22 @@ from msgspec.structs import replace as replace_event
 from support.factories.clusters import later, made_scan, ring
 from support.factories.results import encoded
 from support.terminals import ESCAPE, Terminal
-from support.walks.stored import forget_caches, raw_pair, small_store
+from support.walks.stored import raw_pair, small_store
 
-import fieldcam
 from benchmarks.apps import give_right_arrow_to_next_tag
-from benchmarks.records import measure_pace_s, report
+from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
+from benchmarks.figures import Figure, Outcome, Run
 from fieldcam.commands.scans import to_pixel
-from fieldcam.dataset.forecast import forecast_block
 from fieldcam.journal import events
-from fieldcam.store.store import Store, open_read_only
-from fieldcam.store.tables import update_tables
+from fieldcam.store.store import Store
 from fieldcam.types import Action, EntryId
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
 """The days count back from today, so that the app resumes the last visit."""
+FIRST_SCREEN = Figure("first screen of a farm's season", goal=1.0)
+NEXT_CLUSTER = Figure("key press to the next cluster", "ms")
+FORECAST = Figure("forecast of a block", goal=1.0)
+STEPS = 15
 RIGHT = "\x1b[C"
 
 View = tuple[events.Captured, events.Analyzed, list[tuple[events.Pixel, int]]]
@@ -64,7 +64,7 @@ def add_scan(store: Store, visit: EntryId, tag_id: int, views: list[View]) -> No
 
 
 def make_season(data: Path) -> None:
-    """Store the season with its tables, and leave the walk in the last block."""
+    """Store the season, and leave the walk in the last block."""
     with small_store(data) as store:
         store.operator, views = "Ana", make_views(store)
         store.append(events.SignedIn())
@@ -76,7 +76,6 @@ def make_season(data: Path) -> None:
                 for tag_id in TAGS:
                     store.transact(add_scan, store, visit, tag_id, views[day])
         store.append(events.WalkOpened(block, visit))
-        update_tables(store)
 
 
 def time_until(terminal: Terminal, text: str, started_s: float) -> float:
@@ -86,47 +85,42 @@ def time_until(terminal: Terminal, text: str, started_s: float) -> float:
     return perf_counter() - started_s
 
 
-def measure(data: Path) -> dict[str, float]:
+def measure(checkout: Checkout, data: Path) -> Run:
     """Return the times of opening the season, of walking on and of a forecast."""
     with small_store(data) as store:
         store.append(events.Moved(list(store.choose_season(None).days)[-1], TAGS[0]))
-    compile_dir(Path(fieldcam.__file__).parent, quiet=1)  # An installed package has its bytecode.
-    command = [sys.executable, "-m", "fieldcam", "--data", str(data)]
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
     give_right_arrow_to_next_tag(data)
-    started_s, answers_s, keys_s = perf_counter(), [], []
-    with Terminal(partial(os.execv, sys.executable, command), (120, 36)) as terminal:
+    steps_s = []
+    started_s = perf_counter()
+    with checkout.start_in_terminal("-m", "fieldcam", "--data", data) as terminal:
         first_s = time_until(terminal, f"Tag {TAGS[0]}", started_s)
         terminal.read_for(5.0)
-        for tag_id in TAGS[1:]:
+        for tag_id in TAGS[1 : 1 + STEPS]:
             terminal.forget()
             started_s = perf_counter()
             terminal.press(RIGHT)
-            answers_s.append(time_until(terminal, f"At tag {tag_id}", started_s))
-            keys_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
+            steps_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
             terminal.read_for(0.3)
-    forget_caches()
-    with open_read_only(data) as store:
-        started_s = perf_counter()
-        forecast_block(store.choose_season(f"Block{BLOCKS - 1}"))
-    forecast_s = perf_counter() - started_s
+        terminal.press("\x11")
+        terminal.ended()
     return {
-        "first screen of a farm's season": first_s,
-        "key press to its answer, 95th percentile": 1000 * quantiles(answers_s, n=20)[-1],
-        "key press to the next cluster, 95th percentile, ms": 1000 * quantiles(keys_s, n=20)[-1],
-        "forecast of a block": forecast_s,
+        FIRST_SCREEN: first_s,
+        NEXT_CLUSTER: 1000 * median(steps_s),
+        FORECAST: float(checkout.run_workload("time_forecast", data)),
     }
 
 
-def main() -> None:
-    """Print the times, and fail if one is over its limit. A folder argument keeps the season."""
-    with TemporaryDirectory(prefix="farm-") as folder:
-        if not (data := Path(sys.argv[1] if sys.argv[1:] else folder) / "data").exists():
+def compare_with(base: Checkout, run_count: int) -> list[Outcome]:
+    """Give the base and this checkout the same season each, and measure them by turns."""
+    with TemporaryDirectory(prefix="farm-") as folder, ThreadPoolExecutor() as pool:
+        seasons = {base: Path(folder) / "base", CURRENT: Path(folder) / "current"}
+        builds = []
+        for checkout, data in seasons.items():
             make_season(data)
-        pace_s = measure_pace_s()
-        figures = measure(data)
-    sys.exit(not report(figures, max(pace_s, measure_pace_s())))
-
-
-if __name__ == "__main__":
-    main()
+            builds.append(pool.submit(checkout.run_workload, "build_tables", data))
+        for build in builds:
+            build.result()
+        return measure_by_turns(
+            lambda checkout: measure(checkout, seasons[checkout]), base, run_count
+        )

@@ -1,12 +1,9 @@
 """Measure the viewfinder on the demo's walk, with a small client in place of a browser.
 
-    PYTHONPATH=tests python -m benchmarks.viewfinder [--runs 3]
-
 The demo runs with and without a client by turns, in a terminal without graphics. There, every
-picture is extra work. It fails if a median misses its limit.
+picture is extra work.
 """
 
-import argparse
 import asyncio
 import json
 import math
@@ -15,25 +12,25 @@ import re
 import sys
 from bisect import bisect
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
-from statistics import median
 from tempfile import TemporaryDirectory
 from time import monotonic
 
 import numpy as np
 from support.terminals import Terminal
 
-from benchmarks.demo_walk import PATIENCE_S, SIZE, Log, log_events, read_log, read_terminal
+from benchmarks.checkouts import CURRENT
+from benchmarks.demo_walk import PATIENCE_S, Log, read_log, read_terminal
+from benchmarks.figures import Figure, Run
+from benchmarks.workloads import log_events
 from fieldcam.demo.app import DemoApp, DemoRun, run_demo
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 
-FRAMES = "frames that reach the page, %"
-LATENCY = "change of the band to the page, 95th percentile, ms"
-DATA = "data during the largest loop, Mbit/s"
-CPU = "CPU time with a client against without"
-LIMITS = {FRAMES: (90, 100), LATENCY: (0, 200), DATA: (0, 4), CPU: (0, 1.1)}
+FRAMES = Figure("frames that do not reach the page", "%", limit=10)
+LATENCY = Figure("change of the band to the page, 95th percentile", "ms", limit=200)
+DATA = Figure("data during the largest loop", "Mbit/s", limit=4)
+CPU = Figure("CPU time with a client against without", "", limit=1.1)
 
 
 def run_logged_demo(folder: Path, is_served: bool) -> None:
@@ -105,9 +102,9 @@ def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
     before = os.times()
     updates: Log = []
     with TemporaryDirectory() as folder:
-        command = [sys.executable, "-m", "benchmarks.viewfinder", "--child", folder]
+        command = ["-m", "benchmarks.viewfinder", folder]
         command += ["--served"] * has_client
-        with Terminal(partial(os.execv, sys.executable, command), SIZE) as terminal:
+        with CURRENT.start_in_terminal(*command) as terminal:
             if has_client:
                 updates = asyncio.run(watch_demo(terminal))
             else:
@@ -118,7 +115,7 @@ def walk_demo(has_client: bool) -> tuple[float, Log, Log]:
     return user_s + after.children_system - before.children_system, log, updates
 
 
-def compute_figures(log: Log, updates: Log) -> dict[str, float]:
+def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
     """Compare what the app showed with what the client received."""
     received_s = [update["at_s"] for update in updates]
     bands = [event for event in log if event["kind"] == "band"]
@@ -137,35 +134,18 @@ def compute_figures(log: Log, updates: Log) -> dict[str, float]:
     total_bytes = [update["bytes"] for update in updates]
     loop_bytes = np.diff(np.interp([starts_s, ends_s], received_s, total_bytes), axis=0)
     return {
-        FRAMES: 100 * updates[-1]["frames"] / sum(event["kind"] == "shown" for event in log),
+        FRAMES: 100 - 100 * updates[-1]["frames"] / sum(event["kind"] == "shown" for event in log),
         LATENCY: 1000 * float(np.quantile(delays_s, 0.95, method="inverted_cdf")),
         DATA: float(np.max(8e-6 * loop_bytes / np.subtract(ends_s, starts_s))),
     }
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--runs", type=int, default=3, help="the number of pairs of walks")
-    parser.add_argument("--child", type=Path, help=argparse.SUPPRESS)
-    parser.add_argument("--served", action="store_true", help=argparse.SUPPRESS)
-    options = parser.parse_args()
-    if options.child:
-        run_logged_demo(options.child, options.served)
-        return
-    runs = []
-    for _ in range(options.runs):
-        alone_s, _, _ = walk_demo(has_client=False)
-        watched_s, log, updates = walk_demo(has_client=True)
-        sys.stdout.write(f"CPU time: {alone_s:.1f} s alone, {watched_s:.1f} s with a client\n")
-        runs.append(compute_figures(log, updates) | {CPU: watched_s / alone_s})
-    has_failed = False
-    for name, (lowest, highest) in LIMITS.items():
-        value = median(run[name] for run in runs)
-        verdict = "" if lowest <= value <= highest else " FAILED"
-        sys.stdout.write(f"- {name}: {value:.2f} (limit {lowest or highest}){verdict}\n")
-        has_failed |= bool(verdict)
-    sys.exit(has_failed)
+def measure_page() -> Run:
+    """Walk the demo once without and once with a client."""
+    alone_s, _, _ = walk_demo(has_client=False)
+    watched_s, log, updates = walk_demo(has_client=True)
+    return compute_figures(log, updates) | {CPU: watched_s / alone_s}
 
 
 if __name__ == "__main__":
-    main()
+    run_logged_demo(Path(sys.argv[1]), "--served" in sys.argv)

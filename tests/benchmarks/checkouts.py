@@ -1,0 +1,73 @@
+"""Running the benchmarks' workloads with the fieldcam of any commit."""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from compileall import compile_dir
+from dataclasses import dataclass
+from pathlib import Path
+
+from support.terminals import Terminal
+
+from benchmarks.figures import Outcome, Run, compare_runs
+from fieldcam.errors import InputError
+
+ROOT = Path(__file__).parents[2]
+TERMINAL_SIZE = 120, 36
+
+
+@dataclass(frozen=True, slots=True)
+class Checkout:
+    """A folder with a version of fieldcam, which runs with this environment's libraries."""
+
+    root: Path
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """The variables with which Python finds this fieldcam, and the current workloads."""
+        return os.environ | {"PYTHONPATH": f"{self.root}{os.pathsep}{ROOT / 'tests'}"}
+
+    def start_in_terminal(self, *arguments: str | Path) -> Terminal:
+        """Start Python with some arguments in a pseudo-terminal."""
+        command = [sys.executable, "-P", *map(str, arguments)]
+        return Terminal(lambda: os.execve(sys.executable, command, self.environment), TERMINAL_SIZE)
+
+    def run_workload(self, name: str, *paths: Path) -> str:
+        """Run a function of `workloads.py`, and return what it prints."""
+        command = [sys.executable, "-P", "-m", "benchmarks.workloads", name, *map(str, paths)]
+        return subprocess.check_output(command, env=self.environment, text=True)
+
+
+CURRENT = Checkout(ROOT)
+
+
+def extract_commit(commit: str, folder: Path) -> Checkout:
+    """Write a commit's application to a new folder, or raise InputError if this clone lacks it."""
+    if shutil.which("git") is None:
+        raise InputError("The base commit cannot be read without git.", "Install git.")
+    command = "git", "archive", commit, "fieldcam", "models_onnx"
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True)
+    if archive.returncode:
+        raise InputError(
+            f"This clone lacks the base commit {commit}.",
+            "Get it with `git fetch --unshallow` in a shallow clone, or else with `git fetch`."
+            " To compare with another commit, run `make bench BASE=COMMIT`.",
+        )
+    folder.mkdir()
+    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
+    return Checkout(folder)
+
+
+def measure_by_turns(
+    measure: Callable[[Checkout], Run], base: Checkout, run_count: int
+) -> list[Outcome]:
+    """Measure the base and this checkout alternately, because a computer's speed drifts."""
+    runs: dict[Checkout, list[Run]] = {base: [], CURRENT: []}
+    for checkout in runs:  # An installed package has its bytecode.
+        compile_dir(checkout.root / "fieldcam", quiet=1)
+    for _ in range(run_count):
+        for checkout, results in runs.items():
+            results.append(measure(checkout))
+    return compare_runs(runs[CURRENT], runs[base])

@@ -1,0 +1,90 @@
+"""The work that `make bench` runs with both versions: `-m benchmarks.workloads NAME PATH...`.
+
+It may use only those parts of fieldcam that the last release has too.
+"""
+
+import json
+import os
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from statistics import median
+from time import monotonic
+from timeit import repeat, timeit
+
+import numpy as np
+from PIL import Image
+from textual.events import Key
+
+import fieldcam
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.demo.app import DemoApp, DemoRun, run_demo
+from fieldcam.demo.block import CALIBRATION
+from fieldcam.session import messages
+from fieldcam.store.store import open_read_only, open_store
+from fieldcam.store.tables import update_tables
+from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.text.notices import Notice
+from fieldcam.types import DataKind
+
+KEY, ANSWER = "~", "Pressed"
+
+
+def log_events(path: Path, listener: messages.Listener) -> messages.Listener:
+    """Return a listener that also appends each event's kind and time to a file."""
+
+    def log_event(event: messages.Message) -> None:
+        listener(event)
+        at_s = monotonic()
+        if isinstance(event, messages.Saved):  # The time of a view is that of its exposure.
+            at_s -= event.duration_ms / 1000
+        with path.open("a") as file:
+            file.write(json.dumps({"kind": type(event).__name__, "at_s": at_s}) + "\n")
+
+    return log_event
+
+
+def use_sixel(folder: Path) -> None:
+    os.environ.update(FIELDCAM_IMAGES="sixel", TERM="xterm-256color", XDG_STATE_HOME=str(folder))
+
+
+def play_demo(folder: Path) -> None:
+    """Run the demo, log its events, and answer `KEY` with a message on the screen."""
+    start = DemoRun.start_walk
+
+    def answer(app: DemoApp, event: Key) -> None:
+        if event.character == KEY and isinstance(app.screen, FullScreen):
+            app.screen.show_notice(Notice(f"{ANSWER} {monotonic()}"))
+
+    use_sixel(folder)
+    DemoApp.on_key = answer  # type: ignore[method-assign, assignment]
+    DemoRun.start_walk = lambda run, hear: start(run, log_events(folder / "log", hear))  # type: ignore[method-assign, assignment]
+    run_demo(folder / "data", folder)
+
+
+def time_pair(frame: Path) -> None:
+    """Print the median time to size a side-by-side frame, once the networks are loaded."""
+    left, right = np.hsplit(np.asarray(Image.open(frame)), 2)
+    times_s = repeat(lambda: fieldcam.size(left, right, CALIBRATION), number=1, repeat=8)
+    sys.stdout.write(f"{median(times_s[1:])}\n")
+
+
+def build_tables(data: Path) -> None:
+    """Write a season's tables and caches, which are valid only for the code that wrote them."""
+    with open_store(data, DataKind.FIELD) as store:
+        update_tables(store)
+
+
+def time_forecast(data: Path) -> None:
+    """Print the time to load and forecast the latest block."""
+    with open_read_only(data) as store:
+        took_s = timeit(lambda: forecast_block(store.choose_season(None)), number=1)
+    sys.stdout.write(f"{took_s}\n")
+
+
+WORKLOADS: dict[str, Callable[[Path], None]] = {
+    workload.__name__: workload for workload in (play_demo, time_pair, build_tables, time_forecast)
+}
+
+if __name__ == "__main__":
+    WORKLOADS[sys.argv[1]](Path(sys.argv[2]))

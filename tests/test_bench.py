@@ -1,0 +1,56 @@
+"""`make bench` fails for a median that is over 20% worse than the base's, or over its limit."""
+
+import math
+import shutil
+from pathlib import Path
+
+import pytest
+from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
+from benchmarks.figures import Figure, Outcome, Run
+
+from fieldcam.errors import InputError
+
+VERDICT = Figure("verdict", goal=0.5)
+
+
+@pytest.mark.parametrize(
+    ("values", "has_passed"),
+    [([1.19, 1.19, 9.0], True), ([0.1, 1.21, 1.21], False), ([math.nan], False)],
+)
+def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
+    assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
+
+
+def test_fixed_limit_holds_whatever_the_base_does() -> None:
+    growth = Figure("growth", "MB", limit=50)
+    assert Outcome(growth, [50]).has_passed
+    assert not Outcome(growth, [51]).has_passed
+    assert not Outcome(growth, [51], [200]).has_passed
+
+
+def test_goal_is_printed_beside_the_figure() -> None:
+    assert Outcome(VERDICT, [0.4], [1.0]).format_line().endswith("ratio 0.40, goal 0.5 met")
+    assert Outcome(VERDICT, [0.6], [1.0]).format_line().endswith("goal 0.5 missed")
+
+
+def test_checkouts_take_turns(tmp_path: Path) -> None:
+    base = Checkout(tmp_path)
+    order = []
+
+    def measure(checkout: Checkout) -> Run:
+        order.append(checkout)
+        return {VERDICT: len(order)}
+
+    assert measure_by_turns(measure, base, 2) == [Outcome(VERDICT, [2, 4], [1, 3])]
+    assert order == [base, CURRENT] * 2
+
+
+def test_base_runs_its_own_code(tmp_path: Path) -> None:
+    (tmp_path / "fieldcam.py").write_text("print('base'); raise SystemExit")
+    assert Checkout(tmp_path).run_workload("time_pair", tmp_path) == "base\n"
+
+
+@pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
+def test_missing_base_gets_a_remedy(tmp_path: Path) -> None:
+    with pytest.raises(InputError, match="git fetch --unshallow"):
+        extract_commit("0123456789", tmp_path / "base")
