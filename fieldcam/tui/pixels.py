@@ -9,6 +9,7 @@ from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Self
 
@@ -34,43 +35,67 @@ def encode_sixel(image: ImageU8, colors: int = SIXEL_COLORS, zoom: int = 1) -> s
     palette = np.reshape(reduced.getpalette() or (), (-1, 3))[:colors] * (100 / 255)
     percents = palette.round().astype(int).tolist()
     registers = (f"#{k};2;{r};{g};{b}" for k, (r, g, b) in enumerate(percents))
-    lines, columns, sixels, lengths = _find_runs(np.asarray(reduced), zoom)
-    # A run is up to four parts, each with its digits. Zeros mark what it does not need.
-    is_first = np.diff(lines, prepend=-1) != 0
-    gaps = columns - np.where(is_first, 0, np.roll(columns + lengths, 1))
-    text = np.zeros((len(lines), 17), np.uint8)
-    is_new_band = np.diff(lines >> 8, prepend=0) != 0
-    text[is_first, 0] = np.where(is_new_band[is_first], ord("-"), ord("$"))
-    text[is_first, 1:5] = _NUMBERS[lines[is_first] & 255, 1:]
-    text[is_first, 1] = ord("#")
-    text[:, 5:10] = _COUNTS[gaps]
-    text[:, 10] = np.where(gaps > 0, ord("?"), 0)
-    text[:, 11:16] = _COUNTS[lengths]
-    text[:, 16] = sixels + ord("?")
-    body = text.tobytes().translate(None, b"\0").decode("ascii")
+    body = _encode_runs(*_find_runs(np.asarray(reduced), zoom))
     return f'\x1bP0;1q"1;1;{width};{height}{"".join(registers)}{body}\x1b\\'
-
-
-_NUMBERS = np.array([f"!{n:\0>4}".encode() for n in range(10_000)]).view(np.uint8).reshape(-1, 5)
-"""The repeat introducer and the digits of each number."""
-_COUNTS = np.where(np.arange(len(_NUMBERS))[:, None] > 1, _NUMBERS, 0).astype(np.uint8)
 
 
 def _find_runs(colors: ImageU8, zoom: int) -> tuple[np.ndarray, ...]:
     """Return the runs of equal sixels in an (h, w) image of color registers, in drawing order.
 
-    Each run has a line (256 times its band plus its color), a column, six bits and a length.
+    Each run has a line (its color, plus 256 in odd bands), a column, six bits and a length.
     """
-    rows, columns = (np.arange(n, dtype=np.int64) for n in colors.shape)
-    bands, first_bits = np.divmod(zoom * rows[:, None], 6)
-    keys = (bands << 8 | colors) << 20 | columns << 6 | (2**zoom - 1) << first_bits
-    keys = np.sort(keys, axis=None)
-    starts = np.flatnonzero(np.diff(keys >> 6, prepend=-1))
-    cells = keys[starts] >> 6
-    sixels = np.add.reduceat(keys & 63, starts)
-    firsts = np.flatnonzero((np.diff(cells, prepend=-2) != 1) | (np.diff(sixels, prepend=0) != 0))
-    lengths = np.diff(firsts, append=len(cells))
-    return cells[firsts] >> 14, zoom * (cells[firsts] & 0x3FFF), sixels[firsts], zoom * lengths
+    band_rows = 6 // zoom
+    width = colors.shape[1]
+    # A pixel's key holds its line, its column and its bits, so sorting a band orders its sixels.
+    keys = colors.reshape(-1, band_rows, width).astype(np.int32)
+    keys[1::2] |= 256
+    keys <<= 20
+    row_bits = (2**zoom - 1) << np.arange(0, 6, zoom, dtype=np.int32)
+    keys |= np.arange(width, dtype=np.int32) << 6 | row_bits[:, None]
+    keys = np.sort(keys.reshape(-1, band_rows * width)).ravel()
+    # The bits of one cell add up to its sixel. The running total may overflow without harm.
+    ends = _find_ends(keys >> 6)
+    totals = np.cumsum(keys, dtype=np.int32).take(ends)
+    sixels = np.diff(totals, prepend=np.int32(0)) & 63
+    cells = keys.take(ends) >> 6
+    # Within a run, both the sixel and a cell's distance from its index are constant.
+    ends = _find_ends((cells - np.arange(len(cells), dtype=np.int32)) << 6 | sixels)
+    lengths = np.diff(ends, prepend=-1)
+    cells = cells.take(ends)
+    columns = (cells & 0x3FFF) + 1 - lengths
+    return cells >> 14, zoom * columns, sixels.take(ends), zoom * lengths
+
+
+def _find_ends(values: np.ndarray) -> np.ndarray:
+    """Return the index of the last of each stretch of equal values."""
+    is_last = np.ones(len(values), bool)
+    is_last[:-1] = values[1:] != values[:-1]
+    return np.flatnonzero(is_last)
+
+
+def _encode_runs(
+    lines: np.ndarray, columns: np.ndarray, sixels: np.ndarray, lengths: np.ndarray
+) -> str:
+    """Write each run as a blank gap and its repeated sixel, and start each line with its color."""
+    blanks, repeats, selectors = _build_tokens()
+    firsts = np.flatnonzero(np.diff(lines, prepend=np.int32(-1)) != 0)
+    gaps = columns - np.roll(columns + lengths, 1)
+    gaps[firsts] = columns[firsts]
+    tokens = np.column_stack([blanks.take(gaps), repeats.take(lengths)])
+    tokens.view(np.uint8)[:, -1] = sixels + ord("?")
+    is_new_band = np.diff(lines[firsts] >> 8, prepend=0) != 0
+    heads = selectors[256 * is_new_band + (lines[firsts] & 255)]
+    tokens = np.insert(tokens.ravel(), 2 * firsts, heads)
+    return tokens.tobytes().translate(None, b"\0").decode("ascii")
+
+
+@cache
+def _build_tokens() -> tuple[np.ndarray, ...]:
+    """Return the texts of each gap, repeat count and start of a line, padded to 64-bit integers."""
+    repeats = ["", "", *(f"!{count}" for count in range(2, 10_000))]
+    blanks = ["", *(f"{repeat}?" for repeat in repeats[1:])]
+    selectors = [f"{move}#{color}" for move in "$-" for color in range(256)]
+    return tuple(np.array(texts, "S8").view(np.uint64) for texts in (blanks, repeats, selectors))
 
 
 def encode_kitty(image: ImageU8, image_id: int, cells: tuple[int, int]) -> str:
