@@ -62,6 +62,7 @@ CACHED_KEYS = 256
 """The route needs the key of each of its clusters after every event."""
 
 _cached_lists: dict[str, ClusterLists] = {}
+_LISTS_DECODER = msgspec.json.Decoder(ClusterLists)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -170,12 +171,10 @@ class StoredSeason(Season):
     def load_lists(self, tag_id: int) -> ClusterLists:
         """Return the lists of a cluster's scans, from a cache if possible."""
         key = self.compute_key(tag_id)
-        lists = _cached_lists.get(key) or self._read_stored(tag_id, key)
-        lists = lists or self.track(tag_id)
-        if len(_cached_lists) >= CACHED_CLUSTERS:
-            _cached_lists.clear()  # This is safe in any thread.
-        if not lists.unreadable:
-            _cached_lists[key] = lists
+        lists = _cached_lists.get(key) or self._read_stored([tag_id]).get(tag_id)
+        if lists is None:
+            lists = self.track(tag_id)
+            _cache_lists(key, lists)
         return lists
 
     def track(
@@ -193,7 +192,8 @@ class StoredSeason(Season):
     def compute_key(self, tag_id: int) -> str:
         """Return a hash of everything that a cluster's lists depend on, including the code."""
         cluster = self.get_cluster(tag_id)
-        return _hash_cluster(cluster, tuple(map(self.get_tag_size_mm, cluster.captures)))
+        analyzed = (capture for capture in cluster.captures if capture.result)
+        return _hash_cluster(cluster, tuple(map(self.get_tag_size_mm, analyzed)))
 
     def load_state(self, tag_id: int, day: date) -> ScanState:
         """Return a scan's progress in the light of its outcome, as the route shows it."""
@@ -223,6 +223,11 @@ class StoredSeason(Season):
     def build_route(self, day: date) -> WalkRoute:
         """Return the route with each cluster's state on a day."""
         to_count = self.choose_clusters_to_count(day)
+        # Opening the database once for each cluster would take most of a second.
+        finished = (tag_id for tag_id in self.route if self.get_scan(tag_id, day).state.is_finished)
+        uncached = [tag_id for tag_id in finished if self.compute_key(tag_id) not in _cached_lists]
+        if uncached:
+            self._read_stored(uncached)
         stops = []
         for tag_id in self.route:
             scan = self.get_scan(tag_id, day)
@@ -243,18 +248,29 @@ class StoredSeason(Season):
         """Count the clusters that are measured or bare on a visit."""
         return sum(day in self.load_lists(scan.tag_id).by_day for scan in self.visits[day].scans)
 
-    def _read_stored(self, tag_id: int, key: str) -> ClusterLists | None:
-        """Return the lists that the database holds for this key, if it has them intact."""
-        sql = "SELECT checksum, CAST(lists AS BLOB) AS lists FROM lists"
-        sql += " WHERE block_id = ? AND tag = ?"
+    def _read_stored(self, tag_ids: Sequence[int]) -> dict[int, ClusterLists]:
+        """Cache and return by tag those lists in the database that are current and intact."""
+        sql = "SELECT tag, checksum, CAST(lists AS BLOB) AS lists FROM lists"
+        sql += f" WHERE block_id = ? AND tag IN ({', '.join('?' * len(tag_ids))})"
+        stored = {}
         with (
             suppress(StorageError, sqlite3.Error, msgspec.DecodeError),
             closing(connect_read_only(find_database(self.folder.path), 0.1)) as database,
         ):
-            for row in fetch_rows(database, sql, self.block.id, tag_id):
+            for row in fetch_rows(database, sql, self.block.id, *tag_ids):
+                key = self.compute_key(row["tag"])
                 if row["checksum"] == compute_checksum(key, row["lists"] or b""):
-                    return msgspec.json.decode(row["lists"], type=ClusterLists)
-        return None
+                    lists = _LISTS_DECODER.decode(row["lists"])
+                    _cache_lists(key, lists)
+                    stored[row["tag"]] = lists
+        return stored
+
+
+def _cache_lists(key: str, lists: ClusterLists) -> None:
+    if len(_cached_lists) >= CACHED_CLUSTERS:
+        _cached_lists.clear()  # This is safe in any thread.
+    if not lists.unreadable:
+        _cached_lists[key] = lists
 
 
 def _may_be_bare(cluster: Cluster) -> bool:
