@@ -36,7 +36,7 @@ WORST_CLUSTERS = 5
 MAX_COUNT_ERROR = 0.1
 """The fraction of missed or of extra fruitlets from which there is a warning."""
 MIN_UNRELATED_RATIO = 1.3
-"""Unrelated clusters whose limits are not this many times wider suggest mixed-up tags."""
+"""Tags may be mixed up unless unrelated clusters have this many times the mean deviation."""
 MAX_LINKED_RATIO = 1.5
 """If pairs across visits are this much worse than those of each visit, the matches differ."""
 OUTLIER_RATIO, MIN_OUTLIER_MM = 3.0, 0.3
@@ -154,7 +154,7 @@ def compare_scans(
 ) -> CaliperComparison:
     """Compare the forecasts, counts, sizes and rates of some scans. See `pair_sizes`."""
     sizes = pair_sizes(scans, is_numbered)
-    by_visit = pair_sizes(scans, is_numbered=False)
+    by_visit = pair_sizes(scans, is_numbered=False) if is_numbered else sizes
     matches_differ = _compute_spread_mm(sizes) > MAX_LINKED_RATIO * _compute_spread_mm(by_visit)
     if matches_differ:  # That is an error of the rates, and not of the sizes.
         sizes = by_visit
