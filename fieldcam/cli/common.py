@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from fieldcam.store.seasons import StoredSeason
     from fieldcam.store.store import StoreReader
     from fieldcam.types import StereoPair
-    from fieldcam.vision.segmentation import Segmentation
+    from fieldcam.vision.segmentation import Segmenter
     from fieldcam.vision.stereo import StereoMatcher
 
 
@@ -119,11 +119,14 @@ def _is_usable(model: ModelFile, pair: StereoPair) -> bool:
     return True
 
 
-def open_segmenter(models: Models) -> Segmentation:
+def open_segmenter(models: Models) -> Segmenter:
     """Load the segmentation network."""
     from fieldcam.vision.provider_selection import load_pipeline
+    from fieldcam.vision.segmentation import Segmenter
 
-    return load_pipeline(models).stages.segmenter
+    segmenter = load_pipeline(models).stages.segmenter
+    assert isinstance(segmenter, Segmenter)
+    return segmenter
 
 
 def open_raft(models: Models) -> StereoMatcher:
