@@ -38,6 +38,10 @@ PYTHON = (sys.executable, "-P")
 MAX_REPLY_BYTES = 256 << 20
 """Enough for a pair of the largest images that fieldcam reads. A longer frame is invalid."""
 _LENGTH = struct.Struct(">I")
+_PICKLE_PROTOCOL = 5
+"""The default before Python 3.14 copies an array once more on each side."""
+_DEFAULT_VARIABLES = {"OPENBLAS_NUM_THREADS": "1"}
+"""Our matrices are small, so the threads of BLAS would only spin on the networks' cores."""
 _MIN_PIPE_BYTES = 512
 _MAX_LOG_BYTES = 1 << 20
 _EXIT_TIMEOUT_S = 0.9
@@ -150,10 +154,12 @@ class Subprocess:
                 stdin=PIPE,
                 stdout=PIPE,
                 stderr=output,
-                env=environment,
+                env={**_DEFAULT_VARIABLES, **(os.environ if environment is None else environment)},
             )
         assert self._process.stdin and self._process.stdout  # Both are pipes.
         self._requests = self._process.stdin
+        system.enlarge_pipe(self._requests.fileno())
+        system.enlarge_pipe(self._process.stdout.fileno())
         self.last_output_s = monotonic()
         """The time of the last reply from the process, or of its start."""
         self._wakeup = wakeup or Wakeup()
@@ -223,7 +229,7 @@ class Subprocess:
         # A large message does not fit in the pipe, so a frozen process would block this forever.
         watchdog = threading.Timer(timeout_s or threading.TIMEOUT_MAX, self.kill)
         watchdog.daemon = True
-        data = pickle.dumps(message)
+        data = pickle.dumps(message, _PICKLE_PROTOCOL)
         if may_block := len(data) > _MIN_PIPE_BYTES:
             watchdog.start()
         try:
@@ -414,7 +420,7 @@ def _call_function(request: tuple[Callable[..., object], tuple[object, ...]]) ->
     """Call a function with its arguments, and return the pickled (result, exception) pair."""
     function, arguments = request
     try:
-        return pickle.dumps((function(*arguments), None))
+        return pickle.dumps((function(*arguments), None), _PICKLE_PROTOCOL)
     except Exception as error:  # The parent raises it again.
         error.add_note(f"In the subprocess:\n{traceback.format_exc()}")
         return pickle.dumps((None, error))

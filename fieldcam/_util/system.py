@@ -45,10 +45,11 @@ RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS = Path("/proc/self/mounts")
+_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 MALLOC_OPTIONS = {
-    -8: 1,  # M_ARENA_MAX, the number of heaps.
-    -3: 2_000_000,  # M_MMAP_THRESHOLD. A photo gets its own pages, and a preview does not.
-    -1: 16_000_000,  # M_TRIM_THRESHOLD. With less, each preview would shrink the heap again.
+    _M_ARENA_MAX: 1,  # The number of heaps.
+    _M_MMAP_THRESHOLD: 2_000_000,  # A photo gets its own pages, and a preview does not.
+    _M_TRIM_THRESHOLD: 16_000_000,  # With less, each preview would shrink the heap again.
 }
 UNKNOWN_DISK = ""
 """Stands for memory, and for a view of other folders, which may be on any disk."""
@@ -366,6 +367,21 @@ def keep_heap_small() -> None:
         with suppress(AttributeError):  # musl has no such function.
             for option, value in MALLOC_OPTIONS.items():
                 ctypes.CDLL(None).mallopt(option, value)
+
+
+def reuse_large_buffers() -> None:
+    """Keep freed video frames in the heap, because new pages cost more than converting a frame."""
+    if sys.platform == "linux":
+        with suppress(AttributeError):  # musl has no such function.
+            ctypes.CDLL(None).mallopt(_M_MMAP_THRESHOLD, 32_000_000)
+            ctypes.CDLL(None).mallopt(_M_TRIM_THRESHOLD, 64_000_000)
+
+
+def enlarge_pipe(descriptor: int) -> None:
+    """Let a pipe hold 1 MiB where the system allows it, so that a preview needs few writes."""
+    if sys.platform == "linux":
+        with suppress(OSError):
+            fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, 1 << 20)
 
 
 def release_memory() -> None:

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from fieldcam.io.video import VideoReader
 
 PREVIEW_STEP = 2
+NICENESS = 3
+"""The response to a key comes before the decoding."""
 TIMEOUT_S = 60.0
 MEMORY_BYTES = 3 << 30
 CRASHES = SubprocessExitedError, TimeoutError, MemoryError
@@ -177,6 +179,8 @@ _readers: list[VideoReader] = []
 
 def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
+    system.lower_priority(NICENESS)
+    system.reuse_large_buffers()
     from fieldcam.io.video import VideoReader
 
     _readers[:] = [VideoReader(path)]

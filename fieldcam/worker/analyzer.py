@@ -18,8 +18,6 @@ from fieldcam.calibration.rectification import (
 )
 from fieldcam.errors import CalibrationError, InputError
 from fieldcam.io.images import decode_stored, find_damaged_sides
-from fieldcam.io.loops import decode_loop
-from fieldcam.phone.analysis import analyze_pass
 from fieldcam.store.captures import CaptureContent, load_raw, read_capture
 from fieldcam.types import (
     AnalysisResult,
@@ -141,6 +139,10 @@ class CaptureAnalyzer:
         )
 
     def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> PassResult:
+        # A walk needs neither SciPy nor FFmpeg, which take as long to load as the networks.
+        from fieldcam.io.loops import decode_loop
+        from fieldcam.phone.analysis import analyze_pass
+
         read = content.get_pass_file
         images = [decode_stored(read(each.image), each.image.name) for each in saved.frames]
         loop = decode_loop(read(saved.loop), saved.loop.name) if saved.loop else []

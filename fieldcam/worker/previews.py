@@ -3,6 +3,7 @@
 It is separate from the analysis worker, so that choosing views never waits for the networks.
 """
 
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
@@ -10,15 +11,18 @@ from typing import TYPE_CHECKING, Protocol
 import numpy as np
 from PIL import Image
 
+from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.aiming import ImageMotion, PreviewResult
 from fieldcam.types.state import WorkerConfig
 
 if TYPE_CHECKING:
     from fieldcam.vision.previews import PreviewSequence
 
+NICENESS = 3
+"""The response to a key comes first, but the live view comes well before the networks."""
 TIMEOUT_S = 20.0
 """The first preview includes loading OpenCV, while the worker loads its networks."""
 
@@ -39,6 +43,8 @@ class PreviewProcess:
     def __init__(self, config: WorkerConfig) -> None:
         self._config = config
         self._process: FunctionProcess | None = None
+        self._last: tuple[Preview, Calibration | Path | None, PreviewResult] | None = None
+        """The last preview, with its calibration and its result."""
 
     def analyze(self, preview: Preview, calibration: Calibration | Path | None) -> PreviewResult:
         """Return a preview's tags and its motion since the previous one.
@@ -47,18 +53,24 @@ class PreviewProcess:
             AnalysisError: If the subprocess crashes or hangs.
             CalibrationError: If the calibration cannot be used for this camera.
         """
+        if self._last is not None:
+            last_preview, last_calibration, result = self._last
+            if preview is last_preview and calibration == last_calibration:  # A video is paused.
+                return replace(result, motion=ImageMotion())
         gray = np.asarray(Image.fromarray(preview.left).convert("L"))
         camera = calibration or self._config.camera
         tag_size_mm = self._config.settings.tag_size_mm
         arguments = gray, preview.downsample, preview.full_px, camera, tag_size_mm
         try:
             self._process = self._process or FunctionProcess()
-            return self._process.call(_analyze, *arguments, timeout_s=TIMEOUT_S)
+            result = self._process.call(_analyze, *arguments, timeout_s=TIMEOUT_S)
         except (OSError, SubprocessExitedError) as error:  # A timeout is an OSError.
             self.close()
             raise AnalysisError(
                 "The live preview could not be analyzed.", "Space still takes a photo."
             ) from error
+        self._last = preview, calibration, result
+        return result
 
     def close(self) -> None:
         """End the subprocess."""
@@ -87,5 +99,6 @@ def _get_sequence() -> "PreviewSequence":
 
     from fieldcam.vision.previews import PreviewSequence
 
+    system.lower_priority(NICENESS)
     cv2.setNumThreads(1)  # The networks need the cores.
     return PreviewSequence()

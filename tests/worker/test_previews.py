@@ -17,6 +17,7 @@ from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 from fieldcam.capturing.passes import RESTING_PARALLAX_PER_S
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
+from fieldcam.types.aiming import ImageMotion
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.previews import estimate_motion
 from fieldcam.worker.previews import PreviewProcess
@@ -60,6 +61,14 @@ def test_preview_calibration_takes_precedence(
     )
     (tag,) = process.analyze(preview, path).tags
     assert tag.range_mm == pytest.approx(2 * RANGE_MM, rel=0.02)
+
+
+def test_paused_video_is_not_analyzed_again(process: PreviewProcess, preview: Preview) -> None:
+    first = process.analyze(preview, None)
+    repeated = process.analyze(preview, None)
+    assert repeated.tags is first.tags
+    assert repeated.motion == ImageMotion()
+    assert process.analyze(replace(preview), None).tags is not first.tags
 
 
 def test_tag_is_detected_without_calibration(preview: Preview) -> None:
