@@ -102,8 +102,6 @@ def measure(checkout: Checkout, data: Path) -> Run:
             terminal.press(RIGHT)
             steps_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
             terminal.read_for(0.3)
-        terminal.press("\x11")
-        terminal.ended()
     return {
         FIRST_SCREEN: first_s,
         NEXT_CLUSTER: 1000 * median(steps_s),

@@ -70,9 +70,9 @@ def time_pair(frame: Path) -> None:
 
 
 def build_tables(data: Path) -> None:
-    """Write a season's tables and caches, which are valid only for the code that wrote them."""
+    """Write the latest block's tables, which are valid only for the code that wrote them."""
     with open_store(data, DataKind.FIELD) as store:
-        update_tables(store)
+        update_tables(store, store.choose_season(None).block.id)
 
 
 def time_forecast(data: Path) -> None:
