@@ -148,8 +148,9 @@ def _decode_with_pillow(path: Path) -> ImageU8 | None:
     content = read_image_file(path).content
     try:
         image = Image.open(BytesIO(content), formats=["JPEG", "PNG"])
-        is_plain = image.format == "JPEG" or image.mode == "RGB"
-        return np.asarray(image.convert("RGB")) if is_plain else None
+        if image.mode == "RGB":
+            return np.asarray(image)
+        return np.asarray(image.convert("RGB")) if image.format == "JPEG" else None
     except OSError as error:
         raise ImageReadError(f"Cannot decode {path.name}.") from error
 

@@ -217,12 +217,14 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         """Return a key's name in the footer. Not every font has Textual's symbol for Enter."""
         return "enter" if binding.key == "enter" else super().get_key_display(binding)
 
-    def write_pixels(self, text: str, may_drop: bool = False) -> None:
-        """Send a picture to the terminal, unless it `may_drop` and the last one is under way."""
+    def write_pixels(self, text: str, may_drop: bool = False) -> bool:
+        """Send a picture, or return False if it `may_drop` and the last one is under way."""
         driver = self._driver
-        if driver is not None and not (may_drop and LINK.is_busy):
-            driver.write(text if self.is_headless else LINK.stamp(text))
-            driver.flush()
+        if driver is None or (may_drop and LINK.is_busy):
+            return False
+        driver.write(text if self.is_headless else LINK.stamp(text))
+        driver.flush()
+        return True
 
     def get_driver_class(self) -> type[Driver]:
         """Return the driver class, substituting `TerminalDriver` for the Linux driver."""

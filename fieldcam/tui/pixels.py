@@ -47,7 +47,7 @@ def _find_runs(colors: ImageU8, zoom: int) -> tuple[np.ndarray, ...]:
     band_rows = 6 // zoom
     width = colors.shape[1]
     # A pixel's key holds its line, its column and its bits, so sorting a band orders its sixels.
-    keys = colors.reshape(-1, band_rows, width).astype(np.int32)
+    keys: np.ndarray = colors.reshape(-1, band_rows, width).astype(np.int32)
     keys[1::2] |= 256
     keys <<= 20
     row_bits = (2**zoom - 1) << np.arange(0, 6, zoom, dtype=np.int32)

@@ -522,7 +522,11 @@ def brighten(image: ImageU8, whole: ImageU8 | None = None) -> ImageU8:
     saturate the card or the fruit, which a flash makes much brighter than the leaves. If
     the image is a part of a `whole` photo, that photo's median decides.
     """
-    median = max(float(np.median((image if whole is None else whole)[::4, ::4])), 1.0)
+    sample = (image if whole is None else whole)[::4, ::4]
+    # A histogram gives the median several times as fast as a partial sort does.
+    totals = np.cumsum(np.bincount(sample.ravel()))
+    middle_ranks = (sample.size + 1) // 2, sample.size // 2 + 1
+    median = max(float(np.searchsorted(totals, middle_ranks).mean()), 1.0)
     if median >= BRIGHT_GRAY:
         return image
     gamma = max(math.log(BRIGHT_GRAY / 255) / math.log(median / 255), MIN_GAMMA)

@@ -15,6 +15,7 @@ from textual.color import Color
 from textual.renderables.digits import DIGITS3X3_BOLD
 from textual.theme import Theme
 
+from fieldcam.session.messages import Previewed
 from fieldcam.tui import terminal
 from fieldcam.tui.appearance import (
     DARK,
@@ -175,6 +176,23 @@ def test_diagram_replaces_the_video_while_the_link_is_slow(monkeypatch: pytest.M
             monkeypatch.setattr(terminal.LINK, "is_slow", is_slow)
             await driven.send(live_frame())
             assert (driven.get_drawn("#main").pixels is None) is is_slow
+
+    drive(SMALL, script, Appearance(ImageStyle.SIXEL))
+
+
+@pytest.mark.parametrize("is_dropped", [False, True])
+def test_repeated_frame_is_drawn_again_only_if_it_was_dropped(
+    monkeypatch: pytest.MonkeyPatch, is_dropped: bool
+) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.send(live_frame())
+        monkeypatch.setattr(terminal.Link, "is_busy", is_dropped)
+        frame = live_frame()
+        await driven.send(frame)
+        drawn = driven.get_drawn("#main")
+        await driven.send(Previewed(frame.image, frame.cue))
+        assert (driven.get_drawn("#main") is not drawn) is is_dropped
 
     drive(SMALL, script, Appearance(ImageStyle.SIXEL))
 

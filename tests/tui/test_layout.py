@@ -121,8 +121,8 @@ def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[in
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4), replace(frame, cue=cue))
-        shown = driven.app.screen.query_one("#map", PlainText)
-        lines = str(shown.content).splitlines()
+        shown = driven.app.screen.query_one("#map")
+        lines = [shown.render_line(y).text for y in range(shown.size.height)]
         top, right, front, low = sorted(
             (row, -column)
             for row, line in enumerate(lines)
@@ -130,9 +130,13 @@ def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[in
             if symbol == "■"
         )
         assert top[1] == front[1] and right[0] == front[0] and low[1] > front[1]
-        assert lines[front[0]].strip().startswith("+") and len(lines) <= shown.size.height
+        assert lines[front[0]].strip().startswith("+")
         assert "Directions" in driven.text and "12.0" in driven.text
         check_nothing_is_cut_off(driven)
+        views = driven.text.count("■")
+        longer = replace(cue, coverage=Coverage((-55.0, 0.0), (*views_deg, (40.0, -22.0))))
+        await driven.send(replace(frame, cue=longer))
+        assert driven.text.count("■") == views + 1
         await driven.send(frame)
         assert "Directions" not in driven.text
 

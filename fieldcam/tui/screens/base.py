@@ -71,7 +71,7 @@ class FullScreen(Screen[None]):
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""
-        for line in self.query("#message").results(PlainText):
+        if (line := self.query_one_optional("#message", PlainText)) is not None:
             line.update(notice.text)
             line.set_class(notice.bad, "-bad")
 

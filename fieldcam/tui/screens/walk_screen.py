@@ -116,7 +116,7 @@ class WalkScreen(RoutePage):
             walk: The running walk.
             play: Is called whenever the band asks for something new.
             ask: Receives the screen's own requests for confirmation.
-            on_change: Is called whenever `view` is replaced.
+            on_change: Is called whenever `view` or `notice` is replaced.
         """
         super().__init__(walk)
         self._play = play
@@ -218,12 +218,16 @@ class WalkScreen(RoutePage):
         """Show a status message, or put it in the band if something was not saved."""
         # Neither the end of the pass, nor an earlier photo's verdict, nor a refusal may hide it.
         is_success = notice.tune is Tune.PHOTO or not (notice.is_routine or notice.bad)
+        unsaved = self._unsaved
         if notice.unsaved or is_success:
             self._unsaved = notice.text if notice.unsaved else ""
         if not (notice.unsaved or notice.is_routine):
             super().show_notice(notice)
             self._expiry_s = monotonic() + PROBLEM_S if notice.bad else math.inf
-        self._redraw()
+        if self._unsaved != unsaved:
+            self._redraw()
+        else:
+            self._report_change()
 
     @property
     def last(self) -> DisplayedCapture | None:

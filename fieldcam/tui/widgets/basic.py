@@ -1,13 +1,15 @@
 """The widgets that all screens share: text, buttons, tables, the band and the top bar."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, datetime
 from typing import ClassVar
 
+from rich.cells import cell_len
 from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.containers import Horizontal, VerticalScroll
+from textual.coordinate import Coordinate
 from textual.events import Click, Mount
 from textual.message import Message
 from textual.scrollbar import ScrollBarRender
@@ -24,6 +26,11 @@ STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
 Cell = str | tuple[str, str]
 """Text, optionally with a style that may name a color of the theme, such as "bold $success"."""
+
+
+def resolve_style(style: str, colors: Mapping[str, str]) -> str:
+    """Return a style with the theme's `colors` in place of names such as "$success"."""
+    return " ".join(colors[word[1:]] if word.startswith("$") else word for word in style.split())
 
 
 def titled(widget: Widget, title: str) -> Widget:
@@ -91,6 +98,8 @@ class Table(DataTable[Text], can_focus=False):
         self.cell_size = 0, 1
         """The least width of the columns after the first, and the height of the rows."""
         self._content: tuple[Sequence[str], Sequence[Sequence[Cell]]] = (), ()
+        self._shape: object = None
+        """What the table's size depended on when it was last built."""
 
     def on_mount(self) -> None:
         """Recolor the cells whenever the theme changes."""
@@ -124,22 +133,32 @@ class Table(DataTable[Text], can_focus=False):
 
     def _refill(self) -> None:
         headings, rows = self._content
+        titles = [self._to_text(heading.removeprefix("<"), heading) for heading in headings]
+        texts = [list(map(self._to_text, row, headings)) for row in rows]
+        widths = []
+        for index, title in enumerate(titles):
+            column = title, *(row[index] for row in texts)
+            width = max(cell_len(line) for text in column for line in text.plain.split("\n"))
+            widths.append(max(width, self.cell_size[0]) if index else width)
+        shape = list(headings), widths, len(rows), self.cell_size
+        if shape == self._shape:  # Replacing the rows would lay out the whole screen again.
+            for row_index, row in enumerate(texts):
+                for column_index, text in enumerate(row):
+                    self.update_cell_at(Coordinate(row_index, column_index), text)
+            return
+        self._shape = shape
         cursor = self.cursor_coordinate
         self.clear(columns=True)
-        for index, heading in enumerate(headings):
-            cells = [heading.removeprefix("<"), *(row[index] for row in rows)]
-            lines = (line for cell in cells for line in self._to_text(cell, heading).split())
-            width = max(0, self.cell_size[0] if index else 0, *(line.cell_len for line in lines))
-            self.add_column(self._to_text(cells[0], heading), width=width)
-        for row in rows:
-            self.add_row(*map(self._to_text, row, headings), height=self.cell_size[1])
+        for title, width in zip(titles, widths, strict=True):
+            self.add_column(title, width=width)
+        for row in texts:
+            self.add_row(*row, height=self.cell_size[1])
         self.cursor_coordinate = cursor
 
     def _to_text(self, cell: Cell, heading: str) -> Text:
         text, style = (cell, "") if isinstance(cell, str) else cell
-        colors = self.app.theme_variables
-        words = (colors[each[1:]] if each.startswith("$") else each for each in style.split())
-        return Text(text, " ".join(words), justify="left" if heading.startswith("<") else "right")
+        style = resolve_style(style, self.app.theme_variables)
+        return Text(text, style, justify="left" if heading.startswith("<") else "right")
 
 
 class BandPanel(Horizontal):

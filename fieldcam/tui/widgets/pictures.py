@@ -105,6 +105,8 @@ class Picture(Widget):
         self._drawn = Drawn()
         self._placeholder = ""
         self._is_drawing = self._is_outdated = False
+        self._was_dropped = False
+        """Whether the last picture never reached the terminal, so that a repeat must be drawn."""
         self._cells: Cells = (0, 0)
 
     @property
@@ -117,7 +119,8 @@ class Picture(Widget):
         before = self.sketch and self.sketch.key, self._placeholder
         self.sketch = sketch
         self._placeholder = placeholder
-        if (sketch and sketch.key, placeholder) != before:
+        if (sketch and sketch.key, placeholder) != before or self._was_dropped:
+            self._was_dropped = False
             self._redraw()
 
     def prepare(self, sketch: Sketch, cells: Cells) -> Drawn:
@@ -398,7 +401,8 @@ class PixelPicture(DiagramPicture):
         if self._is_too_slow:
             self._redraw()
         elif isinstance(pixels, str):
-            self._owner.write_pixels(f"\x1b7\x1b[{y + 1};{x + 1}H{pixels}\x1b8", may_drop)
+            placed = f"\x1b7\x1b[{y + 1};{x + 1}H{pixels}\x1b8"
+            self._was_dropped = not self._owner.write_pixels(placed, may_drop)
         elif self._appearance.framebuffer is not None:
             self._appearance.framebuffer.draw(pixels, x * self.cell_px[0], y * self.cell_px[1])
 

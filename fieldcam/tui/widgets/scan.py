@@ -1,20 +1,26 @@
 """A cluster's scan on screen: the picture, the range and the fruitlet list."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import groupby
 from typing import TypeVar
 
 import numpy as np
+from rich.segment import Segment
+from rich.style import Style
 from textual.app import ComposeResult
 from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
+from textual.geometry import Region
+from textual.strip import Strip
+from textual.widget import Widget
 
 from fieldcam.dataset.strips import format_remark
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Appearance, Tone
 from fieldcam.tui.text.walk import Band, format_picture_hint, format_views, has_question
 from fieldcam.tui.walk_view import WalkView
-from fieldcam.tui.widgets.basic import Cell, PlainText, Table, set_titles, titled
+from fieldcam.tui.widgets.basic import Cell, PlainText, Table, resolve_style, set_titles, titled
 from fieldcam.tui.widgets.pictures import create_picture
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
@@ -49,6 +55,8 @@ class FruitletTable(Table):
 
     def show(self, listed: FruitletList, notes: Mapping[int, str] | None = None) -> None:
         """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
+        if listed is self._listed and notes is None:  # Each live frame repeats the list.
+            return
         added = listed.numbers.keys() - self._listed.numbers.keys()
         picked = self.picked
         if listed.used != self._listed.used:
@@ -110,8 +118,8 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
     return [(number, style), ("\N{EN DASH}", style), "", "", (remark, style), (symbol, style)]
 
 
-def format_directions(directions: DirectionMap, rows: int) -> Content:
-    """Return a map with a full oval in dots, the views, the camera, and any wanted view."""
+def format_directions(directions: DirectionMap, rows: int) -> list[list[tuple[str, str]]]:
+    """Return each cell's symbol and style for an oval, the views, the camera and a wanted view."""
     columns = 4 * rows + 1
     grid = [[(" ", "")] * columns for _ in range(rows)]
 
@@ -126,7 +134,39 @@ def format_directions(directions: DirectionMap, rows: int) -> Content:
     if directions.wanted is not None:
         put(*directions.wanted, "?", "bold $warning")
     put(*directions.camera, "+", "bold $primary")
-    return Content("\n").join(Content.assemble(*line) for line in grid)
+    return grid
+
+
+class DirectionPanel(Widget):
+    """The map of directions. It changes with each frame, so only the changed lines are drawn."""
+
+    _grid: Sequence[Sequence[tuple[str, str]]] = ()
+
+    def show(self, directions: DirectionMap, rows: int) -> None:
+        """Display a map that is `rows` high."""
+        before = self._grid
+        self._grid = format_directions(directions, rows)
+        if len(before) != rows:
+            self.refresh()
+            return
+        width, height = self.size
+        for index, line in enumerate(self._grid):
+            if line != before[index]:
+                self.refresh(Region(0, (height - rows) // 2 + index, width, 1))
+
+    def render_line(self, y: int) -> Strip:
+        """Return one line of the panel, in whose center the map is."""
+        width, height = self.size
+        plain = self.rich_style
+        index = y - (height - len(self._grid)) // 2
+        if not 0 <= index < len(self._grid):
+            return Strip.blank(width, plain)
+        line = self._grid[index]
+        segments = [Segment(" " * ((width - len(line)) // 2), plain)]
+        for (symbol, style), cells in groupby(line):
+            themed = Style.parse(resolve_style(style, self.app.theme_variables))
+            segments.append(Segment(symbol * len(list(cells)), plain + themed))
+        return Strip(segments).adjust_cell_length(width, plain)
 
 
 def format_range(gauge: RangeGauge | None) -> Content:
@@ -155,7 +195,7 @@ class ScanPanel(Horizontal):
         self._side = create_picture(appearance, "side")
         self._main_panel = Container(id="main-panel")
         self._side_panel = Container(id="side-panel")
-        self._map = PlainText(id="map")
+        self._map = DirectionPanel(id="map")
         self.table = FruitletTable("fruitlets")
 
     def compose(self) -> ComposeResult:
@@ -224,7 +264,7 @@ class ScanPanel(Horizontal):
         self.set_class(directions is not None, "-mapping")
         if directions is not None:
             rows = 5 if self.screen.has_class("-short") else 9
-            self._map.update(format_directions(directions, rows))
+            self._map.show(directions, rows)
             legend = "■ view  + camera" + ("  ? wanted" if directions.wanted else "")
             set_titles(self._map, "Directions", legend)
 

@@ -158,8 +158,8 @@ class LiveSketch:
 
     @property
     def key(self) -> object:
-        """A value that changes with each frame."""
-        return self.frame, self.marks
+        """A value that changes with each image, which a paused video repeats."""
+        return id(self.frame.image), self.marks, self.is_coarse
 
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the frame's center, which is as wide as a cluster with its tag needs."""
