@@ -1,6 +1,7 @@
 """Training the detector and the mask branch, ignored fruitlets, resuming and the exported graph."""
 
 import json
+import os
 import signal
 from dataclasses import replace
 from pathlib import Path
@@ -83,6 +84,15 @@ def test_features_are_computed_once_unless_their_file_is_damaged(
         assert len(other) == 3 and all(
             torch.equal(a[0], b[0]) for a, b in zip(first, other, strict=True)
         )
+
+
+def test_fingerprint_survives_a_copy_but_not_an_edit(tmp_path: Path) -> None:
+    shard = write_shard(tmp_path, 5)
+    fingerprint = make_rendered_source([shard]).fingerprint
+    os.utime(shard, (0, 0))
+    assert make_rendered_source([shard]).fingerprint == fingerprint
+    shard.write_bytes(shard.read_bytes()[::-1])
+    assert make_rendered_source([shard]).fingerprint != fingerprint
 
 
 def test_interrupted_run_resumes_to_the_same_weights(source: Source, tmp_path: Path) -> None:

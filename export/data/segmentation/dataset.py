@@ -1,6 +1,7 @@
 """The sources of training windows, and the random crops that are drawn from them."""
 
 import hashlib
+import zlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -64,11 +65,11 @@ class Source:
 
 
 def compute_fingerprint(parts: Iterable[object]) -> str:
-    """Hash the text of some values. A file also contributes its size and modification time."""
+    """Hash the text of some values. A file also contributes its content, but not its time."""
     digest = hashlib.sha256()
     for part in parts:
-        status = part.stat() if isinstance(part, Path) else None
-        digest.update(repr((part, status and (status.st_size, status.st_mtime_ns))).encode())
+        checksum = zlib.crc32(part.read_bytes()) if isinstance(part, Path) else None
+        digest.update(repr((part, checksum)).encode())
     return digest.hexdigest()[:16]
 
 
