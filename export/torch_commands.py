@@ -123,6 +123,7 @@ def train_segmentation(
     crops: PositiveCount = 1500,
     detector_steps: Count = 400,
     mask_steps: Count = 300,
+    average: Switch = False,
     rate: PositiveNumber = 5e-4,
     batch: PositiveCount = 16,
     seed: Count = 1,
@@ -152,6 +153,7 @@ def train_segmentation(
         crops: The number of crops whose features are cached, 0.4 MB each.
         detector_steps: The training steps of the detector.
         mask_steps: The training steps of the mask branch, if there are masks.
+        average: Average the trained detector with the initial one, so that it forgets less.
         rate: The peak learning rate.
         batch: The number of crops per step.
         seed: The seed of the batches.
@@ -166,6 +168,7 @@ def train_segmentation(
         out,
         schedule=Schedule(detector_steps, rate, batch, seed, device),
         mask_steps=mask_steps,
+        is_averaged=average,
         crop_count=crops,
         cache=cache or out / "features",
         threads=threads,

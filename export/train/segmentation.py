@@ -68,14 +68,18 @@ def train_network(
     *,
     schedule: Schedule,
     mask_steps: int,
+    is_averaged: bool,
     crop_count: int,
     cache: Path,
     threads: int,
 ) -> None:
     """Start or resume training, and write the weights and the ONNX file to the folder `out`.
 
-    `schedule` is the detector's. The mask branch uses it too, but with `mask_steps` steps.
+    `schedule` is the detector's. The mask branch uses it too, but with `mask_steps` steps. If
+    `is_averaged`, the detector ends halfway between its initial and its trained weights.
     """
+    if is_averaged and str(start) == FRESH:
+        raise InputError("Random weights cannot be averaged.", "Leave out --average or --start.")
     torch.set_num_threads(threads)
     torch.manual_seed(schedule.seed)
     model, metadata = _load_start(start, schedule.steps, mask_steps)
@@ -104,7 +108,10 @@ def train_network(
 
     if schedule.steps:
         crops = _cache_sources(box_sources, backbone, crop_count, cache)
+        initial = deepcopy(model.detector)
         train_detector(model, crops, schedule, out, validate)
+        if is_averaged:
+            average_weights(model.detector, initial)
         metadata = record_seen(metadata, "detector", box_sources)
     if mask_steps and mask_sources:
         weighted = [(each, MASK_WEIGHTS[each.name]) for each in mask_sources]
@@ -119,6 +126,14 @@ def train_network(
         if not after.is_better_than(before):
             advice = "The new network is not better than before. To use it anyway, run"
     sys.stdout.write(f"{advice}: fieldcam models add segmentation {path}\n")
+
+
+def average_weights(tuned: torch.nn.Module, initial: torch.nn.Module) -> None:
+    """Move a fine-tuned network halfway back to its initial weights (Wortsman et al. 2022)."""
+    initial_weights = initial.state_dict()
+    for name, weights in tuned.state_dict().items():
+        if weights.is_floating_point():
+            weights.lerp_(initial_weights[name], 0.5)
 
 
 def _load_start(

@@ -18,6 +18,7 @@ from export.data.segmentation.dataset import Source, make_rendered_source
 from export.models.checkpoints import WeightsError
 from export.models.detector import overlaps_ignored
 from export.models.mask_rcnn import FruitletMaskRCNN, load_weights, save_weights
+from export.train.segmentation import average_weights
 from export.train.segmentation_trainer import (
     WARMUP_STEPS,
     Schedule,
@@ -93,6 +94,13 @@ def test_fingerprint_survives_a_copy_but_not_an_edit(tmp_path: Path) -> None:
     assert make_rendered_source([shard]).fingerprint == fingerprint
     shard.write_bytes(shard.read_bytes()[::-1])
     assert make_rendered_source([shard]).fingerprint != fingerprint
+
+
+def test_averaged_weights_are_halfway_between() -> None:
+    tuned, initial = torch.nn.BatchNorm1d(1), torch.nn.BatchNorm1d(1)
+    torch.nn.init.constant_(tuned.weight, 3.0)
+    average_weights(tuned, initial)
+    assert (tuned.weight.item(), initial.weight.item()) == (2.0, 1.0)
 
 
 def test_interrupted_run_resumes_to_the_same_weights(source: Source, tmp_path: Path) -> None:
