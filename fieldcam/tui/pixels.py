@@ -59,7 +59,8 @@ def _find_runs(colors: ImageU8, zoom: int) -> tuple[np.ndarray, ...]:
     sixels = np.diff(totals, prepend=np.int32(0)) & 63
     cells = keys.take(ends) >> 6
     # Within a run, both the sixel and a cell's distance from its index are constant.
-    ends = _find_ends((cells - np.arange(len(cells), dtype=np.int32)) << 6 | sixels)
+    offsets = cells - np.arange(len(cells), dtype=np.int32)
+    ends = _find_ends(64 * offsets + sixels)
     lengths = np.diff(ends, prepend=-1)
     cells = cells.take(ends)
     columns = (cells & 0x3FFF) + 1 - lengths
