@@ -64,6 +64,15 @@ def warn_about_gaps(season: StoredSeason) -> None:
         narrate(line)
 
 
+def check_analysis_variables() -> None:
+    """Raise InputError if `FIELDCAM_THREADS` or `FIELDCAM_PROVIDERS` is invalid.
+
+    A worker process would otherwise report that for each capture.
+    """
+    count_usable_cores()
+    check_providers()
+
+
 def load_verified_models(data: Path | None, named: Path | None = None) -> Models:
     """Return the neural network files to use, after verifying their hashes.
 
@@ -72,11 +81,9 @@ def load_verified_models(data: Path | None, named: Path | None = None) -> Models
 
     Raises:
         ModelError: If a network is missing or corrupted.
-        InputError: If `FIELDCAM_THREADS` or `FIELDCAM_PROVIDERS` is invalid, which a worker process
-            would otherwise report for each capture.
+        InputError: As `check_analysis_variables` does.
     """
-    count_usable_cores()
-    check_providers()
+    check_analysis_variables()
     models = find_models(find_data_path(data), named=named)
     for model in models.files:
         verify_model(model)

@@ -6,9 +6,9 @@ from functools import partial
 from pathlib import Path
 
 from fieldcam._util import system
-from fieldcam.cli.common import load_verified_models
+from fieldcam.cli.common import check_analysis_variables, load_verified_models
 from fieldcam.cli.console import is_terminal
-from fieldcam.errors import InputError, ModelError
+from fieldcam.errors import FieldcamError, InputError
 from fieldcam.store.folder import get_demo_path, resolve_data_path
 from fieldcam.vision.model_registry import Models
 from fieldcam.web.addresses import ListenAddress
@@ -48,6 +48,7 @@ def _run_app_or_demo(
     gc.set_threshold(200_000)
     from fieldcam.tui.launch import launch_app
 
+    check_analysis_variables()
     path = resolve_data_path(data)
     if launch_app(path, *_try_load_models(data), viewfinder):
         play_demo(None if data is None else get_demo_path(path))
@@ -60,5 +61,5 @@ def _try_load_models(data: Path | None) -> tuple[Models | None, list[str]]:
     """
     try:
         return load_verified_models(data), []
-    except ModelError as error:
+    except FieldcamError as error:
         return None, [str(error)]

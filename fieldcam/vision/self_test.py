@@ -18,7 +18,6 @@ TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
 SAMPLE_CAMERA = Calibration(1440, 1080, 1716.03, 732.9, 488.7, 60.18)
-SAMPLE_TAG_ID = 8
 _MARGIN_FRACTION = 0.25
 """The width of the tag's white margin, as a fraction of its side."""
 ANY = None

@@ -59,7 +59,7 @@ def test_size_json_follows_contract(
     )
     document = json.loads(out)
     assert code == ExitCode.OK
-    assert list(document) == ["tag", "verdict", "fruitlets", "timing_ms", "models"]
+    assert list(document) == ["tag", "verdict", "fruitlets", "timing_ms", "models", "providers"]
     assert document["tag"]["id"] == 17
     assert document["verdict"]["reasons"][0]["code"] == "fewer_than_before"
     sizes = [(f["diameter_mm"], f["in_target"], f["flags"]) for f in document["fruitlets"]]

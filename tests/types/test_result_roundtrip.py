@@ -205,6 +205,7 @@ def test_size_document_has_the_documented_schema() -> None:
         "fruitlets": [sized, sized | hidden],
         "timing_ms": {"tags": 12.3, "total": 400.0},
         "models": {"segmentation": "ab", "stereo": "cd"},
+        "providers": {},
     }
     assert result_document(replace(make_sample_result(), tag=None))["tag"] is None
 
