@@ -370,7 +370,7 @@ def keep_heap_small() -> None:
 
 
 def reuse_large_buffers() -> None:
-    """Keep freed video frames in the heap, because new pages cost more than converting a frame."""
+    """Keep freed images in the heap, because new pages cost more than most operations on them."""
     if sys.platform == "linux":
         with suppress(AttributeError):  # musl has no such function.
             ctypes.CDLL(None).mallopt(_M_MMAP_THRESHOLD, 32_000_000)

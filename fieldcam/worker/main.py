@@ -37,6 +37,7 @@ def limit_worker() -> None:
     if not read_requested_providers():  # A GPU's driver maps far more memory than it uses.
         system.limit_resources(_MEMORY_BYTES)
     system.lower_priority(NICENESS)
+    system.reuse_large_buffers()
     faulthandler.enable()
 
 
