@@ -229,6 +229,7 @@ class VideoReader:
             round(scale * pixels.height),
             "rgb24",
             interpolation="AREA" if scale < 1 else "BICUBIC",
+            threads=1,  # The default is one for each core, and the analysis needs those.
         )
         image: np.ndarray = converted.to_ndarray()
         if pixels.color_trc in TONE_CURVES:

@@ -77,7 +77,8 @@ class VisionBackend:
         models = find_models(self._setup.data, named=self._setup.models)
         for model in models.files:
             verify_model(model)
-        cv2.setNumThreads(self._setup.threads or count_threads())
+        # Two stages use OpenCV at once, and its spare threads spin.
+        cv2.setNumThreads(max((self._setup.threads or count_threads()) // 2, 1))
         return load_pipeline(models, self._setup.threads)
 
     @functools.cached_property
