@@ -39,7 +39,7 @@ WORKER_CPU = Figure("  the analysis worker")
 PREVIEW_CPU = Figure("  previews, decoding and the rest")
 VERDICT = Figure("last view to verdict", goal=0.5)
 KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
-FRAME = Figure("time between live pictures", "ms")
+PASS = Figure("length of a pass, which slow previews stretch")
 MEMORY_GROWTH = Figure("growth of memory from 200 to 1,000 views", "MB", limit=50)
 MEMORY = Figure("memory of all processes up to 500 views", "MB", goal=1200)
 SIXEL, PATIENCE_S = b"\x1bP0;1q", 600.0
@@ -71,7 +71,6 @@ def time_pair(checkout: Checkout) -> Run:
 class Observations:
     """What is seen of the demo from outside. Times are on the monotonic clock."""
 
-    pictures_s: list[float] = field(default_factory=list)
     key_delays_s: dict[float, float] = field(default_factory=dict)
     """The time until each key was answered, by the time at which it was pressed."""
     worker_cpu_s: dict[int, float] = field(default_factory=dict)
@@ -99,14 +98,14 @@ def watch_demo(terminal: Terminal) -> Observations:
     started_s = monotonic()
     answered_s = started_s
     pressed_s = None
+    has_picture = False
     tail = b""
     while b"Crop load" not in tail:
         assert monotonic() - started_s < PATIENCE_S, "The demo has stalled."
         output = read_terminal(terminal)
         assert output or app.status() != psutil.STATUS_ZOMBIE, "The demo has ended early."
         tail = tail[-20:] + output
-        if SIXEL in output:
-            seen.pictures_s.append(monotonic())
+        has_picture = has_picture or SIXEL in output
         if pressed_s is not None:
             # A change of the visit may take the answer away.
             if ANSWER.encode() in tail or monotonic() > pressed_s + LOST_KEY_S:
@@ -114,7 +113,7 @@ def watch_demo(terminal: Terminal) -> Observations:
                 seen.key_delays_s[pressed_s] = answered_s - pressed_s
                 pressed_s = None
                 seen.sample_cpu(app)
-        elif seen.pictures_s and monotonic() > answered_s + KEY_EVERY_S:
+        elif has_picture and monotonic() > answered_s + KEY_EVERY_S:
             tail = tail.replace(ANSWER.encode(), b"")
             pressed_s = monotonic()
             terminal.press(KEY)
@@ -125,7 +124,7 @@ def watch_demo(terminal: Terminal) -> Observations:
 
 
 def time_demo(checkout: Checkout) -> Run:
-    """Play the whole demo. Keys and pictures are timed during its passes, when the networks run."""
+    """Play the whole demo. Keys are timed during its passes, when the networks run."""
     with TemporaryDirectory() as folder:
         with checkout.start_in_terminal("-m", "benchmarks.workloads", "play_demo", folder) as demo:
             seen = watch_demo(demo)
@@ -135,7 +134,7 @@ def time_demo(checkout: Checkout) -> Run:
     assert len(views_s) == len(verdicts_s), "Some views were not analyzed."
     waits_s = []
     key_delays_s = []
-    frame_times_s = []
+    pass_times_s = []
     passes = zip(list_times_s(log, "PassStarted"), list_times_s(log, "PassEnded"), strict=True)
     for start_s, end_s in passes:
         last_view = bisect(views_s, end_s) - 1
@@ -143,8 +142,7 @@ def time_demo(checkout: Checkout) -> Run:
         for pressed_s, delay_s in seen.key_delays_s.items():
             if start_s <= pressed_s <= end_s:
                 key_delays_s.append(delay_s)
-        pictures = bisect(seen.pictures_s, end_s) - bisect(seen.pictures_s, start_s)
-        frame_times_s.append((end_s - start_s) / pictures)
+        pass_times_s.append(end_s - start_s)
     worker_cpu_s = sum(seen.worker_cpu_s.values())
     return {
         TOTAL_CPU: seen.total_cpu_s,
@@ -153,7 +151,7 @@ def time_demo(checkout: Checkout) -> Run:
         PREVIEW_CPU: seen.total_cpu_s - seen.app_cpu_s - worker_cpu_s,
         VERDICT: median(waits_s),
         KEY_PRESS: 1000 * quantiles(key_delays_s, n=20)[-1],
-        FRAME: 1000 * median(frame_times_s),
+        PASS: median(pass_times_s),
     }
 
 
