@@ -9,7 +9,7 @@ import math
 import os
 import signal
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -19,14 +19,18 @@ from time import monotonic
 from types import FrameType
 from typing import Any, Generic, TypeVar
 
+from rich.console import RenderableType
+from textual._compositor import ChopsUpdate
 from textual.app import App, ReturnType
 from textual.binding import Binding
 from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Paste
 from textual.filter import LineFilter
+from textual.geometry import Region
 from textual.keys import _character_to_key
 from textual.message import Message
+from textual.screen import Screen
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
@@ -177,6 +181,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self.appearance = appearance
         self.switches = load_switches()
         self._saving = Lock()
+        self.if_painted: dict[Callable[[], None], Region] = {}
+        """Callbacks for the next update of the terminal, each only if that paints in its region."""
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
@@ -225,6 +231,20 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         driver.write(text if self.is_headless else LINK.stamp(text))
         driver.flush()
         return True
+
+    def _display(self, screen: Screen[Any], renderable: RenderableType | None) -> None:
+        """Update the terminal, and run the callbacks of `if_painted` that this concerns.
+
+        Textual renders all widgets between two that have changed, but writes only those two.
+        """
+        super()._display(screen, renderable)
+        painted = [self.size.region]
+        if isinstance(renderable, ChopsUpdate):
+            painted = [Region(start, y, end - start, 1) for y, start, end in renderable.spans]
+        while self.if_painted:
+            callback, region = self.if_painted.popitem()
+            if any(region.intersection(part).area for part in painted):
+                callback()
 
     def get_driver_class(self) -> type[Driver]:
         """Return the driver class, substituting `TerminalDriver` for the Linux driver."""

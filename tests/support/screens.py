@@ -179,7 +179,9 @@ class AppDriver:
         """Wait until the app is idle, and then render the one frame that a user would see."""
         await settled(self.pilot)
         if self.app.is_running and self.app.screen_stack:
-            _render_update(self.app.screen._compositor, screen_stack=self.app._background_screens)
+            screen = self.app.screen
+            update = _render_update(screen._compositor, screen_stack=self.app._background_screens)
+            self.app._display(screen, update)
 
     @property
     def text(self) -> str:

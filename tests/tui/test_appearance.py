@@ -3,6 +3,7 @@
 from dataclasses import replace
 from pathlib import Path
 from subprocess import CompletedProcess
+from unittest.mock import patch
 
 import cv2
 import numpy as np
@@ -193,6 +194,22 @@ def test_repeated_frame_is_drawn_again_only_if_it_was_dropped(
         drawn = driven.get_drawn("#main")
         await driven.send(Previewed(frame.image, frame.cue))
         assert (driven.get_drawn("#main") is not drawn) is is_dropped
+
+    drive(SMALL, script, Appearance(ImageStyle.SIXEL))
+
+
+def test_picture_is_sent_again_only_if_text_covered_it() -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        await driven.send(live_frame())
+        with patch.object(driven.app.screen.query_one("#main"), "_send_again") as send:
+            driven.app.screen.query_one("#headline").refresh()
+            driven.app.screen.query_one("#message").refresh()
+            await driven.send()
+            assert not send.called
+            driven.app.screen.query_one("#main-panel").refresh()
+            await driven.send()
+            assert send.called
 
     drive(SMALL, script, Appearance(ImageStyle.SIXEL))
 

@@ -153,7 +153,7 @@ class PagePresenter:
         frame = None
         if content.is_live and view.live is not None:
             side_px = FRAME_PX if content.photo is None else INSET_PX
-            name = self._pictures.add((view.live.key, side_px), _SketchRenderer(view.live, side_px))
+            name = self._pictures.add(view.live.key, _SketchRenderer(view.live, side_px))
             frame = self._pictures.values[name]
         return PageUpdate(content, self._pictures.values, frame)
 

@@ -385,12 +385,16 @@ class PixelPicture(DiagramPicture):
 
     def render_lines(self, crop: Region) -> list[Strip]:
         """Return the blank cells, and arrange for the picture to be drawn over them."""
-        if self._drawn.pixels is not None and not self._is_due:
+        if self._drawn.pixels is not None:
+            self._owner.if_painted[self._send_again] = self.region
+        return super().render_lines(crop)
+
+    def _send_again(self) -> None:
+        if not self._is_due:
             self._is_due = True
             is_console = self._appearance.framebuffer is not None
             later = partial(self.set_timer, CONSOLE_DELAY_S) if is_console else self.call_later
             later(self._send)
-        return super().render_lines(crop)
 
     def _send(self, may_drop: bool = False) -> None:
         self._is_due = False
