@@ -288,8 +288,10 @@ class FunctionProcess:
     Its output goes to `log` or is discarded, because the terminal belongs to the app.
     """
 
-    def __init__(self, log: Path | None = None) -> None:
-        self._process = Subprocess((*PYTHON, "-m", __name__), log)
+    def __init__(
+        self, log: Path | None = None, environment: Mapping[str, str] | None = None
+    ) -> None:
+        self._process = Subprocess((*PYTHON, "-m", __name__), log, environment=environment)
         self._lock = threading.Lock()
         self._closed = False
 

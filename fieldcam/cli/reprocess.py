@@ -98,7 +98,7 @@ def reprocess(
         undo: Undo the latest correction of that visit's calibration.
         use: Activate the new results for growth and all screens; otherwise they are only stored.
         back: Reactivate the original results without analyzing anything.
-        workers: The number of local processes (default: one per core).
+        workers: The number of local processes (default: one per core, as memory allows).
         scheduler: The address of a Dask scheduler, such as `tcp://office:8786`.
     """
     from fieldcam.dataset.reprocess import AnalysisConfig

@@ -49,6 +49,11 @@ def read_requested_providers() -> list[str]:
     return list(dict.fromkeys(requested))
 
 
+def make_cpu_environment() -> dict[str, str]:
+    """Return the variables for a worker that replaces one whose provider may have crashed it."""
+    return {**os.environ, PROVIDERS_VARIABLE: ""}
+
+
 def check_providers(installed: Collection[str] | None = None) -> None:
     """Raise InputError, naming the package to install, if a requested provider is missing.
 

@@ -39,7 +39,11 @@ from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision.model_registry import MANIFEST_NAME, MANIFEST_SCHEMA, find_models
-from fieldcam.vision.providers import describe_fallback
+from fieldcam.vision.providers import (
+    describe_fallback,
+    make_cpu_environment,
+    read_requested_providers,
+)
 from fieldcam.worker.main import limit_worker
 
 if TYPE_CHECKING:
@@ -266,10 +270,7 @@ class _SubprocessExecutor(Executor):
         self, fn: Callable[_Given, _Result], /, *args: _Given.args, **kwargs: _Given.kwargs
     ) -> Future[_Result]:
         """Schedule a call in a subprocess with a time limit of `PAIR_TIMEOUT_S`."""
-        task = partial(fn, *args, **kwargs)
-        return self._threads.submit(
-            lambda: self._ensure_process().call(task, timeout_s=PAIR_TIMEOUT_S)
-        )
+        return self._threads.submit(self._run, partial(fn, *args, **kwargs))
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Stop the subprocesses at once, ignoring both arguments.
@@ -282,18 +283,27 @@ class _SubprocessExecutor(Executor):
             process.close()
         self._threads.shutdown(cancel_futures=True)
 
+    def _run(self, task: Callable[[], _Result]) -> _Result:
+        """Run a task, and repeat it on the CPU if an execution provider may have made it fail."""
+        if read_requested_providers():
+            with suppress(SubprocessExitedError, TimeoutError):
+                return self._ensure_process().call(task, timeout_s=PAIR_TIMEOUT_S)
+        return self._ensure_process().call(task, timeout_s=PAIR_TIMEOUT_S)
+
     def _ensure_process(self) -> FunctionProcess:
         """Return this thread's subprocess, starting a new one unless it responds."""
         process = self._processes.get(get_ident())
+        environment = None
         if process is not None:
             with suppress(SubprocessExitedError, ProtocolError, TimeoutError):
                 process.call(os.getpid, timeout_s=PAIR_TIMEOUT_S)
                 return process
             process.close()
+            environment = make_cpu_environment()
         with self._lock:
             if self._is_closed:
                 raise CancelledError
-            process = FunctionProcess(self._log)
+            process = FunctionProcess(self._log, environment)
             self._processes[get_ident()] = process
         process.call(limit_worker, timeout_s=PAIR_TIMEOUT_S)
         return process

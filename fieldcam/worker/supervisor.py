@@ -4,7 +4,6 @@ A background thread talks to the process, and callers get a future immediately. 
 the process, so the kernel kills the process when the thread ends.
 """
 
-import os
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -33,7 +32,7 @@ from fieldcam.types.state import (
     WorkerConfig,
     WorkerLimits,
 )
-from fieldcam.vision.providers import PROVIDERS_VARIABLE
+from fieldcam.vision.providers import make_cpu_environment
 from fieldcam.worker.protocol import (
     Analyze,
     MeasureManually,
@@ -399,9 +398,7 @@ class Supervisor:
 
     def _run_process(self) -> WorkerStoppedError | None:
         """Run one process until it ends. Return the reason to stop, or None to restart."""
-        environment = dict(os.environ)
-        if self.status.restarts:  # The provider may be what crashed or hung, so use the CPU.
-            environment.pop(PROVIDERS_VARIABLE, None)
+        environment = make_cpu_environment() if self.status.restarts else None
         try:
             with closing(
                 WorkerProcess(self._command, self._log, self._wakeup, environment)

@@ -125,6 +125,19 @@ def test_worker_that_dies_between_captures_costs_none(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
+def test_capture_that_crashes_a_provider_is_analyzed_on_the_cpu(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("FIELDCAM_PROVIDERS", "CUDA")
+    with local_pool(WorkerConfig(None), 2, tmp_path / "pool.log") as pool:
+        scripts = replace(pool, task=read_scripted)
+        futures = [scripts.submit(scripted("segfault_on_provider"), EXPECTED) for _ in range(4)]
+        assert all(scripts.outcome(future).decoded.fruitlets for future in futures)
+        with pytest.raises(AnalysisError):
+            scripts.outcome(scripts.submit(scripted("segfault"), EXPECTED))
+
+
+@pytest.mark.integration
 def test_closing_the_pool_stops_running_and_queued_captures(tmp_path: Path) -> None:
     with local_pool(WorkerConfig(None), 1, tmp_path / "pool.log") as pool:
         worker = psutil.Process(pool.executor.submit(os.getpid).result())
