@@ -11,6 +11,7 @@ from typing import Any, NoReturn
 import pytest
 from support.recorded_pairs import WARNING, FakeAnalyst, ImmediateAnalyzer, write_image, write_pairs
 
+from fieldcam._util.cores import count_threads
 from fieldcam._util.text import format_time_left
 from fieldcam.cli import main
 from fieldcam.cli.console import show_progress
@@ -41,7 +42,7 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
 
     @contextmanager
     def start_fake(setup: WorkerConfig, data: Path) -> Iterator[ImmediateAnalyzer]:
-        assert setup == WorkerConfig(None, data=data)
+        assert setup == WorkerConfig(None, data=data, threads=count_threads())
         yield ImmediateAnalyzer(fake)
 
     monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
