@@ -102,10 +102,12 @@ def measure(checkout: Checkout, data: Path) -> Run:
             terminal.press(RIGHT)
             steps_s.append(time_until(terminal, f"Tag {tag_id}", started_s))
             terminal.read_for(0.3)
+    # One second of work varies by half on a shared computer, and its best time hardly does.
+    forecasts_s = [float(checkout.run_workload("time_forecast", data)) for _ in range(4)]
     return {
         FIRST_SCREEN: first_s,
         NEXT_CLUSTER: 1000 * median(steps_s),
-        FORECAST: float(checkout.run_workload("time_forecast", data)),
+        FORECAST: min(forecasts_s),
     }
 
 
