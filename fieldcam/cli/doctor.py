@@ -176,7 +176,7 @@ def _run_self_test(models: Models) -> Iterator[Check]:
     The second of two runs is timed, because the first loads the networks.
     """
     from fieldcam.vision.provider_selection import load_pipeline
-    from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair
+    from fieldcam.vision.self_test import SAMPLE_CAMERA, SAMPLE_TAG_ID, load_sample_pair
 
     pair = load_sample_pair()
     problems: list[str] = []
@@ -195,7 +195,7 @@ def _run_self_test(models: Models) -> Iterator[Check]:
     yield Check("providers", health, ", ".join(chosen))
     for problem in problems:
         yield Check("fallback", Health.WARNING, problem)
-    if result.tag is None:
+    if result.tag is None or result.tag.id != SAMPLE_TAG_ID:
         yield Check("self-test", Health.BAD, "the tag in the sample pair was not detected")
         return
     text = f"a pair with {format_count(len(result.target), 'fruitlet')} took {took_s:.2f} s"

@@ -9,7 +9,7 @@ import numpy.typing as npt
 
 from fieldcam.errors import ModelError
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, StereoPair
-from fieldcam.types.images import as_rgb
+from fieldcam.types.images import as_rgb, split_frame
 from fieldcam.vision import segmentation, stereo
 from fieldcam.vision.model_registry import ModelFile, SegmentationModel, StereoModel
 from fieldcam.vision.onnx_session import OnnxModel, to_network_input
@@ -18,6 +18,7 @@ TAG_ID = 17
 RANGE_MM = 440.0
 CAMERA = Calibration(1440, 1080, 1716.0, 720.0, 540.0, 60.0)
 SAMPLE_CAMERA = Calibration(1440, 1080, 1716.03, 732.9, 488.7, 60.18)
+SAMPLE_TAG_ID = 8
 _MARGIN_FRACTION = 0.25
 """The width of the tag's white margin, as a fraction of its side."""
 ANY = None
@@ -29,7 +30,7 @@ def load_sample_pair() -> StereoPair:
     """Load a rendered pair of a tagged cluster, as `SAMPLE_CAMERA` sees it with a flash."""
     content = files("fieldcam.vision").joinpath("sample_pair.jpg").read_bytes()
     frame = cv2.imdecode(np.frombuffer(content, np.uint8), cv2.IMREAD_COLOR_RGB)
-    left, right = np.hsplit(np.asarray(frame, np.uint8), 2)
+    left, right = split_frame(np.asarray(frame, np.uint8))
     return StereoPair(left.copy(), right.copy())
 
 

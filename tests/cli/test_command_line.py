@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -30,6 +31,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.vision.model_registry import BUNDLED_NETWORKS_NOTICE, find_models
+from fieldcam.vision.self_test import SAMPLE_TAG_ID
 
 pytestmark = pytest.mark.usefixtures("own_folders")
 
@@ -165,7 +167,19 @@ def test_models_list_verify_and_add(capsys: Capture, tmp_path: Path, data: Path)
     assert json.loads(out) in json.loads(listed)["models"]
 
 
+def test_doctor_fails_if_the_sample_tag_is_misread(
+    capsys: Capture, data: Path, pipeline: FakePipeline
+) -> None:
+    _, out, _ = run(capsys, "doctor", "--json", "--data", data)
+    health = {check["name"]: check["health"] for check in json.loads(out)["checks"]}
+    assert health["self-test"] == "bad"
+
+
 def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePipeline) -> None:
+    result = pipeline.answer(Expectation())
+    assert result.tag is not None
+    sample = replace(result, tag=replace(result.tag, id=SAMPLE_TAG_ID))
+    pipeline.answer = lambda expectation: sample
     code, out, _ = run(capsys, "doctor", "--json", "--data", data)
     checks: dict[str, Any] = {c["name"]: c for c in json.loads(out)["checks"]}
     assert code == ExitCode.OK
