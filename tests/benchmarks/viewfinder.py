@@ -28,6 +28,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 
 FRAMES = Figure("frames that do not reach the page", "%", limit=10)
+SURPLUS = Figure("frames that the page got beyond those shown", "", limit=0)
 LATENCY = Figure("change of the band to the page, 95th percentile", "ms", limit=200)
 DATA = Figure("data during the largest loop", "Mbit/s", limit=4)
 CPU = Figure("CPU time with a client against without", "", limit=1.1)
@@ -133,8 +134,11 @@ def compute_figures(log: Log, updates: Log) -> dict[Figure, float]:
     ends_s = [event["at_s"] for event in log if event["kind"] == "PassEnded"]
     total_bytes = [update["bytes"] for update in updates]
     loop_bytes = np.diff(np.interp([starts_s, ends_s], received_s, total_bytes), axis=0)
+    shown = sum(event["kind"] == "shown" for event in log)
+    received = updates[-1]["frames"]
     return {
-        FRAMES: 100 - 100 * updates[-1]["frames"] / sum(event["kind"] == "shown" for event in log),
+        FRAMES: 100 - 100 * received / shown,
+        SURPLUS: max(received - shown, 0),
         LATENCY: 1000 * float(np.quantile(delays_s, 0.95, method="inverted_cdf")),
         DATA: float(np.max(8e-6 * loop_bytes / np.subtract(ends_s, starts_s))),
     }

@@ -19,6 +19,7 @@ from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
 from fieldcam.tui.widgets.basic import PlainText
 from fieldcam.tui.widgets.pictures import Picture
+from fieldcam.tui.widgets.scan import DirectionPanel
 from fieldcam.types import DataKind, Status
 from fieldcam.types.aiming import Coverage, Guide
 from fieldcam.types.scans import NextStep
@@ -121,7 +122,8 @@ def test_map_shows_each_direction_that_has_a_view(tmp_path: Path, size: tuple[in
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4), replace(frame, cue=cue))
-        shown = driven.app.screen.query_one("#map")
+        shown = driven.app.screen.query_one(DirectionPanel)
+        assert len(shown._grid) <= shown.size.height  # noqa: SLF001
         lines = [shown.render_line(y).text for y in range(shown.size.height)]
         top, right, front, low = sorted(
             (row, -column)
