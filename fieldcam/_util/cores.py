@@ -40,7 +40,7 @@ def count_usable_cores() -> int:
 
 
 def count_threads(workers: int = 1) -> int:
-    """Return the number of threads for each of some workers that have the cores to themselves."""
+    """Return the threads per worker if all usable cores are divided evenly among `workers`."""
     return min(max(count_usable_cores() // workers, 1), MAX_THREADS)
 
 
@@ -53,6 +53,11 @@ def count_walk_threads() -> int:
     if cores <= 2:
         return cores
     return min(cores - 1, MAX_THREADS)
+
+
+def count_opencv_threads(worker_threads: int) -> int:
+    """Return OpenCV's part of a worker's threads. Two stages use it at once, and idle ones spin."""
+    return max(worker_threads // 2, 1)
 
 
 def allocate_import(videos: int) -> Allocation:

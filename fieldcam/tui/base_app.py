@@ -181,8 +181,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self.appearance = appearance
         self.switches = load_switches()
         self._saving = Lock()
-        self.if_painted: dict[Callable[[], None], Region] = {}
-        """Callbacks for the next update of the terminal, each only if that paints in its region."""
+        self.paint_callbacks: dict[Callable[[], None], Region] = {}
+        """One-shot callbacks. The next terminal update calls those whose region it paints."""
         for theme in (DARK, LIGHT):
             self.register_theme(theme)
         self.theme = (LIGHT if Switch.DAY_COLORS in self.switches else DARK).name
@@ -233,7 +233,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         return True
 
     def _display(self, screen: Screen[Any], renderable: RenderableType | None) -> None:
-        """Update the terminal, and run the callbacks of `if_painted` that this concerns.
+        """Update the terminal, and call the `paint_callbacks` of the regions that it paints.
 
         Textual renders all widgets between two that have changed, but writes only those two.
         """
@@ -241,8 +241,8 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         painted = [self.size.region]
         if isinstance(renderable, ChopsUpdate):
             painted = [Region(start, y, end - start, 1) for y, start, end in renderable.spans]
-        while self.if_painted:
-            callback, region = self.if_painted.popitem()
+        while self.paint_callbacks:
+            callback, region = self.paint_callbacks.popitem()
             if any(region.intersection(part).area for part in painted):
                 callback()
 

@@ -523,7 +523,7 @@ def brighten(image: ImageU8, whole: ImageU8 | None = None) -> ImageU8:
     the image is a part of a `whole` photo, that photo's median decides.
     """
     sample = (image if whole is None else whole)[::4, ::4]
-    # A histogram gives the median several times as fast as a partial sort does.
+    # A histogram gives the median faster than a partial sort does.
     totals = np.cumsum(np.bincount(sample.ravel()))
     middle_ranks = (sample.size + 1) // 2, sample.size // 2 + 1
     median = max(float(np.searchsorted(totals, middle_ranks).mean()), 1.0)

@@ -54,7 +54,13 @@ def load_pipeline(
         for provider in requested:
             try:
                 problem = run_task(
-                    try_provider, models, name, provider, reference, timeout_s=TRIAL_TIMEOUT_S
+                    try_provider,
+                    models,
+                    name,
+                    provider,
+                    reference,
+                    threads,
+                    timeout_s=TRIAL_TIMEOUT_S,
                 )
             except SubprocessExitedError as error:
                 problem = f"it crashed ({error})"
@@ -73,9 +79,11 @@ def measure_sample(pipeline: Pipeline) -> list[Detection]:
     return [fruitlet for fruitlet in result.target if fruitlet.diameter_mm is not None]
 
 
-def try_provider(models: Models, name: str, provider: str, reference: Sequence[Detection]) -> str:
-    """Run one network on a provider, and say how it fails to give the `reference`, or return ""."""
-    pipeline = Pipeline.from_models(models)
+def try_provider(
+    models: Models, name: str, provider: str, reference: Sequence[Detection], threads: int | None
+) -> str:
+    """Size the sample with one network on a provider, and return the problem, or "" if none."""
+    pipeline = Pipeline.from_models(models, threads)
     network = pipeline.networks[name]
     network.use_provider(provider)
     try:

@@ -9,7 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam._util.cores import count_threads
+from fieldcam._util.cores import count_opencv_threads, count_threads
 from fieldcam.calibration.rectification import (
     CalibratedCamera,
     demosaic_pair,
@@ -77,9 +77,9 @@ class VisionBackend:
         models = find_models(self._setup.data, named=self._setup.models)
         for model in models.files:
             verify_model(model)
-        # Two stages use OpenCV at once, and its spare threads spin.
-        cv2.setNumThreads(max((self._setup.threads or count_threads()) // 2, 1))
-        return load_pipeline(models, self._setup.threads)
+        threads = self._setup.threads or count_threads()
+        cv2.setNumThreads(count_opencv_threads(threads))
+        return load_pipeline(models, threads)
 
     @functools.cached_property
     def analyzer(self) -> CaptureAnalyzer:

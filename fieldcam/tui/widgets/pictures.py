@@ -386,7 +386,7 @@ class PixelPicture(DiagramPicture):
     def render_lines(self, crop: Region) -> list[Strip]:
         """Return the blank cells, and arrange for the picture to be drawn over them."""
         if self._drawn.pixels is not None:
-            self._owner.if_painted[self._send_again] = self.region
+            self._owner.paint_callbacks[self._send_again] = self.region
         return super().render_lines(crop)
 
     def _send_again(self) -> None:
