@@ -66,6 +66,8 @@ class Crew:
             walk.harness.store.close()
             failures = [event for event in walk.events if isinstance(event, FAILURES)]
             assert all(failure.error is FULL_DISK for failure in failures), failures
+            warnings = sum(isinstance(event, messages.ProviderFailed) for event in walk.events)
+            assert warnings == min(walk.cpu_results, 1), "a fallback to the CPU needs one warning"
 
     def tell(self, tag_id: int | None, action: str) -> None:
         place = "" if tag_id is None else f", tag {tag_id}"

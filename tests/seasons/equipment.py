@@ -25,9 +25,11 @@ from fieldcam.types import (
 )
 from fieldcam.types.passes import CameraPlace, OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.types.serialization import EncodedResult
+from fieldcam.vision.providers import CPU
 from seasons.orchard import Fruit
 
 SD_MM = 0.1
+GPU = "CUDAExecutionProvider"
 NO_FRUIT = Verdict(Status.RETAKE, (Reason(ReasonCode.NO_FRUITLETS, "No fruitlet was found."),))
 PHONE_ANGLES_DEG = (-45, -15, 15, 45)
 
@@ -67,11 +69,13 @@ def detect(scene: Scene, pose: Pose) -> AnalysisResult:
 
 
 class OrchardWalk(SteppedWalk):
-    """A stepped walk whose photos show `scene`."""
+    """A stepped walk whose photos show `scene`. Its networks leave the GPU after a crash."""
 
     def __init__(self, harness: WalkHarness, photos: dict[str, tuple[Scene, Pose]]) -> None:
         """Start a walk. `photos` is shared, because any walk may analyze any other's photos."""
         self.scene: Scene | None = None
+        self.cpu_results = 0
+        self._provider = GPU
         self._photos = photos
         super().__init__(harness)
 
@@ -90,8 +94,15 @@ class OrchardWalk(SteppedWalk):
             scene, pose = self._photos[saved.key]
             if scene.is_failing:
                 future.set_exception(AnalysisError("The analysis crashed."))
+                self._provider = CPU
             else:
-                future.set_result(encoded(replace(detect(scene, pose), expectation=expectation)))
+                result = replace(
+                    detect(scene, pose),
+                    expectation=expectation,
+                    providers={"stereo": self._provider},
+                )
+                future.set_result(encoded(result))
+                self.cpu_results += self._provider == CPU
             self.settle()
 
 

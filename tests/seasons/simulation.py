@@ -14,9 +14,10 @@ from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
 from fieldcam.journal.events import SettingChanged
 from fieldcam.types import Setting
+from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from seasons.checks import check_folder, check_forecast, read_table
 from seasons.crews import FilmingCrew, WalkingCrew
-from seasons.equipment import OrchardPhone, Scene
+from seasons.equipment import GPU, OrchardPhone, Scene
 from seasons.orchard import BLOOM_CLUSTERS, Behavior, Expected, Orchard
 
 
@@ -43,6 +44,7 @@ def _equip(
     orchard: Orchard, folder: Path, patch: pytest.MonkeyPatch
 ) -> Sequence[WalkingCrew | FilmingCrew]:
     give_each_folder_its_disk(patch)
+    patch.setenv(PROVIDERS_VARIABLE, GPU)
     patch.setattr("fieldcam.session.shutter.now", SteppingClock())
     patch.setattr("fieldcam._util.system.measure_free_memory_bytes", lambda: 0)
     # These threads follow the wall clock. The checks update the tables themselves.
