@@ -57,26 +57,11 @@ test-marked: $(VENV)/.test-ready ## Run the tests with a marker, such as MARK=wi
 simulate: $(VENV)/.test-ready ## Check whole seasons against their truth, such as SEEDS=0:300
 	OMP_NUM_THREADS=1 PYTHONPATH=tests $(BIN)/python -m seasons $(or $(SEEDS),0:50)
 
-fuzz: $(VENV)/.test-ready ## Feed random input to the file readers
-	HYPOTHESIS_PROFILE=fuzz $(BIN)/python -m pytest -m 'slow or not slow' -k fuzz --ignore tests/export $(PYTEST_ARGS)
-
-measure-coverage: $(VENV)/.audit-ready ## Measure the tests' branch coverage
-	$(BIN)/coverage erase
-	$(BIN)/coverage run $(PYTEST:$(BIN)/python=) -m 'not (slow or export or browser or runtime or kernel or laptop or windows)' $(PYTEST_ARGS)
-	$(BIN)/coverage combine --quiet
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.branches
-
-test-mutants: $(VENV)/.audit-ready ## Check that the tests notice planted bugs
-	PYTHONPATH=tests $(BIN)/python -m benchmarks.mutants $(MUTANTS_ARGS)
-
 test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no data
 	PYTHONPATH=tests $(BIN)/python -m torture $(TORTURE_ARGS)
 
 bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and check the limits
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
-
-run-benchmark: $(VENV)/.test-ready ## Run SCRIPT=NAME from tests/benchmarks
-	PYTHONPATH=tests $(BIN)/python -m benchmarks$(SCRIPT:%=.%) $(SCRIPT_ARGS)
 
 download-frames: $(VENV)/.demo-ready ## Download the eight real frames of fruitlets
 	$(BIN)/python -m export download-frames
@@ -107,10 +92,8 @@ run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (6
 	$(BIN)/python -m export capture-study $(STUDY_ARGS)
 	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 
-measure-advice: $(VENV)/.test-ready ## Count wrong advice on messy simulated blocks
+measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with messy tables or faulty lists
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)
-
-measure-misses: $(VENV)/.test-ready ## Test the crop load against a camera's misses and strays
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.list_errors $(MISSES_ARGS)
 
 record-demo: $(VENV)/.render-ready ## Render the demo's videos again (20 minutes; needs ffmpeg)
@@ -124,9 +107,6 @@ update-screenshots: $(VENV)/.test-ready ## Regenerate the screenshots and the RE
 
 docs: $(VENV)/.docs-ready ## Build the documentation in build/docs
 	$(BIN)/mkdocs build
-
-study: run-study ## Short for run-study
-advice: measure-advice ## Short for measure-advice
 
 # An interrupted setup leaves no marker file, so it is repeated.
 $(VENV)/.created:
@@ -147,10 +127,6 @@ $(VENV)/.render-ready: pyproject.toml constraints.txt | $(VENV)/.created
 $(VENV)/.test-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[cluster,mirror,s3,test]'
 	touch $@ $(VENV)/.render-ready $(VENV)/.demo-ready
-
-$(VENV)/.audit-ready: $(VENV)/.test-ready
-	$(INSTALL) '.[audit]'
-	touch $@
 
 $(VENV)/.docs-ready: pyproject.toml constraints.txt | $(VENV)/.created
 	$(INSTALL) '.[docs]'

@@ -1,1 +1,1 @@
-"""Benchmarks of app speed and memory, interval coverage, calibration and sync."""
+"""Measurements of speed and memory (`make bench`) and of the advice (`make measure-advice`)."""

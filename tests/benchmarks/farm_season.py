@@ -18,9 +18,9 @@ from support.factories.results import encoded
 from support.terminals import ESCAPE, Terminal
 from support.walks.stored import raw_pair, small_store
 
-from benchmarks.apps import give_right_arrow_to_next_tag
 from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
+from fieldcam._util.atomic import write_durably
 from fieldcam.commands.scans import to_pixel
 from fieldcam.journal import events
 from fieldcam.store.store import Store
@@ -90,7 +90,9 @@ def measure(checkout: Checkout, data: Path) -> Run:
     with small_store(data) as store:
         store.append(events.Moved(list(store.choose_season(None).days)[-1], TAGS[0]))
     os.environ["FIELDCAM_IMAGES"] = "blocks"  # This terminal would not answer the app's query.
-    give_right_arrow_to_next_tag(data)
+    config = data.with_name("config")
+    os.environ["XDG_CONFIG_HOME"] = str(config)
+    write_durably(config / "fieldcam/keys.toml", b'next_tag = "right"')
     steps_s = []
     started_s = perf_counter()
     with checkout.start_in_terminal("-m", "fieldcam", "--data", data) as terminal:

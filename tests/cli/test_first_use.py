@@ -9,12 +9,12 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from benchmarks.uvc_walk import TAG_ID
 from support.balls import render_balls
 from support.calibration_boards import Lens, Rig, photograph, printed_checkerboard, random_poses
 from support.emulated_camera.plugged_bus import find_unsupported_reason
 from support.emulated_uvc import Camera, Format, VideoBus
 from support.prerequisites import skip_unless_required
+from support.uvc_walk import TAG_ID
 
 from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SimulatedCapture
@@ -97,7 +97,7 @@ def test_from_plugging_in_to_a_measured_cluster(tmp_path: Path) -> None:
 
         for (seed, day), capture in captures.items():
             camera.show(join_swapped(capture.raw.left, capture.raw.right))
-            run(sys.executable, "-m", "benchmarks.uvc_walk", 1, data, seed, DAYS - day)
+            run(sys.executable, "-m", "support.uvc_walk", data, seed, DAYS - day)
         checks = json.loads(run(*FIELDCAM, "doctor", "--json"))["checks"]
         health = {each["name"]: each["health"] for each in checks}
         assert [health[name] for name in ("calibration", "accuracy", "camera")] == ["good"] * 3

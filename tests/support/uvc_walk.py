@@ -1,0 +1,50 @@
+"""A walk with the attached camera: `python -m support.uvc_walk DATA BLOCK DAYS_AGO`."""
+
+import sys
+from contextlib import closing
+from datetime import date, timedelta
+from pathlib import Path
+from queue import SimpleQueue
+
+from fieldcam.camera.discovery import CameraFinder
+from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
+from fieldcam.capturing.calibration import LatestCalibration
+from fieldcam.commands.navigation import go_to
+from fieldcam.commands.scans import finish_scan
+from fieldcam.journal.events import BlockCreated, TagAssigned
+from fieldcam.session.messages import CameraFailed, Message, Saved
+from fieldcam.session.walk import WalkConfig
+from fieldcam.store.store import open_store
+from fieldcam.types import DataKind
+from fieldcam.types.state import WorkerConfig, WorkerLimits
+from support.requests import SHOOT, STOP_PREVIEW, do
+
+TAG_ID = 8
+PATIENCE_S = 300.0
+
+
+def scan_cluster(data: Path, name: str, days_ago: int) -> None:
+    """Take one photo of a cluster as the app does, wait for its verdict, and finish the scan."""
+    events: SimpleQueue[Message] = SimpleQueue()
+    with open_store(data, DataKind.FIELD) as store:
+        store.operator = "Ana"
+        block = store.ensure_block(BlockCreated(name))
+        store.append(TagAssigned(block, TAG_ID))
+        worker, limits = WorkerConfig(None, data=data), WorkerLimits(pair_s=PATIENCE_S)
+        config = WalkConfig(
+            CameraFinder(data).open, worker, limits, PATIENCE_S, LatestCalibration(store)
+        )
+        visit = store.ensure_visit(block, date.today() - timedelta(days_ago))
+        with closing(config.start_walk(store, visit, events.put)) as live:
+            do(go_to, TAG_ID).send(live)
+            SHOOT.send(live)
+            while not isinstance(event := events.get(timeout=PATIENCE_S), VerdictReady):
+                if isinstance(event, CameraFailed | AnalysisFailed):
+                    raise event.error
+                if isinstance(event, Saved):
+                    STOP_PREVIEW.send(live)
+            do(finish_scan).send(live)
+
+
+if __name__ == "__main__":
+    scan_cluster(Path(sys.argv[1]), sys.argv[2], int(sys.argv[3]))
