@@ -33,7 +33,6 @@ COMMANDS = {
     "evaluate-passes": "evaluate.passes:evaluate_passes",
     "evaluate-phone": "evaluate.phone:evaluate_phone",
     "evaluate-methods": "evaluate.methods:evaluate_methods",
-    "evaluate-ablation": "evaluate.ablation:evaluate_ablation",
     "evaluate-adapt": "torch_commands:evaluate_adapt",
     "evaluate-motion": "evaluate.motion:evaluate_motion",
     "evaluate-speed": "evaluate.speed:evaluate_speed",

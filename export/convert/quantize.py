@@ -11,7 +11,7 @@ import numpy.typing as npt
 from export.convert.manifest import update_manifest
 from export.convert.quantization import quantize
 from export.data.render_orchard import TUNING, iter_pair_folders
-from export.evaluate.ablation import analyze_pair
+from export.evaluate.sizes import analyze_pair
 from fieldcam.types import Matcher, Settings
 from fieldcam.vision import segmentation
 from fieldcam.vision import stereo as raft

@@ -11,7 +11,7 @@ from export.common import format_markdown_table
 from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair, read_truth
 from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
-from export.evaluate.ablation import analyze_pair
+from export.evaluate.sizes import analyze_pair
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably

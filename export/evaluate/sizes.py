@@ -8,9 +8,12 @@ from pathlib import Path
 
 import numpy as np
 
-from export.data.rendered import Json, read_truth
+from export.data.rendered import Json, RenderedPair, read_truth
 from export.evaluate.boxes import box_iou
 from export.simulator.scoring import WELL_VISIBLE
+from fieldcam.report.documents.result import result_document
+from fieldcam.types import Expectation, Settings
+from fieldcam.vision.pipeline import Pipeline
 
 SAME_BOX_IOU = 0.3
 
@@ -81,6 +84,14 @@ class Outcome:
     def false_positives(self) -> int:
         """The number of target detections that match no fruitlet of the true cluster."""
         return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
+
+
+def analyze_pair(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
+    """Run the pipeline on the rendered pair in `folder`."""
+    pair = RenderedPair.load(folder)
+    expectation = Expectation(read_truth(folder)["tag"])
+    result = pipeline.analyze(pair.images, pair.calibration, expectation, settings)
+    return Outcome.from_report(folder, result_document(result))
 
 
 def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:

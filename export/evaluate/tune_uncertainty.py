@@ -3,7 +3,7 @@
 import json
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Annotated
 
@@ -13,12 +13,14 @@ from cyclopts import Parameter
 from scipy.optimize import minimize
 
 from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
-from export.evaluate.ablation import analyze_pair, observe
-from fieldcam.types import Settings
+from export.evaluate.sizes import analyze_pair
+from fieldcam.types import Method, Settings
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.outline import Observation
 from fieldcam.vision.pipeline import Pipeline
-from fieldcam.vision.sizing import SizingParameters, size_fruitlet
+from fieldcam.vision.sizing import SizedOutline, SizingParameters, size_fruitlet
+from fieldcam.vision.stages import Stages
 
 Floats = npt.NDArray[np.float64]
 LIMITS_MM = (0.2, 0.3, 0.4, 0.5, 0.6, 0.8, 1.2)
@@ -44,6 +46,27 @@ class Errors:
         """Return the (N,) predicted standard deviations in millimeters."""
         given = zip(self.diameter_mm, self.outline_sd_mm, self.width_sd, strict=True)
         return np.array([uncertainty.sd_mm(float(d), float(o), float(w)) for d, o, w in given])
+
+
+@dataclass(frozen=True, slots=True)
+class ObservedStages(Stages):
+    """Stages that keep the sizing observations of the most recent pair."""
+
+    observed: list[Observation] = field(default_factory=list)
+
+    def compute_sizes(self, observed: Sequence[Observation], method: Method) -> list[SizedOutline]:
+        """Record the observations, then size them as usual."""
+        self.observed[:] = observed
+        return Stages.compute_sizes(self, observed, method)
+
+
+def observe(pipeline: Pipeline) -> list[Observation]:
+    """Return a list that always holds the sizing observations of a pipeline's last pair."""
+    plain = pipeline.stages
+    pipeline.stages = stages = ObservedStages(
+        plain.segmenter, plain.matchers, plain.parameters, plain.read_tags
+    )
+    return stages.observed
 
 
 def disable_limits(parameters: SizingParameters) -> SizingParameters:

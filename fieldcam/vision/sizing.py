@@ -52,7 +52,6 @@ from fieldcam.types import (
 from fieldcam.types.results import SpanPx, Uncertainty, get_center_px
 from fieldcam.vision.outline import (
     Observation,
-    Outline,
     find_occluded_arc,
     find_true_edge,
     trace_pixel_outline,
@@ -297,22 +296,6 @@ def _coverage(edge: Floats, center: Floats, shape: Floats, tolerance_px: float) 
 
 
 @dataclass(frozen=True, slots=True)
-class Corrections:
-    """The steps of the default method, each of which can be disabled for an ablation study."""
-
-    subpixel: bool = True
-    """Use the zero contour of the logits instead of pixel centers."""
-    own_edge: bool = True
-    """Use only unoccluded edges instead of the whole visible outline."""
-    robust: bool = True
-    """Use the reweighted fit with priors instead of OpenCV's fitEllipse."""
-    center_depth: bool = True
-    """Use the depth of the fruitlet's center instead of the median disparity."""
-    perspective: bool = True
-    """Correct for the tangent cone and the oblique line of sight."""
-
-
-@dataclass(frozen=True, slots=True)
 class SizingParameters:
     """The thresholds that decide whether a detected fruitlet is sized."""
 
@@ -380,23 +363,19 @@ class Surface:
 
 
 def compute_diameter(
-    fit: EllipseFit, surface: Surface, calibration: Calibration, corrections: Corrections
+    fit: EllipseFit, surface: Surface, calibration: Calibration
 ) -> tuple[float, float]:
     """Return the equatorial diameter and the robust spread of the depth estimates, in mm."""
     focal = calibration.focal_px
-    ray = fit.center_px
-    short_px = fit.ellipse.minor_px
-    oblique = 1.0
-    if corrections.perspective:
-        offset = (np.array(ray) - (calibration.cx_px, calibration.cy_px)) / focal
-        oblique = float(np.sqrt(1 + offset @ offset))
-        short_px = measure_width_px(fit, calibration)
+    offset = (np.array(fit.center_px) - (calibration.cx_px, calibration.cy_px)) / focal
+    oblique = float(np.sqrt(1 + offset @ offset))
+    short_px = measure_width_px(fit, calibration)
     s = fit.radius_at(surface.points_px)
     used = s < RIM if (s < RIM).sum() >= MIN_PIXELS else np.ones(len(s), dtype=np.bool_)
     depth = calibration.range_mm(surface.disparity_px[used])
-    ahead = np.sqrt(np.maximum(1 - s[used] ** 2, 0.0)) if corrections.center_depth else 0.0
+    ahead = np.sqrt(np.maximum(1 - s[used] ** 2, 0.0))
     tangent = short_px / 2 / focal
-    sine = tangent / np.sqrt(1 + tangent**2) if corrections.perspective else tangent
+    sine = tangent / np.sqrt(1 + tangent**2)
     radius = 0.0
     for _ in range(4):
         # Distances are along the line of sight, and so is the surface's bulge.
@@ -444,9 +423,7 @@ class SizedOutline:
 
 
 def size_fruitlet(
-    observed: Observation,
-    parameters: SizingParameters | None = None,
-    corrections: Corrections | None = None,
+    observed: Observation, parameters: SizingParameters | None = None
 ) -> SizedOutline:
     """Measure a fruitlet's diameter from an ellipse fitted to its outline and its depth.
 
@@ -454,10 +431,9 @@ def size_fruitlet(
     depth.
     """
     parameters = parameters or SizingParameters()
-    corrections = corrections or Corrections()
     surface = Surface.from_observation(observed)
     median = surface.median_px
-    fit = _fit_outline(observed.instance, observed.occluders, parameters, corrections)
+    fit = _fit_outline(observed.instance, observed.occluders, parameters)
     problems = [Flag.CUT_BY_BORDER] if observed.is_cut else []
     if median is None:
         problems.append(Flag.NO_DEPTH)
@@ -469,7 +445,7 @@ def size_fruitlet(
     diameter = sd = None
     if median is not None:
         calibration = observed.calibration
-        diameter, spread = compute_diameter(fit, surface, calibration, corrections)
+        diameter, spread = compute_diameter(fit, surface, calibration)
         outline_sd = fit.minor_sd_px * calibration.baseline_mm / median
         sd = parameters.uncertainty.sd_mm(diameter, outline_sd, observed.instance.width_sd)
         problems += _value_flags(diameter, sd, spread, parameters)
@@ -487,7 +463,7 @@ def size_without_depth(
 
     Only the ratio of its standard deviation to its diameter does not depend on that scale.
     """
-    fit = _fit_outline(instance, occluders, parameters, Corrections())
+    fit = _fit_outline(instance, occluders, parameters)
     if fit is None:
         return None, SizedOutline(None, None, None, None, 1.0, (Flag.BAD_OUTLINE,))
     visible = _visible_fraction(instance, fit.ellipse.area_px)
@@ -561,53 +537,21 @@ def size_by_paper(observed: Observation) -> SizedOutline:
 
 
 def _fit_outline(
-    instance: Instance, occluders: Mask, parameters: SizingParameters, corrections: Corrections
+    instance: Instance, occluders: Mask, parameters: SizingParameters
 ) -> EllipseFit | None:
-    """Fit an ellipse to a fruitlet's outline, discounting occluded parts if enabled.
+    """Fit an ellipse to a fruitlet's outline, discounting occluded parts.
 
     The result is None if no ellipse fits.
     """
     mask = instance.visible
     outline = trace_zero_contour(instance.visible_logits, mask.x0, mask.y0)
     occluded = NO_POINTS
-    is_edge = np.ones(len(outline.points_px), dtype=np.bool_)
-    if corrections.own_edge:
-        is_edge = find_true_edge(outline, instance, occluders)
-        if instance.whole_logits is not None:
-            silhouette = trace_zero_contour(instance.whole_logits, mask.x0, mask.y0)
-            occluded = find_occluded_arc(outline, silhouette)
+    is_edge = find_true_edge(outline, instance, occluders)
+    if instance.whole_logits is not None:
+        silhouette = trace_zero_contour(instance.whole_logits, mask.x0, mask.y0)
+        occluded = find_occluded_arc(outline, silhouette)
     points = outline.points_px - parameters.edge_bias_px * outline.outward
-    if not corrections.subpixel:
-        points = trace_pixel_outline(mask)
-        is_edge = _label_from_nearest(points, outline, is_edge)
-    if corrections.robust:
-        return fit_ellipse(points[is_edge], occluded, parameters.fit)
-    return _fit_with_opencv(points[is_edge])
-
-
-def _label_from_nearest(points: Floats, outline: Outline, is_edge: BoolMask) -> BoolMask:
-    """Give each point the `is_edge` value of its nearest outline point."""
-    if len(points) == 0 or len(is_edge) == 0:
-        return np.zeros(len(points), dtype=np.bool_)
-    gaps = ((points[:, None] - outline.points_px[None]) ** 2).sum(axis=2)
-    return np.asarray(is_edge[gaps.argmin(axis=1)], dtype=np.bool_)
-
-
-def _fit_with_opencv(points: Floats) -> EllipseFit | None:
-    """Fit an ellipse to (N, 2) points with OpenCV, without robust weighting.
-
-    Return None for fewer than six points or a minor axis below one pixel.
-    """
-    if len(points) < 6:
-        return None
-    ellipse = _opencv_ellipse(points)
-    if ellipse.minor_px < 1.0:
-        return None
-    along = np.array([np.cos(ellipse.angle_rad), np.sin(ellipse.angle_rad)])
-    across = np.array([-along[1], along[0]])
-    shape = 2 / ellipse.major_px * np.outer(along, along)
-    shape += 2 / ellipse.minor_px * np.outer(across, across)
-    return EllipseFit(ellipse.center_px, shape, 0.0, 0.0, 1.0)
+    return fit_ellipse(points[is_edge], occluded, parameters.fit)
 
 
 def _opencv_ellipse(points: Floats) -> Ellipse:

@@ -17,7 +17,7 @@ from fieldcam.vision.clustering import (
 )
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.search import get_tag_region
-from fieldcam.vision.sizing import Corrections, size_by_paper, size_fruitlet
+from fieldcam.vision.sizing import size_by_paper, size_fruitlet
 from fieldcam.vision.tags import detect_other_family, find_in_right, predict_right_region
 from fieldcam.vision.verdict import find_uncertain_spots
 
@@ -36,8 +36,7 @@ def test_empty_mask_has_a_bad_outline(observed: Observation) -> None:
     logits = np.full_like(instance.visible_logits, -6)
     mask = replace(instance.visible, window=logits > 0)
     empty = replace(observed, instance=replace(instance, visible=mask, visible_logits=logits))
-    plain = Corrections(subpixel=False, robust=False)
-    for sized in (size_fruitlet(empty), size_fruitlet(empty, None, plain), size_by_paper(empty)):
+    for sized in (size_fruitlet(empty), size_by_paper(empty)):
         assert (sized.diameter_mm, sized.flags) == (None, (Flag.BAD_OUTLINE,))
 
 

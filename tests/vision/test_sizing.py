@@ -10,9 +10,13 @@ from synthetic_fruit import CAMERA, Fruit, SyntheticScene, draw
 from fieldcam.types import DisparityWindow, Flag, Region
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.clustering import compute_cloud
-from fieldcam.vision.outline import Observation, build_observations
+from fieldcam.vision.outline import (
+    Observation,
+    build_observations,
+    find_true_edge,
+    trace_zero_contour,
+)
 from fieldcam.vision.sizing import (
-    Corrections,
     SizedOutline,
     SizingParameters,
     size_by_paper,
@@ -70,28 +74,18 @@ def test_paper_formula_is_biased_low_by_contour_and_depth() -> None:
     assert -0.4 < np.mean(found) < -0.15
 
 
-@pytest.mark.parametrize("name", ["subpixel", "center_depth", "perspective"])
-def test_each_correction_reduces_the_error(name: str) -> None:
-    fruits = scattered(12, seed=3)
-    observed = observed_in(draw(fruits))
-    full = errors(fruits, [size_fruitlet(o) for o in observed])
-    without = replace(Corrections(), **{name: False})
-    less = errors(fruits, [size_fruitlet(o, corrections=without) for o in observed])
-    assert np.abs(less).mean() > 2 * np.abs(full).mean()
-
-
 def test_occlusion_edges_are_not_fitted() -> None:
     fruit = Fruit((0.0, 0.0, 440.0), 12.0)
     covered = draw([fruit], covers=[(Region(640, 400, 692, 600), 400.0)])
     assert covered.visible_fraction[0] == pytest.approx(0.7, abs=0.1)
     observed = observed_in(covered)[0]
     assert size_fruitlet(observed).diameter_mm == pytest.approx(12.0, abs=0.2)
-    # The robust fit would also reject these edges, so it is disabled.
-    plain = replace(Corrections(), robust=False)
-    seeing = size_fruitlet(observed, corrections=plain)
-    blind = size_fruitlet(observed, corrections=replace(plain, own_edge=False))
-    assert seeing.diameter_mm == pytest.approx(12.0, abs=0.2)
-    assert blind.diameter_mm is None or abs(blind.diameter_mm - 12.0) > 0.5
+    # The robust fit would also reject the cover's edge, so the size alone does not show this.
+    instance = observed.instance
+    outline = trace_zero_contour(instance.visible_logits, instance.visible.x0, instance.visible.y0)
+    is_edge = find_true_edge(outline, instance, observed.occluders)
+    is_at_cover = outline.points_px[:, 0] < 692
+    assert is_edge[is_at_cover].mean() < 0.1 and is_edge[~is_at_cover].mean() > 0.8
 
 
 def test_a_fruitlet_partly_behind_another_keeps_its_size() -> None:

@@ -15,7 +15,6 @@ from fieldcam.vision.clustering import compute_cloud
 from fieldcam.vision.outline import Observation, build_observations
 from fieldcam.vision.sizing import (
     NO_POINTS,
-    Corrections,
     EllipseFit,
     FitParameters,
     SizingParameters,
@@ -120,13 +119,10 @@ def test_sizes_are_pinned() -> None:
         "covered": observe(Fruit((0.0, 0.0, 440.0), 12.0, 1.2, (1.0, 2.0, 0.0)), 692, 0.6),
         "sliver": observe(Fruit((0.0, 0.0, 440.0), 12.0), 712, 0.6),
     }
-    variants = {"default": Corrections()} | {
-        f"no {name}": Corrections(**{name: False}) for name in Corrections.__dataclass_fields__
-    }
     rows: dict[str, Row] = {}
     for scene, observed in scenes.items():
-        sizes = {name: size_fruitlet(observed, None, each) for name, each in variants.items()}
-        for name, each in (sizes | {"paper": size_by_paper(observed)}).items():
+        sizes = {"default": size_fruitlet(observed), "paper": size_by_paper(observed)}
+        for name, each in sizes.items():
             assert each.outline is not None
             x, y = each.outline.center_px
             shape = x, y, *astuple(each.outline)[1:3], math.sin(2 * each.outline.angle_rad)
