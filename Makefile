@@ -63,9 +63,6 @@ test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no dat
 bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and check the limits
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
 
-download-frames: $(VENV)/.demo-ready ## Download the eight real frames of fruitlets
-	$(BIN)/python -m export download-frames
-
 train-held-out: $(VENV)/.export-ready ## Train two detectors that never see those frames
 	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/reference/data-sets.md." >&2; exit 2; }
 	$(RENDER) --first 4000 --count 175
@@ -84,13 +81,6 @@ train-held-out: $(VENV)/.export-ready ## Train two detectors that never see thos
 measure-accuracy: $(VENV)/.test-ready ## Rewrite the accuracy page from the photos in REAL=DIR
 	$(BIN)/python -m export evaluate-accuracy $(REAL) --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
 	$(BIN)/rumdl fmt --silent docs/explanation/accuracy.md
-
-compare-cameras: $(VENV)/.render-ready ## Compare the supported cameras on rendered pairs
-	$(BIN)/python -m export evaluate-cameras
-
-run-study: $(VENV)/.test-ready ## Repeat the paper's study on rendered blocks (6 hours)
-	$(BIN)/python -m export capture-study $(STUDY_ARGS)
-	$(BIN)/python -m export evaluate-study $(STUDY_ARGS)
 
 measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with messy tables or faulty lists
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)

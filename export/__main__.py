@@ -4,51 +4,55 @@ import os
 import sys
 from collections.abc import Sequence
 
-from cyclopts import App
+from cyclopts import App, Group
 
 from export.common import run_command
 from fieldcam._util.command_line import create_app, parse_command
 from fieldcam.errors import InputError
 
-COMMANDS = {
-    "render-orchard": "data.render_orchard:render_orchard",
-    "render-windows": "data.render_windows:render_windows",
-    "render-phone": "data.render_phone:render_phone",
-    "record-walk": "data.record_walk:record_walk",
-    "download-frames": "data.frames:rebuild_frames",
-    "make-masks": "torch_commands:make_masks",
-    "adapt": "torch_commands:adapt",
-    "train-segmentation": "torch_commands:train_segmentation",
-    "train-stereo": "torch_commands:train_stereo",
-    "convert-backbone": "torch_commands:convert_backbone",
-    "convert-segmentation": "torch_commands:convert_segmentation",
-    "convert-stereo": "torch_commands:convert_stereo",
-    "import-mask-rcnn": "torch_commands:import_mask_rcnn",
-    "import-raft-stereo": "torch_commands:import_raft_stereo",
-    "quantize": "torch_commands:quantize",
-    "evaluate-accuracy": "evaluate.accuracy:evaluate_accuracy",
-    "evaluate-frames": "evaluate.frames:evaluate_frames",
-    "evaluate-cameras": "evaluate.cameras:evaluate_cameras",
-    "evaluate-verdict": "evaluate.verdict:evaluate_verdict",
-    "evaluate-passes": "evaluate.passes:evaluate_passes",
-    "evaluate-phone": "evaluate.phone:evaluate_phone",
-    "evaluate-methods": "evaluate.methods:evaluate_methods",
-    "evaluate-adapt": "torch_commands:evaluate_adapt",
-    "evaluate-motion": "evaluate.motion:evaluate_motion",
-    "evaluate-speed": "evaluate.speed:evaluate_speed",
-    "capture-study": "evaluate.study_captures:capture_study",
-    "evaluate-study": "evaluate.study:evaluate_study",
-    "evaluate-block": "evaluate.block:evaluate",
-    "tune-uncertainty": "evaluate.tune_uncertainty:tune_uncertainty",
+GROUPS = {
+    "Prepare data": {
+        "render-windows": "data.render_windows:render_windows",
+        "make-masks": "torch_commands:make_masks",
+        "record-walk": "data.record_walk:record_walk",
+    },
+    "Train": {
+        "adapt": "torch_commands:adapt",
+        "train-segmentation": "torch_commands:train_segmentation",
+        "train-stereo": "torch_commands:train_stereo",
+        "tune-uncertainty": "evaluate.tune_uncertainty:tune_uncertainty",
+    },
+    "Convert to ONNX": {
+        "convert-backbone": "torch_commands:convert_backbone",
+        "convert-segmentation": "torch_commands:convert_segmentation",
+        "convert-stereo": "torch_commands:convert_stereo",
+        "import-mask-rcnn": "torch_commands:import_mask_rcnn",
+        "import-raft-stereo": "torch_commands:import_raft_stereo",
+        "quantize": "torch_commands:quantize",
+    },
+    "Measure the accuracy": {
+        "evaluate-accuracy": "evaluate.accuracy:evaluate_accuracy",
+        "evaluate-frames": "evaluate.frames:evaluate_frames",
+        "evaluate-passes": "evaluate.passes:evaluate_passes",
+        "evaluate-phone": "evaluate.phone:evaluate_phone",
+    },
+    "Compare with the paper": {
+        "evaluate-methods": "evaluate.methods:evaluate_methods",
+        "evaluate-study": "evaluate.study:evaluate_study",
+        "evaluate-block": "evaluate.block:evaluate",
+    },
 }
 """The function of each command. Its module must load with only fieldcam's own dependencies."""
+COMMANDS = frozenset(name for commands in GROUPS.values() for name in commands)
 
 
 def build_app() -> App:
     """Return the program, whose commands are imported when they are first needed."""
     app = create_app("python -m export", __doc__)
-    for index, (name, path) in enumerate(COMMANDS.items()):
-        app.command(f"export.{path}", name, sort_key=index)
+    for title, commands in GROUPS.items():
+        group = Group.create_ordered(title)
+        for index, (name, path) in enumerate(commands.items()):
+            app.command(f"export.{path}", name, group=group, sort_key=index)
     return app
 
 
@@ -62,7 +66,7 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _run(tokens: Sequence[str]) -> None:
     app = build_app()
-    if COMMANDS.keys().isdisjoint(tokens):
+    if COMMANDS.isdisjoint(tokens):
         app.resolved_commands()  # The list of commands shows their docstrings.
     try:
         command = parse_command(app, tokens)

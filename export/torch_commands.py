@@ -386,20 +386,3 @@ def quantize(models: Path, /, *, out: Path) -> None:
     from export.convert.quantize import quantize_folder
 
     quantize_folder(models, out)
-
-
-def evaluate_adapt(
-    *, clusters: PositiveCount = 12, steps: PositiveCount = 300, threads: Threads = 2
-) -> None:
-    """Measure what adapt gains on unfamiliar fruit.
-
-    Striped and infrared clusters are rendered and labeled exactly, as a careful operator would. The
-    detector is adapted to some, and then tested on others.
-
-    Args:
-        clusters: The number of clusters to train on, and of others to test on.
-        steps: The number of training steps.
-    """
-    from export.evaluate.adaptation import compare_detectors
-
-    compare_detectors(clusters, steps, threads)

@@ -85,7 +85,7 @@ def real() -> Path:
 
 @pytest.fixture(scope="session")
 def real_frames(request: pytest.FixtureRequest) -> Path:
-    """The eight real frames of fruitlets, from `make download-frames` or the `real` folder."""
+    """The eight real frames of fruitlets, as downloaded or from the `real` folder."""
     from export.data.frames import FRAMES
 
     return FRAMES if FRAMES.is_dir() else Path(request.getfixturevalue("real"), "fruitlets")

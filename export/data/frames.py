@@ -1,6 +1,5 @@
 """Download the published frames of the paper's camera, which are our only real fruitlets."""
 
-import sys
 from collections.abc import Mapping
 from hashlib import sha256
 from http.client import HTTPException
@@ -96,17 +95,3 @@ def download_frames(folder: Path, source: str = SOURCE) -> None:
             frame = cv2.inpaint(half, lines, INPAINT_RADIUS_PX, cv2.INPAINT_NS)
             write_png(folder / "inpainted_pixels" / name, np.dstack([lines] * 3))
             write_png(folder / name, np.asarray(frame, np.uint8))
-
-
-def rebuild_frames(*, out: Path = FRAMES, source: str = SOURCE) -> None:
-    """Download and rebuild the eight real frames of fruitlets.
-
-    They are the halves of four figures by Freeman and Kantor (arXiv 2503.03200), under Apache-2.0
-    and CC BY-SA 4.0. The lines that were drawn on the figures are inpainted. The labels are ours.
-
-    Args:
-        out: The folder for the frames.
-        source: The URL of the figures, or of a mirror.
-    """
-    download_frames(out, source)
-    sys.stdout.write(f"Wrote {len(read_frames())} frames to {out}.\n")

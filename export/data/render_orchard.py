@@ -24,7 +24,6 @@ from export.simulator.capture import (
 )
 from export.simulator.render import Renderer
 from fieldcam._util.atomic import write_durably
-from fieldcam._util.command_line import Count, Switch
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.types import ImageU8
 
@@ -39,7 +38,10 @@ STANDARD_SETS = {
     DAYLIGHT_TUNING: (6_100_001, 8, 6, True),
     DAYLIGHT_VALIDATION: (7_100_001, 7, 9, True),
 }
-"""The (seed, blocks, clusters, daylight) of the tuning and validation sets, rendered on demand."""
+"""The (seed, blocks, clusters, daylight) of the tuning and validation sets, rendered on demand.
+
+Seeds from 6,000,000 up are for tuning, and those from 7,000,000 up for published results.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,27 +140,3 @@ def _fruitlet_to_dict(fruitlet: TrueFruitlet) -> dict[str, object]:
 def _write_image(path: Path, image: ImageU8) -> None:
     if not cv2.imwrite(str(path), cv2.cvtColor(image, cv2.COLOR_RGB2BGR)):
         raise OSError(f"cannot write {path}")
-
-
-def render_orchard(
-    *, out: Path, seed: Count, blocks: Count = 7, clusters: Count = 10, daylight: Switch = False
-) -> None:
-    """Render stereo pairs of the simulated orchard with ground truth.
-
-    `python -m export render-orchard --out DIR --seed 7000001 --blocks 7 --clusters 10` writes one
-    folder per capture with left.png, right.png, calibration.yml (in the format of the authors'
-    camera) and truth.json. Existing captures are kept.
-
-    Seeds from 7,000,000 up are reserved for published results. Seeds from 6,000,000 up are for
-    tuning thresholds and corrections.
-
-    Args:
-        out: The folder for the captures.
-        seed: The seed of the first block.
-        blocks: The number of blocks.
-        clusters: The number of clusters per block.
-        daylight: Use no flash, and the sensor of a cheap USB camera.
-    """
-    cv2.setNumThreads(1)
-    for job in generate_season_jobs(seed, blocks, clusters, daylight):
-        write_capture(job, out / job.name)

@@ -12,7 +12,6 @@ from export.simulator.cameras import CameraPreset
 from export.simulator.capture import FIRST_DAY
 from export.simulator.phone import FRAME_PX, FRAMES_PER_S, TIMES_S, PhoneLoop
 from fieldcam._util.atomic import make_temp_path
-from fieldcam._util.command_line import Count, PositiveCount
 
 CRF = 21
 
@@ -57,17 +56,8 @@ def write_clip(path: Path, filmed: PhoneLoop, started_at: datetime) -> None:
     part.replace(path)
 
 
-def render_phone(folder: Path, /, *, seed: Count, clusters: PositiveCount = 32) -> None:
-    """Render a phone's clips of clusters on two days.
-
-    `python -m export render-phone FOLDER --seed N` writes `day0/00.mp4` and so on, which
-    `fieldcam import --phone` takes. Half of the clusters are in wind. An interrupted run resumes.
-
-    Args:
-        folder: The folder for the clips.
-        seed: The seed of the block.
-        clusters: The number of clusters.
-    """
+def render_phone(folder: Path, seed: int, clusters: int) -> None:
+    """Write the clips of a block's first clusters on both days, unless they exist."""
     block = plan_phone_block(seed)
     for cluster in range(clusters):
         for day in DAYS:

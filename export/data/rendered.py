@@ -1,4 +1,4 @@
-"""Loaders for the capture folders written by `python -m export render-orchard`."""
+"""Loaders for the capture folders written by `render_orchard.write_capture`."""
 
 import json
 from dataclasses import dataclass

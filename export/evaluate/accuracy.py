@@ -10,7 +10,7 @@ import numpy as np
 from export.common import format_markdown_table
 from export.data.render_orchard import DAYLIGHT_VALIDATION, VALIDATION, iter_pair_folders
 from export.data.rendered import RenderedPair, read_truth
-from export.evaluate import boxes, frames, out_of_distribution, photos, sizes
+from export.evaluate import boxes, cameras, frames, out_of_distribution, photos, sizes
 from export.evaluate.sizes import analyze_pair
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
@@ -83,6 +83,11 @@ networks were trained on other scenes from this simulator, so these figures are 
 daylight pairs have no flash, and have the noise, motion blur, sharpening and JPEG compression of a
 cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. The last
 row is for `--span` with exact marks on those fruitlets.
+"""
+CAMERAS = """\
+### Cameras
+
+Each camera sees the same 12 clusters, so differences under 0.05 mm mean nothing.
 """
 UNFAMILIAR = """\
 ### Unfamiliar fruit and light
@@ -238,6 +243,7 @@ def iter_sections(models: Models, real: Path, runs: Path, clusters: int) -> Iter
     yield Path(__file__).with_name("scans.md").read_text(encoding="utf-8")
     yield from (RENDERED, version)
     yield evaluate_rendered(pipeline, {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION})
+    yield from (CAMERAS, cameras.compare_cameras(pipeline))
     yield UNFAMILIAR
     folders = out_of_distribution.iter_variant_folders(clusters)
     outcomes = [analyze_pair(pipeline, folder, Settings()) for folder in folders]

@@ -6,14 +6,13 @@ from export.common import format_markdown_table
 from export.simulator import BlockPlan, get_calibration, render_capture
 from export.simulator.cameras import CameraPreset
 from export.simulator.scoring import score_capture, summarize_scores
-from fieldcam._util.command_line import PositiveCount
 from fieldcam.types import Expectation, ReasonCode, Status
-from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.pipeline import Pipeline
 
 SEED = 7_200_001
 """Not used for training or tuning."""
 DAY = 2
+CLUSTERS = 12
 HEADER = ("camera", "range", "sizes", "measured", "MAE", "bias", "RETAKE", "for distance")
 
 
@@ -40,14 +39,7 @@ def evaluate_camera(pipeline: Pipeline, preset: CameraPreset, clusters: int) -> 
     ]
 
 
-def evaluate_cameras(*, clusters: PositiveCount = 12) -> None:
-    """Compare the supported cameras on rendered pairs.
-
-    This prints the table of docs/how-to/choose-a-camera.md. It takes about five minutes.
-
-    Args:
-        clusters: The number of clusters per camera.
-    """
-    pipeline = Pipeline.from_models(find_models())
-    rows = [evaluate_camera(pipeline, preset, clusters) for preset in CameraPreset]
-    print(format_markdown_table(HEADER, *rows), end="")
+def compare_cameras(pipeline: Pipeline) -> str:
+    """Return a Markdown table with one row for each supported camera."""
+    rows = [evaluate_camera(pipeline, preset, CLUSTERS) for preset in CameraPreset]
+    return format_markdown_table(HEADER, *rows)

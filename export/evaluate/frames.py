@@ -11,9 +11,18 @@ import numpy as np
 from scipy.optimize import linear_sum_assignment
 
 from export.common import format_markdown_table
-from export.data.frames import FRAME_CAMERA, FRAMES, Frame, FrameFruitlet, is_held_out, read_frames
+from export.data.frames import (
+    FRAME_CAMERA,
+    FRAMES,
+    SOURCE,
+    Frame,
+    FrameFruitlet,
+    download_frames,
+    is_held_out,
+    read_frames,
+)
 from export.evaluate.photos import add_noise
-from fieldcam._util.command_line import Count
+from fieldcam._util.command_line import Count, Switch
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image, write_png
 from fieldcam.report.overlay import draw_overlay
@@ -199,6 +208,8 @@ def evaluate_frames(
     folder: Path = FRAMES,
     /,
     *,
+    download: Switch = False,
+    source: str = SOURCE,
     runs: Path | None = None,
     models: Path | None = None,
     tag: Count | None = None,
@@ -211,15 +222,19 @@ def evaluate_frames(
     only if the network's own record shows that it was not trained on the frames.
 
     Args:
-        folder: The output of `download-frames`.
+        folder: The folder of the frames.
+        download: Rebuild the frames from the figures of Freeman and Kantor (arXiv 2503.03200).
+        source: The URL of those figures, or of a mirror.
         runs: Also test the held-out runs in this folder.
         models: A folder with other networks and their manifest.
         tag: Use only this tag's frames.
         overlays: A folder for annotated images.
     """
     networks = find_models(named=models)
+    if download:
+        download_frames(folder, source)
     if not folder.is_dir():
-        raise InputError(f"{folder} does not exist.", "Run `make download-frames`.")
+        raise InputError(f"{folder} does not exist.", "Add --download.")
     outcomes = list(measure_frames(networks, folder, tag, overlays))
     if not outcomes:
         raise InputError(f"No frame has the tag {tag}.")

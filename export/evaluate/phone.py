@@ -88,7 +88,7 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = FOLDER) -> None:
     """Score the sizes and growth rates from a phone's rendered clips.
 
-    `python -m export evaluate-phone --seed N` renders the clips as `render-phone` does, and imports
+    `python -m export evaluate-phone --seed N` renders a loop per cluster and day, and imports
     them into one block. An interrupted run resumes. To analyze the clips again, delete the folder
     `data` in the seed's cache.
 
@@ -98,7 +98,7 @@ def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = F
         cache: The folder for the clips and the data folder.
     """
     folder = cache / str(seed)
-    render_phone(folder, seed=seed, clusters=clusters)
+    render_phone(folder, seed, clusters)
     paths = [get_clip_path(folder, index, day) for day in DAYS for index in range(clusters)]
     request = ImportRequest(tuple(paths), folder / "data", BLOCK, True, tag_size_mm=TAG_SIZE_MM)
     # The simulator's days may be long past, which would otherwise hold them back.

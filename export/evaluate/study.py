@@ -1,4 +1,4 @@
-"""Reproduce the paper's tables on the simulated sets from `capture-study`."""
+"""Reproduce the paper's tables on six simulated blocks."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -11,7 +11,16 @@ from statistics import mean
 from export.evaluate.paper.clusters import NamedCluster
 from export.evaluate.paper.page import render_evaluation_page
 from export.evaluate.paper.scores import NO_FATES, Evaluation, TrackingScore, aapd, score_results
-from export.evaluate.study_captures import CLUSTERS, DAYS, SETS, STUDY, Job, StudySet, to_study_date
+from export.evaluate.study_captures import (
+    CLUSTERS,
+    DAYS,
+    SETS,
+    STUDY,
+    Job,
+    StudySet,
+    capture_study,
+    to_study_date,
+)
 from export.evaluate.study_data import build_study_truth, load_study_clusters
 from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
@@ -223,9 +232,8 @@ def evaluate_study(
 ) -> None:
     """Reproduce the paper's tables on the simulated growth study.
 
-    `python -m export evaluate-study [--clusters N] [--report HTML]` evaluates the available
-    captures and prints the tables of docs/explanation/forecast-accuracy.md. Caliper measurements
-    are simulated by adding the paper's errors to the true sizes.
+    The clusters are rendered and scanned first, which takes about 12 hours for all of them. An
+    interrupted run resumes. Caliper sizes are the true sizes plus the paper's errors.
 
     Args:
         sets: Use the first N sets.
@@ -233,6 +241,7 @@ def evaluate_study(
         processes: The number of processes.
         report: Write an HTML report.
     """
+    capture_study(sets, clusters, processes)
     with ProcessPoolExecutor(processes) as pool:
         found = pool.map(evaluate, STUDY[:sets], repeat(clusters))
         results = list(found)

@@ -2,6 +2,7 @@
 
 import gzip
 import json
+import sys
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
@@ -17,7 +18,6 @@ from export.simulator.capture import SHARP_MM, Stance
 from export.simulator.scoring import match_to_truth
 from fieldcam import __version__
 from fieldcam._util.atomic import write_durably
-from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
@@ -136,27 +136,18 @@ def load_pipeline() -> Pipeline:
     return Pipeline.from_models(find_models())
 
 
-def capture_study(
-    *, sets: Count = SETS, clusters: Count = CLUSTERS, processes: PositiveCount = 2
-) -> None:
-    """Scan the clusters of the simulated growth study.
+def capture_study(sets: int, clusters: int, processes: int) -> None:
+    """Scan the first clusters of the first sets, unless their results are cached.
 
-    `nice make run-study`, or `python -m export capture-study [--clusters N]`, saves each cluster's
-    results and ground truth as one file under export/.cache/study. Images are not saved, because
-    the seeds reproduce them. An interrupted run resumes where it stopped. Clusters are interleaved
-    across the sets, so a partial run holds the first clusters of every set.
-
-    Args:
-        sets: Use the first N sets.
-        clusters: The number of clusters per set.
-        processes: The number of processes.
+    Images are not saved, because the seeds reproduce them. Clusters are interleaved across the
+    sets, so a partial run holds the first clusters of every set.
     """
     wanted = (Job(study_set, cluster) for cluster in range(clusters) for study_set in STUDY[:sets])
     missing = [job for job in wanted if not job.path.exists()]
     with ProcessPoolExecutor(processes) as pool:
         for done, _ in enumerate(pool.map(run_job, missing), start=1):
-            print(f"\r{done} of {len(missing)}", end="", flush=True)
-    print()
+            print(f"\r{done} of {len(missing)}", end="", file=sys.stderr, flush=True)
+    print(file=sys.stderr)
 
 
 def get_cache_name() -> str:
