@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import cv2
@@ -10,8 +10,6 @@ import numpy as np
 
 from export.simulator import (
     BlockPlan,
-    FaultKind,
-    Faults,
     SimulatedCapture,
     TrueFruitlet,
     render_capture,
@@ -52,32 +50,26 @@ class RenderJob:
     clusters: int
     index: int
     day: float
-    faults: Faults = field(default_factory=Faults)
     daylight: bool = False
     """Whether to use no flash, and the sensor of a cheap USB camera."""
 
     @property
     def name(self) -> str:
         """The name of the capture's folder."""
-        fault = (
-            ""
-            if self.faults.kind is FaultKind.NONE
-            else f"_{self.faults.kind}{self.faults.severity}"
-        )
-        return f"{self.seed}_{self.index:02d}_day{self.day:g}{fault}"
+        return f"{self.seed}_{self.index:02d}_day{self.day:g}"
 
     def render(self) -> SimulatedCapture:
         """Render the capture."""
         block = BlockPlan.plan(self.seed, self.clusters)
         if not self.daylight:
-            return render_capture(block, self.index, self.day, faults=self.faults)
-        framed = frame_cluster(block, self.index, self.day, 0, self.faults)
+            return render_capture(block, self.index, self.day)
+        framed = frame_cluster(block, self.index, self.day, 0)
         shot = switch_to_daylight(framed.shot, np.random.default_rng([self.seed, self.index, 78]))
         renderer = Renderer(
             framed.renderer.scene, shot.pose, framed.renderer.calibration, shot.light
         )
         views = render_both_sides(replace(framed, shot=shot, renderer=renderer))
-        return develop_capture(views, self.faults)
+        return develop_capture(views)
 
 
 def generate_season_jobs(
@@ -117,8 +109,6 @@ def _truth_to_dict(job: RenderJob, rendered: SimulatedCapture) -> dict[str, obje
     return {
         "tag": rendered.truth.tag_id,
         "tag_range_mm": rendered.truth.tag_center_mm[2],
-        "fault": job.faults.kind,
-        "severity": job.faults.severity,
         "fruitlets": [_fruitlet_to_dict(f) for f in rendered.truth.fruitlets],
     }
 

@@ -21,7 +21,7 @@ from export.simulator.capture import (
     switch_to_daylight,
 )
 from export.simulator.meshes import F32
-from export.simulator.plan import BlockPlan, Faults
+from export.simulator.plan import BlockPlan
 from export.simulator.render import CameraView, Renderer
 from export.simulator.scene import SceneFruitlet, build_scene
 from export.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
@@ -55,7 +55,7 @@ def render_scene_windows(
         else build_scene(plan, float(rng.choice(DAYS)))
     )
     for pose_index in range(POSES_PER_SCENE):
-        shot = draw_shot(plan, scene, 0, pose_index, calibration, Faults())
+        shot = draw_shot(plan, scene, 0, pose_index, calibration)
         if untidy:
             stance = Stance.draw(block, 0, pose_index)
             yaw_deg = float(rng.choice(PASS_YAWS_DEG))

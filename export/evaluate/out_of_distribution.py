@@ -11,7 +11,7 @@ import numpy as np
 
 from export.data.render_orchard import PAIRS, RenderJob, write_capture
 from export.evaluate.sizes import Outcome
-from export.simulator import BlockPlan, Faults, SimulatedCapture
+from export.simulator import BlockPlan, SimulatedCapture
 from export.simulator import meshes as shapes
 from export.simulator.capture import develop_capture, frame_cluster, render_both_sides
 from export.simulator.meshes import F32, Mesh, MeshPart
@@ -131,7 +131,7 @@ class VariantJob(RenderJob):
 
     def render(self) -> SimulatedCapture:
         """Render the capture with the variant applied."""
-        aimed = frame_cluster(BlockPlan.plan(self.seed, 1), 0, self.day, 0, Faults())
+        aimed = frame_cluster(BlockPlan.plan(self.seed, 1), 0, self.day, 0)
         scene = aimed.renderer.scene
         light = aimed.shot.light
         rng = np.random.default_rng([self.seed, 91])
@@ -141,7 +141,7 @@ class VariantJob(RenderJob):
         else:
             scene = change(scene, rng)
         renderer = Renderer(scene, aimed.shot.pose, aimed.renderer.calibration, light)
-        return develop_capture(render_both_sides(replace(aimed, renderer=renderer)), Faults())
+        return develop_capture(render_both_sides(replace(aimed, renderer=renderer)))
 
 
 def generate_jobs(clusters: int) -> Iterator[VariantJob]:

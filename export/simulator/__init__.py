@@ -5,14 +5,12 @@ embreex, but not PyTorch. All output is determined by seeds.
 """
 
 from export.simulator.capture import SimulatedCapture, get_calibration, render_capture
-from export.simulator.plan import BlockPlan, ClusterPlan, FaultKind, Faults, FruitletPlan, Variety
+from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
 from export.simulator.truth import TrueFruitlet, Truth
 
 __all__ = [
     "BlockPlan",
     "ClusterPlan",
-    "FaultKind",
-    "Faults",
     "FruitletPlan",
     "SimulatedCapture",
     "TrueFruitlet",

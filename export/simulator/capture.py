@@ -10,7 +10,7 @@ from scipy.spatial.transform import Rotation
 
 from export.simulator.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
 from export.simulator.meshes import F32
-from export.simulator.plan import SEVERITIES, BlockPlan, ClusterPlan, FaultKind, Faults
+from export.simulator.plan import BlockPlan, ClusterPlan
 from export.simulator.render import (
     CameraPose,
     CameraView,
@@ -20,7 +20,7 @@ from export.simulator.render import (
     find_tag_occluders,
     paint_backdrop,
 )
-from export.simulator.scene import Scene, build_scene, occlude_tag
+from export.simulator.scene import Scene, build_scene
 from export.simulator.sensor import Sensor
 from export.simulator.truth import Truth, compute_truth
 from fieldcam.types import Calibration, ImageU8, PixelFormat, RawPair, Region, StereoPair
@@ -40,8 +40,6 @@ AIM_FRACTION = 0.3
 """The operator aims at this fraction of the way from the spur to its tag."""
 SHARP_MM = 85.0
 """A distance from the aiming point that includes the cluster and its card."""
-FRAMING = {FaultKind.TOO_NEAR, FaultKind.TOO_FAR, FaultKind.CUT_BY_BORDER, FaultKind.TAG_HIDDEN}
-"""The faults that change the framing. The others affect the exposure."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -124,7 +122,6 @@ def render_capture(
     cluster_index: int,
     day: float,
     view: int = 0,
-    faults: Faults | None = None,
     *,
     yaw_deg: float = 0.0,
     stance: Stance = LEVEL,
@@ -137,25 +134,13 @@ def render_capture(
         cluster_index: The cluster's index in the block.
         day: The days since the first visit.
         view: The number of the view, which decides the aim, the light and the sway.
-        faults: A way to degrade the capture.
         yaw_deg: How far the camera has moved to the right around the cluster.
         stance: The direction from which that angle is counted.
         sharp_mm: If given, whatever is farther from the cluster is rendered at a quarter of the
             resolution. With `SHARP_MM`, a capture takes less than half of the time.
     """
-    faults = faults or Faults()
-    framed = frame_cluster(block, cluster_index, day, view, faults, yaw_deg, stance)
-    return develop_capture(render_both_sides(framed, sharp_mm), faults)
-
-
-def render_views(
-    block: BlockPlan, cluster_index: int, day: float, view: int, faults: Faults
-) -> StereoViews:
-    """Position the camera at a cluster and ray-trace it from both sides, before exposure.
-
-    Only the faults in `FRAMING` have an effect here.
-    """
-    return render_both_sides(frame_cluster(block, cluster_index, day, view, faults))
+    framed = frame_cluster(block, cluster_index, day, view, yaw_deg, stance)
+    return develop_capture(render_both_sides(framed, sharp_mm))
 
 
 def render_both_sides(framed: FramedCluster, sharp_mm: float | None = None) -> StereoViews:
@@ -184,19 +169,14 @@ def frame_cluster(
     cluster_index: int,
     day: float,
     view: int,
-    faults: Faults,
     yaw_deg: float = 0,
     stance: Stance = LEVEL,
 ) -> FramedCluster:
-    """Build a cluster's scene, choose the camera pose and clear the view of its tag.
-
-    With the hidden-tag fault, a leaf is then placed over the tag.
-    """
+    """Build a cluster's scene, choose the camera pose and clear the view of its tag."""
     plan = block.clusters[cluster_index]
     calibration = get_calibration(block)
     scene = build_scene(plan, day, view=view)
-    framing = faults if faults.kind in FRAMING else Faults()
-    shot = draw_shot(plan, scene, day, view, calibration, framing)
+    shot = draw_shot(plan, scene, day, view, calibration)
     shot = replace(shot, pose=orbit(shot.pose, scene.tag_center_mm, yaw_deg, stance))
     if block.camera is not CameraPreset.FLASH_RIG:
         shot = switch_to_daylight(shot, _make_shot_rng(plan, day, view).spawn(1)[0])
@@ -204,21 +184,15 @@ def frame_cluster(
         is_compressed = block.camera is CameraPreset.USB_MODULE  # A ZED sends YUYV.
         shot = replace(shot, sensor=sensor if is_compressed else replace(sensor, jpeg_quality=None))
     scene = clear_tag_occluders(scene, shot, calibration)
-    if faults.kind is FaultKind.TAG_HIDDEN:
-        scene = occlude_tag(scene, faults.severity / max(SEVERITIES))
     renderer = Renderer(scene, shot.pose, calibration, shot.light)
     return FramedCluster(plan, cluster_index, day, view, shot, renderer)
 
 
-def develop_capture(views: StereoViews, faults: Faults) -> SimulatedCapture:
-    """Turn rendered views into images, applying exposure, lens and stereo faults."""
+def develop_capture(views: StereoViews) -> SimulatedCapture:
+    """Turn rendered views into images with the effects of the lens and the sensor."""
     framed = views.framed
     calibration = views.framed.renderer.calibration
-    images = expose(
-        _apply_fault(framed.shot, faults), views.left, _get_right_view(views, faults), calibration
-    )
-    if faults.kind is FaultKind.SWAPPED_CAMERAS:
-        images = images[::-1]
+    images = expose(framed.shot, views.left, views.right, calibration)
     raw = make_raw_pair(images, framed.day, framed.cluster_index, framed.view)
     if calibration in DAYLIGHT_CALIBRATIONS.values():  # Only a flash rig has two serial numbers.
         raw = replace(raw, right_serial=raw.left_serial)
@@ -236,15 +210,15 @@ def clear_tag_occluders(scene: Scene, shot: RandomExposure, calibration: Calibra
 
 
 def draw_shot(
-    plan: ClusterPlan, scene: Scene, day: float, view: int, calibration: Calibration, faults: Faults
+    plan: ClusterPlan, scene: Scene, day: float, view: int, calibration: Calibration
 ) -> RandomExposure:
-    """Randomly choose a camera pose, lighting and exposure, with the fault applied."""
+    """Randomly choose a camera pose, lighting and exposure."""
     rng = _make_shot_rng(plan, day, view)
-    pose = _draw_pose(rng, scene.tag_center_mm, calibration, faults)
+    pose = _draw_pose(rng, scene.tag_center_mm, calibration)
     light = SceneLight.draw(rng, calibration.baseline_mm)
     sensor = Sensor.draw(rng)
     tilt_px = float(rng.normal(0, 0.15))
-    return _apply_fault(RandomExposure(pose, light, sensor, tilt_px), faults)
+    return RandomExposure(pose, light, sensor, tilt_px)
 
 
 def sample_daylight(light: SceneLight, rng: np.random.Generator) -> SceneLight:
@@ -292,7 +266,7 @@ def compute_camera_pose(
     plan: ClusterPlan, tag_center_mm: F32, day: float, view: int, calibration: Calibration
 ) -> CameraPose:
     """Return the pose that `render_capture` uses for a tag whose (3,) center is given."""
-    return _draw_pose(_make_shot_rng(plan, day, view), tag_center_mm, calibration, Faults())
+    return _draw_pose(_make_shot_rng(plan, day, view), tag_center_mm, calibration)
 
 
 def orbit(
@@ -347,19 +321,12 @@ def _make_shot_rng(plan: ClusterPlan, day: float, view: int) -> np.random.Genera
 
 
 def _draw_pose(
-    rng: np.random.Generator, tag_center_mm: F32, calibration: Calibration, faults: Faults
+    rng: np.random.Generator, tag_center_mm: F32, calibration: Calibration
 ) -> CameraPose:
     """Point the camera so that the cluster and its tag are near the image center."""
     range_mm = float(np.clip(rng.normal(438, 45), 345, 545))
     aside = rng.normal(0, 18, 2)
-    if faults.kind is FaultKind.TOO_NEAR:
-        range_mm = 300 - 22 * faults.severity
-    if faults.kind is FaultKind.TOO_FAR:
-        range_mm = 640 + 70 * faults.severity
     range_mm = _adapt_range_mm(range_mm, calibration)
-    if faults.kind is FaultKind.CUT_BY_BORDER:
-        half_mm = calibration.width_px / 2 / calibration.focal_px * range_mm
-        aside = np.array([half_mm - 25 + 7 * faults.severity, 0]) * rng.choice([-1, 1])
     orientation = Rotation.from_euler("yxz", rng.normal(0, [0.16, 0.13, 0.09])).as_matrix()
     target = (AIM_FRACTION * np.asarray(tag_center_mm)).astype(np.float32)
     off_center = np.array(
@@ -383,42 +350,6 @@ def _adapt_range_mm(range_mm: float, calibration: Calibration) -> float:
     return calibration.working_range.interpolate_mm(
         (range_mm - rig.near_mm) / (rig.far_mm - rig.near_mm)
     )
-
-
-def _apply_fault(shot: RandomExposure, faults: Faults) -> RandomExposure:
-    """Apply a lighting, lens or rectification fault to an exposure."""
-    sensor = shot.sensor
-    severity = faults.severity
-    match faults.kind:
-        case FaultKind.DARK:
-            return replace(
-                shot, sensor=replace(sensor, exposure=sensor.exposure * 0.1 / 2**severity)
-            )
-        case FaultKind.OVEREXPOSED:
-            return replace(shot, sensor=replace(sensor, exposure=3.0 + 2.0 * severity))
-        case FaultKind.BLURRED:
-            return replace(shot, sensor=replace(sensor, shake_px=4.0 + 4.0 * severity))
-        case FaultKind.DEFOCUSED:
-            return replace(shot, sensor=replace(sensor, lens_blur_px=2.0 + 1.0 * severity))
-        case FaultKind.DRIFTED:
-            return replace(shot, tilt_px=1.2 + 1.1 * severity)
-        case _:
-            return shot
-
-
-def _get_right_view(views: StereoViews, faults: Faults) -> CameraView:
-    """Return the right view, taken from a shifted pose if the pair is out of sync."""
-    if faults.kind is not FaultKind.MISPAIRED:
-        return views.right
-    framed = views.framed
-    before = views.framed.renderer
-    rng = np.random.default_rng([framed.plan.seed, 5, framed.view])
-    slip = rng.normal(0, 1, 3) * np.array([4.0, 4.0, 3.0]) * faults.severity
-    moved = replace(
-        before.pose, translation_mm=(before.pose.translation_mm + slip).astype(np.float32)
-    )
-    renderer = Renderer(before.scene, moved, before.calibration, before.light)
-    return renderer.view(before.calibration.baseline_mm, views.right.region)
 
 
 def make_raw_pair(

@@ -23,7 +23,7 @@ from export.simulator.capture import (
     orbit,
 )
 from export.simulator.meshes import F32
-from export.simulator.plan import BlockPlan, Faults
+from export.simulator.plan import BlockPlan
 from export.simulator.render import CameraPose, CameraView, Renderer, SceneLight
 from export.simulator.scene import Scene
 from fieldcam.types import Calibration, Floats, ImageU8, Region
@@ -40,8 +40,6 @@ SHARP_MM, FEATHER_PX = 105.0, 48
 """How far from the cluster frames are rendered in full, and the width of the soft edge there."""
 PAN_EXPOSURE_S = 0.02
 """The blur of a pan, which hides that its frames are rendered coarsely."""
-TAG_SHARP_MM = 24.0
-"""How far from the tag a preview is rendered in full."""
 BLUR_SAMPLES, SKY_MM = 9, 5000.0
 
 
@@ -87,7 +85,7 @@ class SimulatedPass:
         cls, block: BlockPlan, cluster_index: int, day: float, path_deg: Floats | None = None
     ) -> SimulatedPass:
         """Set up a cluster's pass. The default path is the full oval, the same way on every day."""
-        framed = frame_cluster(block, cluster_index, day, 0, Faults())
+        framed = frame_cluster(block, cluster_index, day, 0)
         scene = framed.renderer.scene
         calibration = framed.renderer.calibration
         if path_deg is None:
@@ -131,28 +129,6 @@ class SimulatedPass:
             for x_mm in (0.0, self.calibration.baseline_mm)
         )
         return left, right
-
-    def render_preview(self, time_s: float) -> ImageU8:
-        """Return the (H / 2, W / 2) gray left image, in a tenth of the time that a pair takes.
-
-        It is coarse except around the tag, which is enough to follow the camera.
-        """
-        pose = self.compute_pose(time_s)
-        camera = self.calibration
-        renderer = Renderer(self.scene, pose, camera, self._move_light(pose))
-        view = renderer.view_coarsely(0.0)
-        if not is_panning(time_s):
-            tag_mm = pose.apply(self.scene.tag_center_mm)
-            x, y = camera.project(tag_mm)
-            region = Region.around([(x, y)], TAG_SHARP_MM * camera.px_per_mm(float(tag_mm[2])))
-            view = view.overlay(renderer.view(0.0, region.intersect(view.region)))
-        blur_px = self.shot.sensor.lens_blur_px / 2
-        seed = round(8 * time_s) + 1
-        sensor = replace(self.shot.sensor, seed=seed, dirt=0.0, bayer=False, lens_blur_px=blur_px)
-        radiance = view.radiance[::2, ::2].copy()
-        depth_mm = view.depth_mm[::2, ::2].copy()
-        image = sensor.expose(radiance, depth_mm, (camera.width_px / 4, camera.height_px / 4))
-        return np.asarray(cv2.cvtColor(image, cv2.COLOR_RGB2GRAY), np.uint8)
 
     def develop(
         self, views: tuple[CameraView, CameraView], time_s: float, exposure_s: float

@@ -1,4 +1,4 @@
-"""Growth plans of simulated blocks, and injectable faults.
+"""Growth plans of simulated blocks.
 
 Plans contain only numbers, not geometry. Everything follows from the block's seed, so a block can
 be recreated from the seed stored with its captures.
@@ -7,7 +7,6 @@ be recreated from the seed stored with its captures.
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from enum import StrEnum
 
 import numpy as np
 
@@ -137,31 +136,3 @@ def _draw_fruitlet(
         falls_on_day=float(falls),
         elongation=float(max(1.0, rng.normal(variety.elongation, 0.025))),
     )
-
-
-class FaultKind(StrEnum):
-    """A way to degrade a capture."""
-
-    NONE = "none"
-    DARK = "dark"
-    OVEREXPOSED = "overexposed"
-    BLURRED = "blurred"
-    DEFOCUSED = "defocused"
-    TOO_NEAR = "too_near"
-    TOO_FAR = "too_far"
-    CUT_BY_BORDER = "cut_by_border"
-    SWAPPED_CAMERAS = "swapped_eyes"
-    MISPAIRED = "mispaired"
-    DRIFTED = "drifted"
-    TAG_HIDDEN = "tag_hidden"
-
-
-SEVERITIES = (1, 2, 3, 4, 5)
-
-
-@dataclass(frozen=True, slots=True)
-class Faults:
-    """A fault and its severity, from 1 (barely noticeable) to 5 (obvious)."""
-
-    kind: FaultKind = FaultKind.NONE
-    severity: int = 5

@@ -36,7 +36,7 @@ def association_score(seeds: range, clusters: int) -> tuple[float, float]:
 def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int, Points]:
     """Return true surface points of the visible target fruitlets, from a quarter-size view."""
     from export.simulator.capture import draw_shot, get_calibration
-    from export.simulator.plan import BlockPlan, Faults
+    from export.simulator.plan import BlockPlan
     from export.simulator.render import Renderer
     from export.simulator.scene import build_scene
     from fieldcam.types import Region
@@ -44,7 +44,7 @@ def visible_clouds(seed: int, clusters: int, index: int, day: float) -> dict[int
     block = BlockPlan.plan(seed, clusters)
     plan, full = block.clusters[index], get_calibration(block)
     scene = build_scene(plan, day)
-    shot = draw_shot(plan, scene, day, 0, full, Faults())
+    shot = draw_shot(plan, scene, day, 0, full)
     small = replace(
         full, width_px=360, height_px=270, focal_px=full.focal_px / 4,
         cx_px=full.cx_px / 4, cy_px=full.cy_px / 4,

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from export.simulator.capture import CALIBRATIONS, draw_shot, expose, make_raw_pair
 from export.simulator.materials import tag_image
 from export.simulator.meshes import MeshPart, join_meshes
-from export.simulator.plan import BlockPlan, FaultKind, Faults
+from export.simulator.plan import BlockPlan
 from export.simulator.render import CameraView, Renderer
 from export.simulator.scene import build_scene
 from export.simulator.truth import compute_covisibility, compute_disparity, true_fruitlets
@@ -35,7 +35,7 @@ def left(renderer: Renderer) -> CameraView:
 def posed(seed: int) -> Renderer:
     plan = BlockPlan.plan(seed, 1).clusters[0]
     scene = build_scene(plan, 0.0)
-    shot = draw_shot(plan, scene, 0.0, 0, CALIBRATION, Faults())
+    shot = draw_shot(plan, scene, 0.0, 0, CALIBRATION)
     return Renderer(scene, shot.pose, CALIBRATION, shot.light)
 
 
@@ -110,25 +110,12 @@ def test_equal_seeds_give_equal_pixels() -> None:
     region = Region(600, 400, 680, 480)
     images = []
     for _ in range(2):
-        shot = draw_shot(plan, scene, 2.0, 0, CALIBRATION, Faults())
+        shot = draw_shot(plan, scene, 2.0, 0, CALIBRATION)
         sides = Renderer(scene, shot.pose, CALIBRATION, shot.light)
         views = [sides.view(x, region) for x in (0.0, CALIBRATION.baseline_mm)]
         images.append(expose(shot, views[0], views[1], CALIBRATION))
     assert np.array_equal(images[0][0], images[1][0])
     assert np.array_equal(images[0][1], images[1][1])
-
-
-@pytest.mark.parametrize(
-    ("kind", "darker"), [(FaultKind.DARK, True), (FaultKind.OVEREXPOSED, False)]
-)
-def test_faults_change_the_exposure_in_order_of_severity(kind: FaultKind, darker: bool) -> None:
-    plan = BlockPlan.plan(5, 1).clusters[0]
-    scene = build_scene(plan, 0.0)
-    exposures = [
-        draw_shot(plan, scene, 0.0, 0, CALIBRATION, Faults(kind, s)).sensor.exposure
-        for s in range(1, 6)
-    ]
-    assert exposures == sorted(exposures, reverse=darker)
 
 
 def test_captures_of_a_day_have_distinct_times() -> None:

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from export.simulator.capture import compute_camera_pose, draw_shot, get_calibration
-from export.simulator.plan import BlockPlan, Faults
+from export.simulator.plan import BlockPlan
 from export.simulator.scene import build_scene, lay_out_cluster
 from export.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
 from fieldcam.types.serialization import load_result
@@ -27,7 +27,7 @@ def test_sketched_cluster_matches_the_rendered_one() -> None:
         np.testing.assert_array_equal(one.center_mm, other.center_mm)
     np.testing.assert_array_equal(hung.tag_center_mm, scene.tag_center_mm)
     camera = get_calibration(BLOCK)
-    shot = draw_shot(plan, scene, 4, 0, camera, Faults())
+    shot = draw_shot(plan, scene, 4, 0, camera)
     pose = compute_camera_pose(plan, hung.tag_center_mm, 4, 0, camera)
     np.testing.assert_array_equal(pose.translation_mm, shot.pose.translation_mm)
 
