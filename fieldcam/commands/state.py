@@ -164,7 +164,6 @@ class WalkState:
     """Whether the next capture's tag is added to this tree's route."""
     warnings: tuple[str, ...] = ()
     """Warnings about the capture's tag."""
-    seconds_per_cluster: float | None = None
     free_bytes: int = 0
     space_warning: str = ""
     """A warning if the rest of the route will not fit on the disk."""

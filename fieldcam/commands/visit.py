@@ -200,7 +200,6 @@ class VisitReader:
             learning=tag_id is None and now.is_learning,
             summary=_summarize(now) if has_ended else None,
             warnings=tuple(_iter_warnings(now, capture)) if capture else (),
-            seconds_per_cluster=now.visit.compute_times().median_s,
             free_bytes=self.store.space.free_bytes,
             space_warning=self._check_space(route) if shown is None else "",
             waiting=len(waiting),

@@ -245,18 +245,6 @@ class Journal:
         sql = f"SELECT * FROM files WHERE name NOT IN ({replaced}) ORDER BY rowid DESC"
         return [NeededFile(**row) for row in self.query(sql)]
 
-    def find_captures(self, left: str, right: str) -> list[EntryId]:
-        """Return the captures of any block that have these two image files, even if withdrawn."""
-        sql = "SELECT entry FROM files WHERE name = ? ORDER BY rowid"
-        found = []
-        for entry in filter(None, (self.find(row["entry"]) for row in self.query(sql, left))):
-            taken = entry.events[0]
-            if not isinstance(taken, events.Captured):
-                continue
-            if (taken.left.name, taken.right.name) == (left, right):
-                found.append(entry.id)
-        return found
-
     def list_ingested_logs(self) -> frozenset[str]:
         """Return the paths of the sync logs whose entries are all here."""
         return frozenset(row["path"] for row in self.query("SELECT path FROM ingested_logs"))

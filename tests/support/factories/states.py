@@ -73,7 +73,6 @@ AIM = WalkState(
     shown=None,
     route=ROUTE,
     fruitlets=FruitletList(LAST_VISIT),
-    seconds_per_cluster=14.2,
     free_bytes=72_000_000_000,
 )
 
