@@ -8,7 +8,7 @@ from operator import attrgetter
 import numpy as np
 
 from fieldcam.importing.passes import NewPass, StoredPass
-from fieldcam.tracking.fusion import fuse_views, match_surveys
+from fieldcam.tracking.fusion import fuse_views, match_reconstructions
 from fieldcam.types import Floats, Presence
 from fieldcam.types.scans import FIRST_VISIT_VIEWS
 from fieldcam.types.videos import PREVIEWS_PER_S
@@ -39,9 +39,9 @@ def find_contradiction(
     if not all(each.strip.listed.count(Presence.SIZED) for each in (one, other)):
         return None
     ordered = sorted((one, other), key=attrgetter("key"))
-    match = match_surveys(*(fuse_views(list(each.load_views())) for each in ordered))
+    match = match_reconstructions(*(fuse_views(list(each.load_views())) for each in ordered))
     changes_mm = []
-    for first, second in ((a.sighting, b.sighting) for a, b in match.partners.items()):
+    for first, second in ((a.sighting, b.sighting) for a, b in match.matches.items()):
         if first.diameter_mm and second.diameter_mm:
             sd_mm = math.hypot(first.sd_mm or 0, second.sd_mm or 0)
             change_mm = abs(first.diameter_mm - second.diameter_mm)

@@ -16,7 +16,7 @@ from fieldcam.importing.run import run_import
 from fieldcam.io.images import encode_png
 from fieldcam.report.overlay import CloseUp
 from fieldcam.tracking.fusion import fuse_views
-from fieldcam.tracking.surveys import Spot
+from fieldcam.tracking.reconstruction import Landmark
 from fieldcam.tracking.tracks import View
 from fieldcam.types import DetectionRef, Expectation, Reason, ReasonCode, SavedCapture, Settings
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result
@@ -88,20 +88,25 @@ def scan_clusters(
             by_tag.setdefault(tag_id, {}).update(report.views[row.key])
             scans.setdefault(tag_id, VideoScan(tag_id, row.strip.day))
     for tag_id, views in by_tag.items():
-        survey = fuse_views(list(views))
-        shown = Counter(each.view for spot in survey.chosen for each in spot.detections)
+        reconstruction = fuse_views(list(views))
+        shown = Counter(
+            each.view for landmark in reconstruction.target for each in landmark.observations
+        )
         best = max(views, key=lambda view: shown[view])
         photo = best, encode_png(analyzer.load_pair(views[best]).left)
-        close_ups = _cut_close_ups(analyzer, views, survey.spots)
+        close_ups = _cut_close_ups(analyzer, views, reconstruction.landmarks)
         scans[tag_id] = replace(scans[tag_id], views=tuple(views), photo=photo, close_ups=close_ups)
     return [scans[tag_id] for tag_id in sorted(scans)]
 
 
 def _cut_close_ups(
-    analyzer: CaptureAnalyzer, views: Mapping[View, SavedCapture], spots: Sequence[Spot]
+    analyzer: CaptureAnalyzer, views: Mapping[View, SavedCapture], landmarks: Sequence[Landmark]
 ) -> dict[DetectionRef, CloseUp]:
     """Cut each fruit out of its best view, because the whole images are not kept."""
-    best = [max(spot.detections, key=lambda each: rank_view(each.fruitlet)) for spot in spots]
+    best = [
+        max(landmark.observations, key=lambda each: rank_view(each.fruitlet))
+        for landmark in landmarks
+    ]
     close_ups: dict[DetectionRef, CloseUp] = {}
     for view, saved in views.items():
         if own := [each for each in best if each.view is view]:

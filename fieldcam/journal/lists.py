@@ -14,9 +14,9 @@ from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import (
-    Answered,
+    AbsenceAnswer,
     Association,
-    HandSize,
+    CaliperSize,
     ScanInput,
     SizeRule,
     StoredNumber,
@@ -78,7 +78,9 @@ def compute_lists(
     tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule, list_used_numbers(cluster))
     if method is not Association.GEOMETRY:  # A baseline cannot judge a scan, so it gets the same.
         baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
-        tracking = replace(tracking, tracks=baseline.tracks, surveys={}, whereabouts={})
+        tracking = replace(
+            tracking, tracks=baseline.tracks, reconstructions={}, position_estimates={}
+        )
     by_day = {}
     for scan in scans:
         listed = list_fruitlets(tracking, scan.day)
@@ -249,7 +251,7 @@ def build_scan_input(
     has_stored_numbers = bool(numbers)
 
     refs = {}
-    adrift = set()
+    unmatched = set()
     for event in scan.facts.all(events.FruitletEvent):
         if (place := _find_discarded_place(scan, event)) is None:
             refs[event] = _find_ref(views, event.seen_at)
@@ -260,9 +262,9 @@ def build_scan_input(
         if ref is not None and not same_number:
             numbers.setdefault(ref, StoredNumber(event.number))
         elif ref is None and not any(each.is_by_hand for each in same_number):
-            adrift.add(event)
+            unmatched.add(event)
     answers = [
-        Answered(each.answer, each.number, refs[each], each.is_present)
+        AbsenceAnswer(each.answer, each.number, refs[each], each.is_present)
         for each in scan.facts.all(events.Missing)
     ]
 
@@ -270,13 +272,15 @@ def build_scan_input(
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
     added = {each.number for each in scan.facts.all(events.Added)}
     sizes = []
-    hand_sizes = [] if is_by_calipers else _list_hand_sizes(scan)
-    for statement, diameter_mm in hand_sizes:
+    caliper_sizes = [] if is_by_calipers else _list_caliper_sizes(scan)
+    for statement, diameter_mm in caliper_sizes:
         event = statement.event
         others = _list_other_fruit(scan, own_views, statement)
-        wins = _wins(scan, event)
+        overrides_camera = _overrides_camera(scan, event)
         sizes.append(
-            HandSize(diameter_mm, event.number, refs[event], wins, others, event in adrift)
+            CaliperSize(
+                diameter_mm, event.number, refs[event], overrides_camera, others, event in unmatched
+            )
         )
         # If the size was typed while views were on the screen and no numbers are stored, its number
         # refers to a fruitlet that the tracker lists anyway.
@@ -333,7 +337,7 @@ def _list_discarded_pass(scan: Scan, place: Place) -> list[Capture]:
 
 def _follow_place(scan: Scan, views: Mapping[EntryId, View], place: Place) -> DetectionRef | None:
     """Return a detection in a scan's views of the fruit at a discarded place, if it is certain."""
-    from fieldcam.tracking.retakes import follow_detections
+    from fieldcam.tracking.retakes import match_discarded_pass
 
     if (ref := _find_ref(views, place)) is None:
         return None
@@ -341,10 +345,10 @@ def _follow_place(scan: Scan, views: Mapping[EntryId, View], place: Place) -> De
         tuple(views[each.id] for each in captures if each.id in views)
         for captures in (_list_discarded_pass(scan, place), scan.views)
     )
-    return follow_detections(discarded, kept).get(ref)
+    return match_discarded_pass(discarded, kept).get(ref)
 
 
-def _list_hand_sizes(scan: Scan) -> list[tuple[Statement[events.FruitletEvent], float]]:
+def _list_caliper_sizes(scan: Scan) -> list[tuple[Statement[events.FruitletEvent], float]]:
     """Return each fruitlet's latest caliper size in mm, unless it was marked as missing since."""
     sizes: dict[int, tuple[Statement[events.FruitletEvent], float]] = {}
     for statement in scan.facts.select(events.FruitletEvent):
@@ -356,7 +360,7 @@ def _list_hand_sizes(scan: Scan) -> list[tuple[Statement[events.FruitletEvent], 
     return list(sizes.values())
 
 
-def _wins(scan: Scan, size: events.FruitletEvent) -> bool:
+def _overrides_camera(scan: Scan, size: events.FruitletEvent) -> bool:
     """Return whether a caliper size replaces the camera's.
 
     It does if the fruitlet was added by hand, or if the size was entered to override the camera. A

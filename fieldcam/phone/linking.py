@@ -16,7 +16,7 @@ import numpy as np
 from fieldcam.phone.adjustment import Adjustment, Geometry, adjust, predict_balls
 from fieldcam.phone.outlines import OutlinedView
 from fieldcam.tracking.alignment import compute_t_log_density
-from fieldcam.tracking.appearance import Looks, compare_views
+from fieldcam.tracking.appearance import Embeddings, compare_views
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import BoolMask
 from fieldcam.types.passes import Track
@@ -72,7 +72,7 @@ class _Tracks:
     """N tracks, with what is known about their fruit."""
 
     tracks: list[Track]
-    looks: list[Looks]
+    embeddings: list[Embeddings]
     balls: F64
     covariance: F64
     """Both as from `predict_balls`."""
@@ -83,7 +83,7 @@ class _Tracks:
         views = [{ref.view for ref in track} for track in self.tracks]
         shares_view = np.array([[not one.isdisjoint(other) for one in views] for other in views])
         log_odds = _compare_balls(self.balls, self.covariance, ~shares_view)
-        odds = np.exp(log_odds + compare_views(self.looks, self.looks))
+        odds = np.exp(log_odds + compare_views(self.embeddings, self.embeddings))
         # Two tracks that share a view are different fruit, and so are rivals for a third track.
         rivals = odds @ shares_view
         return np.triu(odds / (1 + rivals + rivals.T - odds))
@@ -94,8 +94,8 @@ class _Tracks:
         kept, joined = divmod(int(pair), len(self.tracks))
         tracks = self.tracks.copy()
         tracks[kept] = tuple(sorted(tracks[kept] + tracks.pop(joined)))
-        looks = self.looks.copy()
-        looks[kept] += looks.pop(joined)
+        embeddings = self.embeddings.copy()
+        embeddings[kept] += embeddings.pop(joined)
 
         one = 4 * kept + np.arange(4)
         other = 4 * joined + np.arange(4)
@@ -103,7 +103,7 @@ class _Tracks:
         gain = with_gap @ np.linalg.inv(with_gap[one] - with_gap[other])
         balls = self.balls - (gain @ (self.balls[kept] - self.balls[joined])).reshape(-1, 4)
         covariance = np.delete(np.delete(self.covariance - gain @ with_gap.T, other, 0), other, 1)
-        return _Tracks(tracks, looks, np.delete(balls, joined, 0), covariance)
+        return _Tracks(tracks, embeddings, np.delete(balls, joined, 0), covariance)
 
     def join_sure_pairs(self) -> "_Tracks":
         """Join the likeliest pair for as long as one is probable enough."""
@@ -123,7 +123,9 @@ def _join_tracks(
     """
     balls, covariance = predict_balls(views, geometry, tracks, tag_size_mm)
     covariance += np.diag(np.tile(BALL_SD, len(tracks)) ** 2)
-    state = _Tracks(tracks, _list_looks(views, tracks), balls, covariance).join_sure_pairs()
+    state = _Tracks(
+        tracks, _list_centered_embeddings(views, tracks), balls, covariance
+    ).join_sure_pairs()
     rank = 0
     while rank < GUESSES and rank < (state.probabilities > 1 - MIN_PROBABILITY).sum():
         guessed = state.join(rank).join_sure_pairs()
@@ -134,15 +136,24 @@ def _join_tracks(
     return state.tracks
 
 
-def _list_looks(views: Sequence[OutlinedView], tracks: Sequence[Track]) -> list[Looks]:
+def _list_centered_embeddings(
+    views: Sequence[OutlinedView], tracks: Sequence[Track]
+) -> list[Embeddings]:
     """Return how each track's outlines differ from the others of their views."""
-    differences: dict[tuple[int, int], Looks] = {}
+    differences: dict[tuple[int, int], Embeddings] = {}
     for index, view in enumerate(views):
-        looks = {k: look for k, outline in enumerate(view.outlines) for look in outline.looks}
-        if len(looks) > 1:
-            mean = np.mean(list(looks.values()), axis=0)
-            differences |= {(index, k): (look - mean,) for k, look in looks.items()}
-    return [tuple(look for ref in track for look in differences.get(ref, ())) for track in tracks]
+        embeddings = {
+            k: embedding
+            for k, outline in enumerate(view.outlines)
+            for embedding in outline.embeddings
+        }
+        if len(embeddings) > 1:
+            mean = np.mean(list(embeddings.values()), axis=0)
+            differences |= {(index, k): (embedding - mean,) for k, embedding in embeddings.items()}
+    return [
+        tuple(embedding for ref in track for embedding in differences.get(ref, ()))
+        for track in tracks
+    ]
 
 
 def _compare_balls(balls: F64, covariance: F64, is_possible: BoolMask) -> F64:

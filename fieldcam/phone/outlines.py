@@ -7,7 +7,7 @@ import numpy as np
 
 from fieldcam.calibration.rectification import as_gray
 from fieldcam.phone.passes import guess_camera
-from fieldcam.tracking.appearance import Looks
+from fieldcam.tracking.appearance import Embeddings
 from fieldcam.types import Calibration, Flag, Floats, ImageU8, Instance, Mask, Region, TagPose
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
 from fieldcam.vision.outline import get_occluder_region
@@ -57,7 +57,7 @@ class FruitOutline:
         return UNSIZED_SD
 
     @property
-    def looks(self) -> Looks:
+    def embeddings(self) -> Embeddings:
         """The backbone's features, unless the detector has none."""
         if not self.instance.appearance:
             return ()

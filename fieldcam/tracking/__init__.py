@@ -1,4 +1,4 @@
-"""Following each fruitlet of a cluster from view to view and from visit to visit.
+"""Tracking of a cluster's fruitlets across views and across visits.
 
 `fusion` combines one visit's views, `tracker` joins the visits into tracks, and `scans` turns the
 tracks into today's fruitlet list and the next step. All of it takes and returns plain values.

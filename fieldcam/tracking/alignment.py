@@ -4,7 +4,7 @@ The pose maps the first set into the second's frame by a rotation, a translation
 search takes the second set's points one at a time. Each hypothesis branches into matching the point
 to any free point of the first set, or to none, and updates its pose with an extended Kalman filter.
 The best hypotheses survive (multiple hypothesis tracking, Reid 1979). A match's probability is the
-total weight of the hypotheses that contain it, so it reflects every rival explanation.
+total weight of the hypotheses that contain it, so it reflects every competing hypothesis.
 
 Arrays have hypotheses (H), points of the first set (N) and points of the second (M) as their axes.
 """
@@ -28,7 +28,7 @@ UNMATCHED = -1
 MAX_HYPOTHESES = 120
 MAX_LOG_GAP = 12.0
 """A hypothesis whose log weight is this far below the best one's is dropped."""
-TAIL_DEGREES = 6.0
+T_DEGREES_OF_FREEDOM = 6.0
 """The degrees of freedom of all errors, which follow Student's t because a few are gross."""
 MANUAL_LOG_ODDS = 200.0
 """The log odds of a match that the operator made, which outweigh any geometry."""
@@ -50,13 +50,13 @@ class PointSet:
     covariances_mm2: F64
     """(N, 3, 3)"""
     tag: TagPose | None
-    focus_mm: F64 | None = None
-    """The (3,) place of the cluster among its neighbors. By default, it is the middle of all."""
+    cluster_center_mm: F64 | None = None
+    """The (3,) position of the cluster among its neighbors. By default, it is the middle of all."""
 
 
 @dataclass(frozen=True, slots=True)
-class Motion:
-    """How a cluster may have moved relative to the camera. `_sd` is a standard deviation."""
+class MotionPrior:
+    """The prior on a cluster's rotation, translation and scale between two camera frames."""
 
     orbits_deg: tuple[float, ...]
     """How far the camera may have moved around it, in any direction, if the tag is no guide."""
@@ -110,11 +110,11 @@ IDENTITY = Pose(np.zeros(3), np.eye(3), np.zeros(3))
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Matching:
-    """The outcome of matching two point sets."""
+    """The match probabilities of two point sets, with the best assignment and its pose."""
 
     probabilities: F64
     """(N, M). A row or column sums to less than 1 by the probability of having no match."""
-    partners: Ints
+    matches: Ints
     """The (M,) index in the first set under the best hypothesis, or `UNMATCHED`."""
     pose: Pose
     """The pose of that hypothesis."""
@@ -124,8 +124,10 @@ class Matching:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Hypotheses:
+    """The beam of a search: H partial assignments, each with a weight and a pose estimate."""
+
     log_weight: F64
-    partners: Ints
+    matches: Ints
     rotation: F64
     center_mm: F64
     log_scale: F64
@@ -137,7 +139,7 @@ class _Hypotheses:
         return type(self)(*(array[chosen] for array in arrays))
 
 
-def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motion) -> Matching:
+def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: MotionPrior) -> Matching:
     """Match two point sets one to one, allowing points of either to have no match.
 
     Args:
@@ -147,7 +149,7 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
             density of unrelated points per cubic millimeter. Minus infinity forbids a match.
         motion: The prior on the pose.
     """
-    origin_mm = first.focus_mm
+    origin_mm = first.cluster_center_mm
     if origin_mm is None:  # The pose then pivots on the precision-weighted mean of the points.
         weights = 1 / np.trace(first.covariances_mm2, axis1=1, axis2=2)
         origin_mm = np.average(first.centers_mm, axis=0, weights=weights)
@@ -158,31 +160,33 @@ def match_points(first: PointSet, second: PointSet, log_odds: F64, motion: Motio
         beam = _extend(beam, first, origin_mm, second, index, log_odds[:, index])
     log_evidence = float(np.logaddexp.reduce(beam.log_weight))
     posterior = np.exp(beam.log_weight - log_evidence)
-    is_match = beam.partners[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
+    is_match = beam.matches[:, None] == np.arange(len(first.centers_mm))[:, None]  # (H, N, M)
     probabilities = np.tensordot(posterior, is_match, axes=1)
-    best = _choose_hypothesis(beam.partners, posterior)
+    best = _choose_hypothesis(beam.matches, posterior)
     scale = float(np.exp(beam.log_scale[best]))
     pose = Pose(origin_mm, beam.rotation[best], beam.center_mm[best], scale, beam.covariance[best])
-    return Matching(probabilities, beam.partners[best], pose, log_evidence)
+    return Matching(probabilities, beam.matches[best], pose, log_evidence)
 
 
-def _choose_hypothesis(partners: Ints, posterior: F64) -> int:
+def _choose_hypothesis(matches: Ints, posterior: F64) -> int:
     """Return the index of the best hypothesis, given their (H, M) matches and (H,) probabilities.
 
     Several hypotheses may have the same matches with different poses. The matches with the highest
     total probability win, and then the likeliest hypothesis that has them.
     """
-    has_same_partners = (partners[:, None] == partners).all(axis=2)  # (H, H)
-    support = has_same_partners @ posterior
+    has_same_matches = (matches[:, None] == matches).all(axis=2)  # (H, H)
+    support = has_same_matches @ posterior
     # `lexsort` sorts by its last key first. Rounding keeps floating-point error from breaking ties.
     return int(np.lexsort((posterior, support.round(9)))[-1])
 
 
-def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Motion) -> _Hypotheses:
+def _make_priors(
+    first: PointSet, second: PointSet, origin_mm: F64, motion: MotionPrior
+) -> _Hypotheses:
     """Return the starting hypotheses: one pose for each likely rotation, with no matches yet.
 
     If both sets have a tag, a pose keeps the cluster's offset from the tag. Otherwise, it puts the
-    cluster at the second set's focus or median, with a larger uncertainty.
+    cluster at the second set's cluster center or median, with a larger uncertainty.
 
     Args:
         first: The points that the poses map from.
@@ -202,7 +206,7 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
     else:
         from_tag_mm = np.zeros((count, 3))
         sd_mm = NO_TAG_SD_MM
-        second_center_mm = second.focus_mm
+        second_center_mm = second.cluster_center_mm
         if second_center_mm is None:
             second_center_mm = (
                 np.median(second.centers_mm, axis=0) if len(second.centers_mm) else origin_mm
@@ -217,7 +221,7 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
     lever[:, 3:6, :3] = _compute_jacobians(from_tag_mm)[..., :3]
     return _Hypotheses(
         log_weight=np.log(weights),
-        partners=np.full((count, len(second.centers_mm)), UNMATCHED),
+        matches=np.full((count, len(second.centers_mm)), UNMATCHED),
         rotation=rotations,
         center_mm=centers_mm,
         log_scale=np.full(count, motion.log_scale),
@@ -226,7 +230,7 @@ def _make_priors(first: PointSet, second: PointSet, origin_mm: F64, motion: Moti
 
 
 def _list_prior_rotations(
-    first: PointSet, second: PointSet, motion: Motion
+    first: PointSet, second: PointSet, motion: MotionPrior
 ) -> tuple[F64, F64, F64]:
     """List the likely rotations from the frame of `first` to that of `second`.
 
@@ -298,41 +302,45 @@ def _extend(
         The surviving branches, each with its pose updated by its match.
     """
     # Predict each point of the first set under each hypothesis. The leading axes are (H, N).
-    # An arm leads from the pivot to a predicted point, and a gap from there to the observed one.
+    # An offset leads from the pivot to a predicted point, and an innovation from there to the
+    # observed one.
     count = len(first.centers_mm)
-    arms_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
-    arms_mm *= np.exp(beam.log_scale)[:, None, None]
-    gaps_mm = second.centers_mm[index] - arms_mm - beam.center_mm[:, None]
-    # A gap's covariance is the sum of those from the pose, the first point and the second point.
-    gap_mm2 = _propagate_covariances(beam, arms_mm, first.covariances_mm2)
-    gap_mm2 += second.covariances_mm2[index]
-    precision, determinant = _invert_symmetric(gap_mm2)
-    mahalanobis_squared = np.einsum("hni,hnij,hnj->hn", gaps_mm, precision, gaps_mm)
+    offsets_mm = (first.centers_mm - origin_mm) @ beam.rotation.mT
+    offsets_mm *= np.exp(beam.log_scale)[:, None, None]
+    innovations_mm = second.centers_mm[index] - offsets_mm - beam.center_mm[:, None]
+    # An innovation's covariance is the sum of those from the pose, the first point and the second
+    # point.
+    innovation_mm2 = _propagate_covariances(beam, offsets_mm, first.covariances_mm2)
+    innovation_mm2 += second.covariances_mm2[index]
+    precision, determinant = _invert_symmetric(innovation_mm2)
+    mahalanobis_squared = np.einsum("hni,hnij,hnj->hn", innovations_mm, precision, innovations_mm)
 
     # Score the branches, and keep the best. The last column is the branch without a match.
     log_gains = compute_t_log_density(mahalanobis_squared, determinant, 3) + log_odds
-    is_taken = (beam.partners[:, None] == np.arange(count)[:, None]).any(axis=2)
+    is_taken = (beam.matches[:, None] == np.arange(count)[:, None]).any(axis=2)
     log_gains[is_taken] = -np.inf
     scores = np.column_stack([beam.log_weight[:, None] + log_gains, beam.log_weight]).ravel()
     kept = np.argsort(-scores, kind="stable")[:MAX_HYPOTHESES]
     kept = kept[scores[kept] > scores[kept[0]] - MAX_LOG_GAP]
     # Convert the flat indices to rows and columns: the hypothesis, and the point that it matches.
-    parent, partner = np.divmod(kept, count + 1)
+    parent, match_index = np.divmod(kept, count + 1)
     beam = beam.select(parent)
-    is_match = partner < count
-    beam.partners[is_match, index] = partner[is_match]
+    is_match = match_index < count
+    beam.matches[is_match, index] = match_index[is_match]
 
     # Update the poses. A branch without a match reads point 0, but has a Kalman gain of 0.
-    branch = parent, partner % count
+    branch = parent, match_index % count
     # Student's t gives a distant match less weight, so that a gross error cannot drag the pose.
-    trust = np.minimum((TAIL_DEGREES + 3) / (TAIL_DEGREES + mahalanobis_squared[branch]), 1)
-    trust *= is_match
-    cross_covariance = _compute_jacobians(arms_mm[branch]) @ beam.covariance
-    kalman_gain = cross_covariance.mT @ precision[branch] * trust[:, None, None]
-    step = (kalman_gain @ gaps_mm[branch][..., None])[..., 0]
+    robust_weights = np.minimum(
+        (T_DEGREES_OF_FREEDOM + 3) / (T_DEGREES_OF_FREEDOM + mahalanobis_squared[branch]), 1
+    )
+    robust_weights *= is_match
+    cross_covariance = _compute_jacobians(offsets_mm[branch]) @ beam.covariance
+    kalman_gain = cross_covariance.mT @ precision[branch] * robust_weights[:, None, None]
+    step = (kalman_gain @ innovations_mm[branch][..., None])[..., 0]
     return _Hypotheses(
         log_weight=scores[kept],
-        partners=beam.partners,
+        matches=beam.matches,
         rotation=Rotation.from_rotvec(step[:, :3]).as_matrix() @ beam.rotation,
         center_mm=beam.center_mm + step[:, 3:6],
         log_scale=beam.log_scale + step[:, 6],
@@ -340,17 +348,19 @@ def _extend(
     )
 
 
-def _propagate_covariances(beam: _Hypotheses, arms_mm: F64, covariances_mm2: F64) -> F64:
+def _propagate_covariances(beam: _Hypotheses, offsets_mm: F64, covariances_mm2: F64) -> F64:
     """Return the (H, N, 3, 3) covariances J P Jᵀ + R C Rᵀ of the points that the poses map.
 
-    The Jacobian J is linear in a point's (H, N, 3) arm, so both terms are one product for each
+    The Jacobian J is linear in a point's (H, N, 3) offset, so both terms are one product for each
     hypothesis. That is several times faster than small products for each point.
     """
-    count, points, _ = arms_mm.shape
-    homogeneous = np.concatenate([arms_mm, np.ones((count, points, 1))], axis=2)
-    arm_products = (homogeneous[..., None] * homogeneous[..., None, :]).reshape(count, points, 16)
-    by_arm = (_JACOBIAN_BASIS @ beam.covariance @ _JACOBIAN_BASIS.T).reshape(count, 4, 3, 4, 3)
-    from_pose = arm_products @ by_arm.transpose(0, 1, 3, 2, 4).reshape(count, 16, 9)
+    count, points, _ = offsets_mm.shape
+    homogeneous = np.concatenate([offsets_mm, np.ones((count, points, 1))], axis=2)
+    offset_products = (homogeneous[..., None] * homogeneous[..., None, :]).reshape(
+        count, points, 16
+    )
+    by_offset = (_JACOBIAN_BASIS @ beam.covariance @ _JACOBIAN_BASIS.T).reshape(count, 4, 3, 4, 3)
+    from_pose = offset_products @ by_offset.transpose(0, 1, 3, 2, 4).reshape(count, 16, 9)
     turns = np.einsum("hia,hjb->habij", beam.rotation, beam.rotation).reshape(count, 9, 9)
     from_points = covariances_mm2.reshape(points, 9) @ turns
     return np.asarray(from_pose + from_points).reshape(count, points, 3, 3)
@@ -373,21 +383,21 @@ def _invert_symmetric(matrices: F64) -> tuple[F64, F64]:
     return adjugates / determinants[..., None, None], determinants
 
 
-def _compute_jacobians(arms_mm: F64) -> F64:
+def _compute_jacobians(offsets_mm: F64) -> F64:
     """Return the (..., 3, 7) derivatives of mapped points by a pose's seven parameters.
 
-    `arms_mm` are the points' (..., 3) offsets from the pivot, in the second frame. The parameters
-    are the rotation vector (3), the center (3) and the log scale (1).
+    `offsets_mm` are the points' (..., 3) offsets from the pivot, in the second frame. The
+    parameters are the rotation vector (3), the center (3) and the log scale (1).
     """
-    by_rotation = (arms_mm @ _CROSS).reshape(*arms_mm.shape, 3)
+    by_rotation = (offsets_mm @ _CROSS).reshape(*offsets_mm.shape, 3)
     by_center = np.broadcast_to(np.eye(3), by_rotation.shape)
-    by_log_scale = arms_mm[..., None]
+    by_log_scale = offsets_mm[..., None]
     return np.concatenate([by_rotation, by_center, by_log_scale], axis=-1)
 
 
 _AT_PIVOT = _compute_jacobians(np.zeros(3))
 _JACOBIAN_BASIS = np.vstack([*(_compute_jacobians(np.eye(3)) - _AT_PIVOT), _AT_PIVOT])
-"""The four (3, 7) matrices whose sum, weighted by an arm's x, y, z and 1, is its Jacobian."""
+"""The four (3, 7) matrices whose sum, weighted by an offset's x, y, z and 1, is its Jacobian."""
 
 
 def average_rotations(rotations: Sequence[F64]) -> F64:
@@ -398,15 +408,19 @@ def average_rotations(rotations: Sequence[F64]) -> F64:
 
 
 def compute_t_log_density(squared: F64, determinant: F64, dimensions: int) -> F64:
-    """Return the log density of Student's t with `TAIL_DEGREES` degrees of freedom.
+    """Return the log density of Student's t with `T_DEGREES_OF_FREEDOM` degrees of freedom.
 
     Args:
         squared: The squared Mahalanobis distances from the mean.
         determinant: The determinant of each scale matrix, which in one dimension is the variance.
         dimensions: The number of dimensions, such as 1 for a size or 3 for a position.
     """
-    half = (TAIL_DEGREES + dimensions) / 2
+    half = (T_DEGREES_OF_FREEDOM + dimensions) / 2
     constant = (
-        gammaln(half) - gammaln(TAIL_DEGREES / 2) - dimensions / 2 * np.log(TAIL_DEGREES * np.pi)
+        gammaln(half)
+        - gammaln(T_DEGREES_OF_FREEDOM / 2)
+        - dimensions / 2 * np.log(T_DEGREES_OF_FREEDOM * np.pi)
     )
-    return np.asarray(constant - np.log(determinant) / 2 - half * np.log1p(squared / TAIL_DEGREES))
+    return np.asarray(
+        constant - np.log(determinant) / 2 - half * np.log1p(squared / T_DEGREES_OF_FREEDOM)
+    )

@@ -1,8 +1,9 @@
-"""Matching a visit's survey to the fruitlets of earlier visits.
+"""Matching a visit's reconstruction to the fruitlets of earlier visits.
 
 Between visits, stalks bend, the spur turns, the card swings and every fruitlet grows, stalls or
-shrivels. The match is by arrangement, plausible growth and appearance. All spots of the survey
-compete, so the cluster that matches is chosen even if a neighbor is nearer to the tag.
+shrivels. The match is by arrangement, plausible growth and appearance. All landmarks of the
+reconstruction compete, so the cluster that matches is chosen even if a neighbor is nearer to the
+tag.
 """
 
 import math
@@ -15,18 +16,18 @@ from scipy.special import betaln, expit, gammaln
 from fieldcam.tracking.alignment import (
     MANUAL_LOG_ODDS,
     Matching,
-    Motion,
+    MotionPrior,
     PointSet,
     Pose,
     compute_t_log_density,
     match_points,
 )
-from fieldcam.tracking.appearance import Looks, compare_visits
+from fieldcam.tracking.appearance import Embeddings, compare_visits
 from fieldcam.tracking.missing import FALL_PER_VISIT
-from fieldcam.tracking.surveys import (
+from fieldcam.tracking.reconstruction import (
     SIZE_SPREAD_MM,
-    Spot,
-    Survey,
+    Landmark,
+    Reconstruction,
     list_sizes_mm,
 )
 from fieldcam.tracking.tracks import F64
@@ -35,7 +36,7 @@ from fieldcam.types import Sighting, TagPose
 
 BENT_SD_MM = 3.8
 """The movement of a fruitlet relative to its cluster between two visits, along each axis."""
-BETWEEN_VISITS = Motion((0,), 0.42, 0.3, 0.42, 18.0)
+BETWEEN_VISITS = MotionPrior((0,), 0.42, 0.3, 0.42, 18.0)
 SPREAD_PER_DAY = 0.03
 """The relative daily growth of the distances between fruitlet centers, give or take half."""
 GROWTH_MM_PER_DAY = ((0.5, 0.18, 0.15), (0.5, 0.7, 0.22))
@@ -44,7 +45,7 @@ NEW_PER_MM3, NEIGHBOR_PER_MM3, POINTED_PER_MM3 = 1.2e-6, 6e-5, 1e-7
 """The density of unknown fruitlets in the cluster, around it, and where the operator points."""
 CHANCE_PER_MM3 = 8e-6
 """The density of each fruitlet of an unrelated cluster, whose spread is about 12 mm."""
-STAYING_BETA = 3.0, 1.0
+SURVIVAL_BETA = 3.0, 1.0
 """The beta distribution of the fraction of a cluster's fruitlets that the next visit finds."""
 SAME_CLUSTER_LOG_ODDS = 8.0
 """The prior of the same cluster. On the committed loops, it makes both errors about as rare."""
@@ -52,10 +53,10 @@ SAME_CLUSTER_LOG_ODDS = 8.0
 
 @dataclass(frozen=True, slots=True, eq=False)
 class ExpectedFruitlet:
-    """Where a track expects its fruitlet today, and what that should look like."""
+    """A track's predicted position, last size and embeddings, for matching it to a new visit."""
 
     center_mm: F64
-    """The (3,) position in the frame of the last survey."""
+    """The (3,) position in the frame of the last reconstruction."""
     covariance_mm2: F64
     """The (3, 3) uncertainty of that position."""
     size: Sighting
@@ -65,57 +66,58 @@ class ExpectedFruitlet:
     fall_probability: float
     was_present: bool
     """Whether the last visit saw it on the tree."""
-    looks: Looks
+    embeddings: Embeddings
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class VisitMatching:
-    """The match of a cluster's known fruitlets to a survey's spots."""
+    """The match of a cluster's known fruitlets to a reconstruction's landmarks."""
 
     probabilities: F64
-    """As in `Matching`. They assume that the survey is of the same cluster."""
+    """As in `Matching`. They assume that the reconstruction is of the same cluster."""
     pose: Pose
     same_cluster: float
-    """The probability of that."""
+    """The probability that the reconstruction shows the same cluster as the earlier visits."""
 
 
 def match_visit(
     predicted: Sequence[ExpectedFruitlet],
     tag: TagPose | None,
-    survey: Survey,
+    reconstruction: Reconstruction,
     days: int,
     confirmed: Mapping[int, int | None],
 ) -> VisitMatching:
-    """Match the tracks' predictions to a survey's spots.
+    """Match the tracks' predictions to a reconstruction's landmarks.
 
     Args:
         predicted: At least one fruitlet.
         tag: The tag in the frame of their positions.
-        survey: Today's survey.
-        days: The time since the survey in which they were placed.
-        confirmed: The operator's matches, from a spot's index to a prediction's index. None means
-            that the spot is a new fruitlet, which must not be matched.
+        reconstruction: Today's reconstruction.
+        days: The time since the reconstruction in which they were placed.
+        confirmed: The operator's matches, from a landmark's index to a prediction's index. None
+            means that the landmark is a new fruitlet, which must not be matched.
     """
-    spots = survey.spots
+    landmarks = reconstruction.landmarks
     before = PointSet(
         np.array([each.center_mm for each in predicted]),
         np.array([each.covariance_mm2 for each in predicted]) + BENT_SD_MM**2 * np.eye(3),
         tag,
     )
     now = PointSet(
-        np.reshape([each.center_mm for each in spots], (-1, 3)),
-        np.reshape([each.covariance_mm2 for each in spots], (-1, 3, 3)),
-        survey.tag,
+        np.reshape([each.center_mm for each in landmarks], (-1, 3)),
+        np.reshape([each.covariance_mm2 for each in landmarks], (-1, 3, 3)),
+        reconstruction.tag,
     )
-    densities = np.array([_get_density_per_mm3(spot, survey) for spot in spots])
-    prior_odds = np.outer(_compute_seen_again_odds(predicted, survey), 1 / densities)
-    log_odds = _compute_growth_log_odds(predicted, spots) + np.log(prior_odds)
+    densities = np.array([_get_density_per_mm3(landmark, reconstruction) for landmark in landmarks])
+    prior_odds = np.outer(_compute_redetection_odds(predicted, reconstruction), 1 / densities)
+    log_odds = _compute_growth_log_odds(predicted, landmarks) + np.log(prior_odds)
     log_odds += compare_visits(
-        [each.looks for each in predicted],
-        [spot.looks for spot in spots],
-        [spot.looks for spot in survey.chosen],
+        [each.embeddings for each in predicted],
+        [landmark.embeddings for landmark in landmarks],
+        [landmark.embeddings for landmark in reconstruction.target],
     )
-    # A confirmed match rules out all other matches of its spot (column) and its prediction (row).
+    # A confirmed match rules out all other matches of its landmark (column) and its prediction
+    # (row).
     for column, row in confirmed.items():
         log_odds[:, column] = -np.inf
         if row is not None:
@@ -126,13 +128,15 @@ def match_visit(
     spread = min(SPREAD_PER_DAY * days, 0.7)
     motion = replace(BETWEEN_VISITS, log_scale=spread, log_scale_sd=0.015 + spread / 2)
     matching = match_points(before, now, log_odds, motion)
-    same_cluster = _weigh_cluster(matching, predicted, survey)
+    same_cluster = _compute_same_cluster_probability(matching, predicted, reconstruction)
     return VisitMatching(matching.probabilities, matching.pose, same_cluster)
 
 
-def _compute_seen_again_odds(predicted: Sequence[ExpectedFruitlet], survey: Survey) -> F64:
+def _compute_redetection_odds(
+    predicted: Sequence[ExpectedFruitlet], reconstruction: Reconstruction
+) -> F64:
     """Return the (N,) odds that each known fruitlet is on the tree and detected in some view."""
-    missed_by_all = (1 - DETECTION_RATE) ** len(survey.poses)
+    missed_by_all = (1 - DETECTION_RATE) ** len(reconstruction.poses)
     seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
     # The floor lets a fruitlet that seemed to have fallen be found again.
     probability = np.array(
@@ -141,53 +145,56 @@ def _compute_seen_again_odds(predicted: Sequence[ExpectedFruitlet], survey: Surv
     return np.asarray(probability / (1 - probability))
 
 
-def _weigh_cluster(
-    matching: Matching, predicted: Sequence[ExpectedFruitlet], survey: Survey
+def _compute_same_cluster_probability(
+    matching: Matching, predicted: Sequence[ExpectedFruitlet], reconstruction: Reconstruction
 ) -> float:
-    """Return the probability that a survey shows the predicted cluster, and not an unrelated one.
+    """Return the probability that a reconstruction shows the tracked cluster and not another.
 
     Args:
         matching: Its evidence is against today's fruitlets all being new in the same cluster.
         predicted: The known fruitlets.
-        survey: Today's survey. One without any fruit in the cluster is no evidence either way.
+        reconstruction: Today's reconstruction. One without any fruit in the cluster is no evidence
+            either way.
     """
     was_present = np.array([each.was_present for each in predicted])
     is_found = matching.probabilities.sum(axis=1) * was_present
-    if not survey.chosen and is_found.sum() < 0.5:
+    if not reconstruction.target and is_found.sum() < 0.5:
         return 1.0
     # Fruitlets fall together, so the odds for each one give way to one unknown rate for all.
-    seen_again_odds = _compute_seen_again_odds(predicted, survey)
+    seen_again_odds = _compute_redetection_odds(predicted, reconstruction)
     log_odds = matching.log_evidence - is_found @ np.log(seen_again_odds)
     found = is_found.sum()
-    stay, fall = STAYING_BETA
+    stay, fall = SURVIVAL_BETA
     log_odds += betaln(stay + found, fall + was_present.sum() - found) - betaln(stay, fall)
     # An unrelated cluster would have had its fruitlets close together too, in any order.
-    members = sum(survey.membership.values())
+    members = sum(reconstruction.membership.values())
     log_odds -= members * math.log(CHANCE_PER_MM3 / NEW_PER_MM3) + gammaln(members + 1)
     return float(expit(log_odds + SAME_CLUSTER_LOG_ODDS))
 
 
-def _get_density_per_mm3(spot: Spot, survey: Survey) -> float:
-    """Return the density of unknown fruitlets at a spot, against which a match must compete.
+def _get_density_per_mm3(landmark: Landmark, reconstruction: Reconstruction) -> float:
+    """Return the density of unknown fruitlets at a landmark, against which a match must compete.
 
     A lower density makes a match likelier. It is lowest where the operator pointed. Elsewhere, it
     is the harmonic mean of the densities inside and around the cluster, weighted by the probability
-    that the spot belongs to the cluster.
+    that the landmark belongs to the cluster.
     """
-    if spot.is_manual:
+    if landmark.is_manual:
         return POINTED_PER_MM3
-    membership = survey.membership.get(spot, 0.0)
+    membership = reconstruction.membership.get(landmark, 0.0)
     return 1 / (membership / NEW_PER_MM3 + (1 - membership) / NEIGHBOR_PER_MM3)
 
 
-def _compute_growth_log_odds(predicted: Sequence[ExpectedFruitlet], spots: Sequence[Spot]) -> F64:
-    """Return the (N, M) log odds, by size, that each predicted fruitlet has grown into each spot.
+def _compute_growth_log_odds(
+    predicted: Sequence[ExpectedFruitlet], landmarks: Sequence[Landmark]
+) -> F64:
+    """Return the (N, M) log odds, by size, that each known fruitlet grew into each landmark.
 
     The density of that growth, under a mixture of stalled and growing fruitlets, is compared with
     that of an unrelated size, 1 / `SIZE_SPREAD_MM`. A missing size gives 0, which is no evidence.
     """
     before_mm, before_sd = list_sizes_mm([each.size for each in predicted])
-    now_mm, now_sd = list_sizes_mm([spot.sighting for spot in spots])
+    now_mm, now_sd = list_sizes_mm([landmark.sighting for landmark in landmarks])
     grown_mm = now_mm - before_mm[:, None]
     days = np.array([[each.days] for each in predicted])
     density = np.zeros(grown_mm.shape)

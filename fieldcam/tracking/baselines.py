@@ -56,10 +56,10 @@ def track_by_baseline(
     anchors: dict[Detection, int] = {}  # The numbers in the latest visit's fullest view.
     found: dict[int, dict[date, list[tuple[View, Detection]]]] = {}
     for visit in visits:
-        views = [view for view in visit.views if _list_placed(view)]
+        views = [view for view in visit.views if _list_located(view)]
         if not views:
             continue
-        fullest, *others = sorted(views, key=lambda view: -len(_list_placed(view)))
+        fullest, *others = sorted(views, key=lambda view: -len(_list_located(view)))
         anchors = _number_fruitlets(fullest, anchors, method, new_numbers)
         numbered = {fullest: anchors}
         for view in others:
@@ -80,7 +80,7 @@ def _number_fruitlets(
     """Give each fruitlet of a view the number of the anchor that it matches, or a new number."""
     match = match_by_paper if method is Association.PAPER else match_by_size_order
     known = list(anchors)
-    seen = _list_placed(view)
+    seen = _list_located(view)
     numbers = {}
     for known_index, seen_index in match(known, seen):
         numbers[seen[seen_index]] = anchors[known[known_index]]
@@ -90,7 +90,7 @@ def _number_fruitlets(
     return numbers
 
 
-def _list_placed(view: View) -> list[Detection]:
+def _list_located(view: View) -> list[Detection]:
     """Return a view's target fruitlets that have a 3D position, the largest first."""
     placed = (each for each in view.target if each.centroid_mm is not None)
     return sorted(placed, key=lambda each: -(each.diameter_mm or 0.0))

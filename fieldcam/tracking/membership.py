@@ -1,9 +1,10 @@
-"""Deciding which of a survey's fruitlets belong to the tagged cluster.
+"""Deciding which of a reconstruction's fruitlets belong to the tagged cluster.
 
 Fruitlets hang in groups, one to a spur. Every way to divide them into the tagged cluster and its
 neighbors is weighed by how compact the groups are, and by how near the tagged one is to the tag and
-to the point that the camera circled. No direction is special: the tag may hang on any side. A spot
-may also be a stray, such as a round leaf, which is likelier the more views should have seen it.
+to the point that the camera circled. No direction is special: the tag may hang on any side. A
+landmark may also be a false positive, such as a round leaf, which is likelier the more views should
+have seen it.
 
 A set of fruitlets is written as an integer whose bits are its members.
 """
@@ -28,26 +29,26 @@ NEIGHBORS_PER_MM3 = 3e-7
 MAX_NEIGHBORS = 4
 TAG_SD_MM = 35.0
 """The offset of a cluster's center from its tag, along each axis."""
-UNAIMED = 0.2
+UNAIMED_PROBABILITY = 0.2
 """The probability that a single photo was not aimed at the cluster, like those of the paper."""
 AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
 """The errors of the aim which all views share, and which each one adds."""
 OPEN_RANGE_MM = 1000.0
-STRAY_PER_MM3 = 3e-5
-"""The density of fruitlets in a typical part of a cluster, to which a stray's odds refer."""
+FALSE_POSITIVES_PER_MM3 = 3e-5
+"""The typical density of fruitlets in a cluster, to which a false positive's odds refer."""
 NONE_LOG_ODDS = -3.0
 """The odds that no view shows any fruitlet of the tagged cluster."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Cues:
-    """What says where the tagged cluster is, in a survey's frame."""
+class TargetPrior:
+    """The prior on the tagged cluster's position, from the tag and the cameras' viewing rays."""
 
     tag_mm: F64 | None
     """The (3,) center of the tag."""
     cameras_mm: F64
     """The (V, 3) position of each view's camera."""
-    sights: F64
+    viewing_rays: F64
     """The (V, 3) unit vector through the center of each view's image."""
 
     def compute_log_density(self, centers_mm: F64, variances_mm2: F64) -> F64:
@@ -56,12 +57,12 @@ class Cues:
         The cluster is expected near the tag, and near the point at which the cameras were aimed.
 
         Args:
-            centers_mm: (K, 3) candidate centers in the survey's frame.
+            centers_mm: (K, 3) candidate centers in the reconstruction's frame.
             variances_mm2: The (K,) variance of each candidate along every axis.
         """
         # Find the aim point as the least-squares intersection of the lines of sight. A weak prior
         # supplies its range if there is only one line.
-        across = np.eye(3) - self.sights[:, :, None] * self.sights[:, None]
+        across = np.eye(3) - self.viewing_rays[:, :, None] * self.viewing_rays[:, None]
         precision = across.sum(axis=0) / VIEW_AIM_SD_MM**2 + np.eye(3) / OPEN_RANGE_MM**2
         pull = np.einsum("vij,vj->i", across, self.cameras_mm) / VIEW_AIM_SD_MM**2
         prior_mm = centers_mm.mean(axis=0) if self.tag_mm is None else self.tag_mm
@@ -76,7 +77,7 @@ class Cues:
         aimed = _compute_log_density(centers_mm - mean_mm, gain @ covariance, variances_mm2)
         unaimed = _compute_log_density(centers_mm - self.tag_mm, tag_covariance, variances_mm2)
         # Mix in the case that the camera was not aimed at the cluster. More views make it rarer.
-        unaimed_probability = UNAIMED ** math.sqrt(len(self.sights))
+        unaimed_probability = UNAIMED_PROBABILITY ** math.sqrt(len(self.viewing_rays))
         return np.logaddexp(
             aimed + math.log(1 - unaimed_probability), unaimed + math.log(unaimed_probability)
         )
@@ -95,7 +96,7 @@ def _compute_log_density(offsets_mm: F64, covariance_mm2: F64, variances_mm2: F6
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Membership:
-    """The probability that each fruitlet is the tagged cluster's."""
+    """The probability that each fruitlet belongs to the tagged cluster, and the chosen members."""
 
     probabilities: F64
     """(N,)"""
@@ -103,42 +104,49 @@ class Membership:
     """(N,) Those that are probably in one cluster with the likeliest one."""
 
 
-def weigh_membership(
-    centers_mm: F64, diameter_mm: float, cues: Cues, log_odds: F64, stray_log_odds: F64
+def estimate_membership(
+    centers_mm: F64,
+    diameter_mm: float,
+    prior: TargetPrior,
+    log_odds: F64,
+    false_positive_log_odds: F64,
 ) -> Membership:
-    """Weigh every division of some fruitlets into the tagged cluster and its neighbors.
+    """Estimate which fruitlets belong to the tagged cluster, by summing over all partitions.
 
     Each subset of the fruitlets is tried as the tagged cluster. Its weight is how well it fits as
-    that cluster, times how well the other fruitlets fit as neighbors or strays. A fruitlet's
-    probability is the fraction of the total weight in the subsets that contain it.
+    that cluster, times how well the other fruitlets fit as neighbors or false positives. A
+    fruitlet's probability is the fraction of the total weight in the subsets that contain it.
 
     Args:
         centers_mm: The (N, 3) centers of at least one fruitlet.
         diameter_mm: Their typical diameter.
-        cues: Where the tagged cluster should be.
+        prior: Where the tagged cluster should be.
         log_odds: (N,) The evidence, apart from its position, that each is the cluster's.
-        stray_log_odds: (N,) The evidence, apart from its position, that each is no fruitlet.
+        false_positive_log_odds: (N,) The evidence, apart from its position, that each is no
+            fruitlet.
     """
     variance_mm2 = math.hypot(STALK_SD_MM, SD_PER_DIAMETER * diameter_mm) ** 2
     # Only the fruitlets that are likeliest on their own are candidates, to limit the work.
-    log_density_alone = cues.compute_log_density(centers_mm, np.full(len(centers_mm), variance_mm2))
-    score_alone = log_density_alone + log_odds - np.logaddexp(0, stray_log_odds)
+    log_density_alone = prior.compute_log_density(
+        centers_mm, np.full(len(centers_mm), variance_mm2)
+    )
+    score_alone = log_density_alone + log_odds - np.logaddexp(0, false_positive_log_odds)
     candidates = np.argsort(-score_alone, kind="stable")[:MAX_CANDIDATES]
 
     # Weigh each set of candidates as the tagged cluster and as a neighbor. Set 0 is the empty one.
     # `members` has a row for each of the other sets, and a column for each candidate.
     members = _list_members(len(candidates))[1:]
-    as_group, means_mm = _weigh_groups(members, centers_mm[candidates], variance_mm2)
-    as_tagged = as_group + cues.compute_log_density(means_mm, variance_mm2 / members.sum(axis=1))
+    as_group, means_mm = _compute_group_likelihoods(members, centers_mm[candidates], variance_mm2)
+    as_tagged = as_group + prior.compute_log_density(means_mm, variance_mm2 / members.sum(axis=1))
     as_tagged = np.append(NONE_LOG_ODDS, as_tagged + members @ log_odds[candidates])
     as_neighbor = np.append(0, NEIGHBORS_PER_MM3 * np.exp(as_group))
 
     # Weigh the candidates that each set leaves out. They form neighboring clusters, or are single.
-    # A single one is a stray, or is all that the views show of a neighbor.
-    as_stray = STRAY_PER_MM3 * np.exp(stray_log_odds[candidates])
-    in_groups = _sum_divisions(as_neighbor)
+    # A single one is a false positive, or is all that the views show of a neighbor.
+    as_false_positive = FALSE_POSITIVES_PER_MM3 * np.exp(false_positive_log_odds[candidates])
+    in_groups = _sum_partitions(as_neighbor)
     # The sets are in order, so the reverse order has the complement of each.
-    complement_weights = _add_singles(in_groups, as_stray + NEIGHBORS_PER_MM3)[::-1]
+    complement_weights = _add_singletons(in_groups, as_false_positive + NEIGHBORS_PER_MM3)[::-1]
     tiny = np.finfo(float).tiny
     log_weights = as_tagged + np.log(complement_weights.clip(min=tiny))
     weights = np.exp(log_weights - log_weights.max())
@@ -152,14 +160,18 @@ def weigh_membership(
     # They must also outweigh half of the case that no candidate is in the tagged cluster. There, a
     # single one gets no weight as a partly seen neighbor, because it may as well be the tagged one.
     weight_of_none = (
-        weights[0] * _add_singles(in_groups, as_stray)[-1] / max(complement_weights[0], tiny)
+        weights[0]
+        * _add_singletons(in_groups, as_false_positive)[-1]
+        / max(complement_weights[0], tiny)
     )
     is_member = np.zeros(len(centers_mm), np.bool_)
     is_member[candidates] = with_best @ members > max(with_best.sum(), weight_of_none) / 2
     return Membership(probabilities.clip(max=1), is_member)
 
 
-def _weigh_groups(members: Ints, points_mm: F64, variance_mm2: float) -> tuple[F64, F64]:
+def _compute_group_likelihoods(
+    members: Ints, points_mm: F64, variance_mm2: float
+) -> tuple[F64, F64]:
     """Return the (S,) log likelihood of each set as one group, and its (S, 3) mean.
 
     `members` is (S, N), and says which of the (N, 3) points each nonempty set has. The number of
@@ -173,11 +185,11 @@ def _weigh_groups(members: Ints, points_mm: F64, variance_mm2: float) -> tuple[F
     return log_prior - scatter_mm2 / (2 * variance_mm2) - log_normalizer, means_mm
 
 
-def _sum_divisions(as_group: F64) -> F64:
+def _sum_partitions(as_group: F64) -> F64:
     """Return, for each set, the total weight of all ways to divide it into groups.
 
     `as_group` is the (2^N,) weight of each set as one group, indexed by the set's bit mask. A
-    division has at most `MAX_NEIGHBORS` groups, and its weight is the product of theirs.
+    partition has at most `MAX_NEIGHBORS` groups, and its weight is the product of theirs.
     """
     member_count = len(as_group).bit_length() - 1
     part, rest = _list_splits(member_count)
@@ -193,17 +205,17 @@ def _sum_divisions(as_group: F64) -> F64:
     return np.asarray(total, np.float64)
 
 
-def _add_singles(in_groups: F64, as_single: F64) -> F64:
-    """Return each set's total weight of divisions, if any member may also be in no group.
+def _add_singletons(in_groups: F64, as_single: F64) -> F64:
+    """Return each set's total weight of partitions, if any member may also be in no group.
 
     Args:
-        in_groups: The (2^N,) totals if every member is in a group, as from `_sum_divisions`.
+        in_groups: The (2^N,) totals if every member is in a group, as from `_sum_partitions`.
         as_single: The (N,) weight of each member when it is alone.
     """
     total = in_groups.copy()
     for k, weight in enumerate(as_single):
         by_bit = total.reshape(-1, 2, 2**k)  # This is a view, whose middle axis is bit k.
-        # A set with member k gains the divisions of the same set without k, with k alone.
+        # A set with member k gains the partitions of the same set without k, with k alone.
         by_bit[:, 1] += weight * by_bit[:, 0]
     return total
 
@@ -223,7 +235,7 @@ def _list_splits(count: int) -> tuple[Ints, Ints]:
     """Return every way to split one group off a subset of `count` items, as two bit mask arrays.
 
     The first array holds the group, and the second the rest. The group always has the subset's
-    highest member, so that repeated splitting reaches each division into groups exactly once.
+    highest member, so that repeated splitting reaches each partition into groups exactly once.
     """
     part = np.zeros(1, np.intp)
     rest = np.zeros(1, np.intp)

@@ -2,7 +2,7 @@
 
 Its position is predicted from its neighbors. Where a view shows something nearer, the fruitlet may
 be occluded. Where a view shows the background, it would have been detected. The evidence of all
-views is combined by Bayes' rule, and the operator's word overrides it.
+views is combined by Bayes' rule, and the operator's answer overrides it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -11,13 +11,13 @@ from datetime import date
 
 import numpy as np
 
-from fieldcam.tracking.surveys import TOUCHING, Survey
-from fieldcam.tracking.tracks import F64, Answered, ScanInput, Track, TrackedVisit
-from fieldcam.tracking.visibility import estimate_miss_probability, measure_open_fraction
+from fieldcam.tracking.reconstruction import MIN_SEPARATION, Reconstruction
+from fieldcam.tracking.tracks import F64, AbsenceAnswer, ScanInput, Track, TrackedVisit
+from fieldcam.tracking.visibility import estimate_miss_probability, measure_visible_fraction
 from fieldcam.types import Answer, Presence
 
 POSITION_SAMPLES = 96
-ALWAYS_MISSED = 0.01
+MIN_MISS_PROBABILITY = 0.01
 """The probability that the detector misses a fruitlet in every view, however open."""
 FALL_PER_VISIT = 0.12
 """The prior probability that a fruitlet falls between two visits."""
@@ -26,8 +26,8 @@ MIN_FALLEN_PROBABILITY = 0.65
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Whereabouts:
-    """The likely position of a fruitlet in a survey's frame."""
+class PositionEstimate:
+    """A fruitlet's estimated 3D center, covariance and diameter in a reconstruction's frame."""
 
     center_mm: F64
     """(3,)"""
@@ -36,34 +36,41 @@ class Whereabouts:
     diameter_mm: float
 
 
-def estimate_hiding_probability(where: Whereabouts, survey: Survey) -> float:
+def estimate_occlusion_probability(
+    position: PositionEstimate, reconstruction: Reconstruction
+) -> float:
     """Return the probability that all views would miss a fruitlet that is still on the tree.
 
-    The result is averaged over positions that are sampled from `where`, with a fixed seed so that
-    it is repeatable.
+    The result is averaged over positions that are sampled from `position`, with a fixed seed so
+    that it is repeatable.
     """
     normal = np.random.default_rng(0).normal(size=(POSITION_SAMPLES, 3))
-    centers_mm = where.center_mm + normal @ np.linalg.cholesky(where.covariance_mm2).T
-    for spot in survey.spots:  # It cannot be inside another fruitlet.
-        apart_mm = TOUCHING * (where.diameter_mm + (spot.sighting.diameter_mm or 0)) / 2
-        centers_mm = centers_mm[np.linalg.norm(centers_mm - spot.center_mm, axis=1) > apart_mm]
+    centers_mm = position.center_mm + normal @ np.linalg.cholesky(position.covariance_mm2).T
+    for landmark in reconstruction.landmarks:  # It cannot be inside another fruitlet.
+        apart_mm = (
+            MIN_SEPARATION * (position.diameter_mm + (landmark.sighting.diameter_mm or 0)) / 2
+        )
+        centers_mm = centers_mm[np.linalg.norm(centers_mm - landmark.center_mm, axis=1) > apart_mm]
     if not len(centers_mm):
-        return 1.0  # Other spots cover all of its positions, so no view shows the place empty.
-    missed = estimate_miss_probability(survey.poses, centers_mm, where.diameter_mm, 0.0)
-    return max(float(missed.mean()), ALWAYS_MISSED)
+        # Other landmarks cover all of its positions, so no view shows the position empty.
+        return 1.0
+    missed = estimate_miss_probability(reconstruction.poses, centers_mm, position.diameter_mm, 0.0)
+    return max(float(missed.mean()), MIN_MISS_PROBABILITY)
 
 
-def estimate_open_side(where: Whereabouts, survey: Survey, direction: F64) -> float:
+def compare_side_visibility(
+    position: PositionEstimate, reconstruction: Reconstruction, direction: F64
+) -> float:
     """Return on which side of a fruitlet's position the views show less occlusion, from -1 to 1.
 
-    The places one diameter to each side of `where` are compared. A positive value means that the
-    side in the (3,) unit `direction` is more open than the opposite side.
+    The positions one diameter to each side of `position` are compared. A positive value means that
+    the side in the (3,) unit `direction` is more open than the opposite side.
     """
-    beside_mm = where.center_mm + np.outer((1, -1), where.diameter_mm * direction)
+    beside_mm = position.center_mm + np.outer((1, -1), position.diameter_mm * direction)
     sides = []
-    for view, pose in survey.poses:
-        toward, opposite = measure_open_fraction(
-            view, pose.apply(beside_mm), where.diameter_mm, 0.0
+    for view, pose in reconstruction.poses:
+        toward, opposite = measure_visible_fraction(
+            view, pose.apply(beside_mm), position.diameter_mm, 0.0
         )
         sides.append(toward - opposite)
     return float(np.mean(sides))
@@ -82,7 +89,7 @@ def update_fall_probability(before: float, miss_probability: float) -> float:
     return prior / (prior + (1 - prior) * miss_probability)
 
 
-def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tuple[Track, ...]:
+def classify_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tuple[Track, ...]:
     """Mark each absence as fallen or not seen, by the operator's answer or else by the views.
 
     A fallen fruitlet stays fallen. If a later visit finds it, it had only been hidden.
@@ -100,10 +107,10 @@ def settle_absences(tracks: Sequence[Track], scans: Sequence[ScanInput]) -> tupl
 
 def _index_answers(
     tracks: Sequence[Track], scans: Sequence[ScanInput]
-) -> dict[tuple[date, int], Answered]:
+) -> dict[tuple[date, int], AbsenceAnswer]:
     """Return the operator's answers about missing fruitlets, by day and current fruitlet number."""
     numbers = {ref: track.number for track in tracks for ref in track.refs}
-    answers: dict[tuple[date, int], Answered] = {}
+    answers: dict[tuple[date, int], AbsenceAnswer] = {}
     for scan in scans:
         for answered in scan.answers:
             number = answered.number
@@ -134,7 +141,7 @@ def _mark_falls(visits: Mapping[date, TrackedVisit]) -> dict[date, TrackedVisit]
     return marked
 
 
-def _apply_answer(visit: TrackedVisit, answered: Answered | None) -> TrackedVisit:
+def _apply_answer(visit: TrackedVisit, answered: AbsenceAnswer | None) -> TrackedVisit:
     """Return a fruitlet's visit with the operator's answer about it, if there is one.
 
     The answer changes the sighting only if no view shows the fruitlet and it has no size. Falls are

@@ -18,7 +18,7 @@ def decide_outcome(
     ambiguity: Ambiguity | None,
     was_bare: bool,
 ) -> ScanOutcome:
-    """Decide what a scan says about its cluster.
+    """Classify a scan as measured, bare or unknown.
 
     Args:
         scan: The views, and what a person said.

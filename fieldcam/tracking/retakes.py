@@ -9,13 +9,13 @@ from functools import lru_cache
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.association import ExpectedFruitlet, match_visit
 from fieldcam.tracking.fusion import fuse_views
-from fieldcam.tracking.surveys import remove_struck
+from fieldcam.tracking.reconstruction import remove_struck
 from fieldcam.tracking.tracks import View
 from fieldcam.types import DetectionRef
 
 
 @lru_cache(maxsize=8)
-def follow_detections(
+def match_discarded_pass(
     discarded: tuple[View, ...], views: tuple[View, ...]
 ) -> dict[DetectionRef, DetectionRef]:
     """Map each detection of a discarded pass to the first one of the same fruit in other views.
@@ -23,18 +23,24 @@ def follow_detections(
     A detection is left out if its match is uncertain, or if the views may show another cluster.
     """
     before, now = (remove_struck(fuse_views(each), ()) for each in (discarded, views))
-    if not before.chosen or not now.spots:
+    if not before.target or not now.landmarks:
         return {}
     predicted = [
         ExpectedFruitlet(
-            spot.center_mm, spot.covariance_mm2, spot.sighting, 0, 0.0, True, spot.looks
+            landmark.center_mm,
+            landmark.covariance_mm2,
+            landmark.sighting,
+            0,
+            0.0,
+            True,
+            landmark.embeddings,
         )
-        for spot in before.chosen
+        for landmark in before.target
     ]
     matching = match_visit(predicted, before.tag, now, days=0, confirmed={})
     followed = {}
-    for spot, probabilities in zip(before.chosen, matching.probabilities, strict=True):
+    for landmark, probabilities in zip(before.target, matching.probabilities, strict=True):
         if matching.same_cluster * probabilities.max() >= MIN_MATCH_CONFIDENCE:
-            first = now.spots[probabilities.argmax()].refs[0]
-            followed.update(dict.fromkeys(spot.refs, first))
+            first = now.landmarks[probabilities.argmax()].refs[0]
+            followed.update(dict.fromkeys(landmark.refs, first))
     return followed

@@ -12,8 +12,8 @@ import numpy as np
 
 from fieldcam.growth.rates import judge_growth
 from fieldcam.tracking.fusion import fuse_views, list_distinct
-from fieldcam.tracking.missing import Whereabouts, estimate_open_side
-from fieldcam.tracking.surveys import Survey
+from fieldcam.tracking.missing import PositionEstimate, compare_side_visibility
+from fieldcam.tracking.reconstruction import Reconstruction
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
 from fieldcam.types import DetectionRef, Ellipse, Flag, Presence, Sighting, TagPose
@@ -63,27 +63,29 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     ambiguity = tracking.ambiguities.get(day)
     tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
-    survey = tracking.surveys.get(day) or Survey()
-    whereabouts = tracking.whereabouts.get(day, {})
+    reconstruction = tracking.reconstructions.get(day) or Reconstruction()
+    position_estimates = tracking.position_estimates.get(day, {})
     found_as = _pair_lost_with_new(tracking, day)
     numbers = {ref: track.number for track in tracking.tracks for ref in track.refs}
     rows = []
     for track in tracking.tracks:
         if min(track.visits) > day:
             continue  # This fruitlet first appears on a later visit.
-        where = whereabouts.get(track.number)
-        row = _list_fruitlet(track, scan, _predict_outline(where, survey, scan.views))
+        position = position_estimates.get(track.number)
+        row = _list_fruitlet(track, scan, _predict_outline(position, reconstruction, scan.views))
         if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
             row = replace(row, may_be=numbers[lookalike])
-        place_mm = _locate_fruitlet_by_tag(where, survey)
+        place_mm = _locate_fruitlet_by_tag(position, reconstruction)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
-    places = list(whereabouts.values())
-    used_views = [view for view in scan.views if view in dict(survey.poses)]
+    positions = list(position_estimates.values())
+    used_views = [view for view in scan.views if view in dict(reconstruction.poses)]
     if outcome is ScanOutcome.UNKNOWN and (ambiguity or not any(row.refs for row in rows)):
         rows = [_drop_inferences(row) for row in rows]
-    final_step = NextStep.CONFIRM if ambiguity else _choose_final_step(rows, survey, places)
-    step = _choose_step(rows, scan.views, survey, places, final_step)
+    final_step = (
+        NextStep.CONFIRM if ambiguity else _choose_final_step(rows, reconstruction, positions)
+    )
+    step = _choose_step(rows, scan.views, reconstruction, positions, final_step)
     if final_step is NextStep.DONE and any(row.may_be for row in rows):
         # No further view can tell whether two rows are one fruitlet, but the operator can.
         final_step = NextStep.CONFIRM
@@ -99,8 +101,12 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     turn_deg = 0
     if step is None:  # The scan needs a view from another angle.
         unsettled = [row.number for row in rows if not row.is_settled]
-        unsettled_places = [whereabouts[number] for number in unsettled if number in whereabouts]
-        step, turn_deg = _choose_move(survey, used_views[-1], places, unsettled_places)
+        unsettled_positions = [
+            position_estimates[number] for number in unsettled if number in position_estimates
+        ]
+        step, turn_deg = _choose_move(
+            reconstruction, used_views[-1], positions, unsettled_positions
+        )
 
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
     is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
@@ -109,7 +115,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         next_step=step,
         turn_deg=turn_deg,
         used=tuple(view.id for view in used_views),
-        cluster_mm=None if is_next_view_wide else _locate_cluster_by_tag(survey, places),
+        cluster_mm=None if is_next_view_wide else _locate_cluster_by_tag(reconstruction, positions),
         final_step=final_step,
         source=scan.source,
         ambiguity=ambiguity,
@@ -120,7 +126,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
 
 
 def _drop_inferences(row: ListedFruitlet) -> ListedFruitlet:
-    """Return a row without the rate or the fall that views of the wrong place would suggest."""
+    """Clear a row's growth rate and inferred fall, for a scan that may be of another cluster."""
     if row.refs and row.before is not None:
         has_both_sizes = bool(row.diameter_mm and row.last_mm)
         return replace(row, rate_mm_per_day=None, is_uncertain=has_both_sizes, confidence=0.0)
@@ -135,9 +141,11 @@ def _count_unaided(scan: ScanInput, rows: Sequence[ListedFruitlet]) -> int:
     for view in scan.views:
         listed_refs.update(DetectionRef(view.id, struck) for struck in view.struck_out)
     count = 0
-    for spot in fuse_views(scan.views).spots:
-        detected = [seen for seen in spot.detections if Flag.MANUAL not in seen.fruitlet.flags]
-        if spot.is_manual:  # Pointing at it may be what put it on the list.
+    for landmark in fuse_views(scan.views).landmarks:
+        detected = [
+            seen for seen in landmark.observations if Flag.MANUAL not in seen.fruitlet.flags
+        ]
+        if landmark.is_manual:  # Pointing at it may be what put it on the list.
             detected = [seen for seen in detected if seen.fruitlet.in_target]
         count += any(seen.ref in listed_refs for seen in detected)
     return count
@@ -232,8 +240,8 @@ def _measure_growth(track: Track, scan: ScanInput) -> tuple[float | None, float 
     """Compare a fruitlet's size in a scan with its latest earlier size.
 
     Returns:
-        The earlier size in mm, the growth rate in mm/day if it counts, and whether there are two
-        sizes whose rate does not count.
+        The earlier size in mm, the growth rate in mm/day if it is valid, and whether there are two
+        sizes whose rate is invalid.
     """
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
     sized_days = [day for day, each in sightings.items() if day < scan.day and each.diameter_mm]
@@ -247,53 +255,56 @@ def _measure_growth(track: Track, scan: ScanInput) -> tuple[float | None, float 
 
 
 def _predict_outline(
-    where: Whereabouts | None, survey: Survey, views: Sequence[View]
+    position: PositionEstimate | None, reconstruction: Reconstruction, views: Sequence[View]
 ) -> tuple[str, Ellipse] | None:
     """Return the ID of the last of `views`, and the circle where a fruitlet should appear in it.
 
-    Returns None if the fruitlet's position `where` is unknown, or if the survey left that view out.
+    Returns None if the fruitlet's position `position` is unknown, or if the reconstruction left
+    that view out.
     """
-    if where is None:
+    if position is None:
         return None
     view = views[-1]
-    if (pose := dict(survey.poses).get(view)) is None:
+    if (pose := dict(reconstruction.poses).get(view)) is None:
         return None
     camera = view.result.calibration
-    center_mm = pose.apply(where.center_mm)
+    center_mm = pose.apply(position.center_mm)
     x, y = camera.project(center_mm).tolist()
-    width_px = where.diameter_mm * camera.px_per_mm(float(center_mm[2]))
+    width_px = position.diameter_mm * camera.px_per_mm(float(center_mm[2]))
     return view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
 def _locate_fruitlet_by_tag(
-    where: Whereabouts | None, survey: Survey
+    position: PositionEstimate | None, reconstruction: Reconstruction
 ) -> tuple[float, float, float] | None:
     """Return a fruitlet's center in mm, in the tag's frame as the latest view with a tag saw it.
 
-    The live preview marks the fruitlet by it. Returns None if the fruitlet's position `where` is
+    The live preview marks the fruitlet by it. Returns None if the fruitlet's position `position` is
     unknown, or if no view has the tag's pose.
     """
-    if where is None:
+    if position is None:
         return None
-    for view, pose in reversed(survey.poses):
+    for view, pose in reversed(reconstruction.poses):
         tag = view.result.tag
         if tag is not None and tag.rotation is not None:
-            return _to_tag_frame(pose.apply(where.center_mm), tag)
+            return _to_tag_frame(pose.apply(position.center_mm), tag)
     return None
 
 
 def _choose_final_step(
-    rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
+    rows: Sequence[ListedFruitlet],
+    reconstruction: Reconstruction,
+    positions: Sequence[PositionEstimate],
 ) -> NextStep:
     """Return how a scan ends if it gets no more views: DONE, CONFIRM or RETAKE.
 
     Args:
         rows: The scan's fruitlet list.
-        survey: Its usable views, fused.
-        places: The known positions of its fruitlets in the survey.
+        reconstruction: Its usable views, fused.
+        positions: The known positions of its fruitlets in the reconstruction.
     """
     is_all_settled = bool(rows) and all(row.is_settled for row in rows)
-    has_usable_view = bool(survey.poses)
+    has_usable_view = bool(reconstruction.poses)
     if not has_usable_view:
         # The operator's answers can finish a scan without a photo, as when all fruitlets fell.
         is_settled_by_answers = is_all_settled and any(row.answer for row in rows)
@@ -301,112 +312,131 @@ def _choose_final_step(
     # If any fruitlet is new, as all are on a first visit, others may still be hidden. The cluster
     # must then have been seen from several angles.
     has_new_fruitlet = any(row.before is None for row in rows)
-    has_enough_angles = not has_new_fruitlet or _count_angles(survey, places) >= FIRST_VISIT_VIEWS
+    has_enough_angles = (
+        not has_new_fruitlet or _count_angles(reconstruction, positions) >= FIRST_VISIT_VIEWS
+    )
     return NextStep.DONE if is_all_settled and has_enough_angles else NextStep.CONFIRM
 
 
 def _choose_step(
     rows: Sequence[ListedFruitlet],
     views: Sequence[View],
-    survey: Survey,
-    places: Sequence[Whereabouts],
+    reconstruction: Reconstruction,
+    positions: Sequence[PositionEstimate],
     final_step: NextStep,
 ) -> NextStep | None:
     """Return a scan's next step, or None if it needs a view from another angle.
 
     Args:
         rows: The scan's fruitlet list.
-        views: All of its views, oldest first, including those that the survey left out.
-        survey: Its usable views, fused.
-        places: The known positions of its fruitlets in the survey.
+        views: All of its views, oldest first, including those that the reconstruction left out.
+        reconstruction: Its usable views, fused.
+        positions: The known positions of its fruitlets in the reconstruction.
         final_step: The step if no more views are taken.
     """
-    usable_count = len(survey.poses)
+    usable_count = len(reconstruction.poses)
     if not usable_count:
         return final_step  # There is no view to move away from.
     if usable_count >= MAX_VIEWS or len(list_distinct(views)) - usable_count >= MAX_UNUSED_VIEWS:
         return final_step  # There were so many usable or unusable views that more will not help.
     # A scan that could end takes a few more views if something is uncertain or a size is imprecise.
-    is_uncertain = usable_count <= FIRST_VISIT_VIEWS and _has_uncertainty(rows, survey, places)
+    is_uncertain = usable_count <= FIRST_VISIT_VIEWS and _has_uncertainty(
+        rows, reconstruction, positions
+    )
     sds_mm = [row.sd_mm for row in rows if row.sd_mm is not None]
     is_imprecise = usable_count < FIRST_VISIT_VIEWS and any(sd_mm > ROUGH_SD_MM for sd_mm in sds_mm)
     if final_step is NextStep.DONE and not (is_uncertain or is_imprecise):
         return NextStep.DONE
     # An unusable view is repeated only early in a scan. After a pass, a new direction helps more.
-    is_last_view_unusable = views[-1] not in dict(survey.poses)
+    is_last_view_unusable = views[-1] not in dict(reconstruction.poses)
     is_worth_repeating = is_last_view_unusable and usable_count <= FIRST_VISIT_VIEWS
     return NextStep.RETAKE if is_worth_repeating else None
 
 
 def _has_uncertainty(
-    rows: Sequence[ListedFruitlet], survey: Survey, places: Sequence[Whereabouts]
+    rows: Sequence[ListedFruitlet],
+    reconstruction: Reconstruction,
+    positions: Sequence[PositionEstimate],
 ) -> bool:
     """Return whether another view could settle a match, or reveal a fruitlet.
 
-    That is so if a row's match is uncertain, or if the survey has an unlisted spot near the center
-    of the fruitlets' `places`. If some fruitlet is new, a faint detection there counts too.
+    That is so if a row's match is uncertain, or if the reconstruction has an unlisted landmark near
+    the center of the fruitlets' `positions`. If some fruitlet is new, a faint detection there
+    counts too.
     """
     if any(row.is_uncertain for row in rows):
         return True
     listed_refs = {ref for row in rows for ref in row.refs}
-    center_mm = _find_center_mm(survey, places)
-    for spot in survey.spots:
-        if listed_refs.isdisjoint(spot.refs) and math.dist(spot.center_mm, center_mm) < REACH_MM:
+    center_mm = _find_center_mm(reconstruction, positions)
+    for landmark in reconstruction.landmarks:
+        if (
+            listed_refs.isdisjoint(landmark.refs)
+            and math.dist(landmark.center_mm, center_mm) < REACH_MM
+        ):
             return True
     has_new_fruitlet = any(row.before is None for row in rows)
-    return has_new_fruitlet and _has_unexplained_faint_detection(survey, center_mm)
+    return has_new_fruitlet and _has_unexplained_faint_detection(reconstruction, center_mm)
 
 
-def _has_unexplained_faint_detection(survey: Survey, center_mm: F64) -> bool:
-    """Return whether a view has a faint detection near the cluster's center, away from all spots.
+def _has_unexplained_faint_detection(reconstruction: Reconstruction, center_mm: F64) -> bool:
+    """Return whether a view has a faint detection in the cluster that no landmark explains.
 
     A faint detection scored below the detector's threshold and has no depth. Its distances are
     therefore measured in the image, and converted to mm at the depth of `center_mm`.
     """
-    points_mm = np.array([center_mm, *(spot.center_mm for spot in survey.spots)])
-    for view, pose in survey.poses:
+    points_mm = np.array(
+        [center_mm, *(landmark.center_mm for landmark in reconstruction.landmarks)]
+    )
+    for view, pose in reconstruction.poses:
         camera = view.result.calibration
         in_view_mm = pose.apply(points_mm)
         for faint_px in view.result.faint_px:
             apart_px = np.linalg.norm(camera.project(in_view_mm) - faint_px, axis=1)
-            from_center_mm, *from_spots_mm = apart_px / camera.px_per_mm(float(in_view_mm[0, 2]))
-            is_away_from_spots = all(each > TYPICAL_DIAMETER_MM for each in from_spots_mm)
-            if from_center_mm < REACH_MM and is_away_from_spots:
+            from_center_mm, *from_landmarks_mm = apart_px / camera.px_per_mm(
+                float(in_view_mm[0, 2])
+            )
+            is_away_from_landmarks = all(each > TYPICAL_DIAMETER_MM for each in from_landmarks_mm)
+            if from_center_mm < REACH_MM and is_away_from_landmarks:
                 return True
     return False
 
 
-def _find_center_mm(survey: Survey, places: Sequence[Whereabouts]) -> F64:
-    """Return the cluster's (3,) center in the survey's frame.
+def _find_center_mm(reconstruction: Reconstruction, positions: Sequence[PositionEstimate]) -> F64:
+    """Return the cluster's (3,) center in the reconstruction's frame.
 
-    It is the center of the bounding box of the fruitlets' `places`, or else the tag's position.
+    It is the center of the bounding box of the fruitlets' `positions`, or else the tag's position.
     """
-    if places:
-        centers_mm = np.array([each.center_mm for each in places])
+    if positions:
+        centers_mm = np.array([each.center_mm for each in positions])
         return np.asarray((centers_mm.min(axis=0) + centers_mm.max(axis=0)) / 2)
-    if survey.tag is not None and survey.tag.translation_mm is not None:
-        return np.array(survey.tag.translation_mm)
+    if reconstruction.tag is not None and reconstruction.tag.translation_mm is not None:
+        return np.array(reconstruction.tag.translation_mm)
     return np.array((0.0, 0.0, 1.0))  # Without either, it is straight ahead.
 
 
-def _compute_bearings(survey: Survey, places: Sequence[Whereabouts]) -> dict[View, F64]:
-    """Return each view's (3,) unit vector from the center of the `places` to its camera."""
-    center_mm = _find_center_mm(survey, places)
-    offsets_mm = {view: pose.invert(np.zeros(3)) - center_mm for view, pose in survey.poses}
+def _compute_bearings(
+    reconstruction: Reconstruction, positions: Sequence[PositionEstimate]
+) -> dict[View, F64]:
+    """Return each view's (3,) unit vector from the center of the `positions` to its camera."""
+    center_mm = _find_center_mm(reconstruction, positions)
+    offsets_mm = {view: pose.invert(np.zeros(3)) - center_mm for view, pose in reconstruction.poses}
     return {view: offset_mm / np.linalg.norm(offset_mm) for view, offset_mm in offsets_mm.items()}
 
 
-def _count_angles(survey: Survey, places: Sequence[Whereabouts]) -> int:
-    """Count the views whose directions to the fruitlets' `places` are `SEPARATE_DEG` apart."""
+def _count_angles(reconstruction: Reconstruction, positions: Sequence[PositionEstimate]) -> int:
+    """Count the views whose directions to the fruitlets' `positions` are `SEPARATE_DEG` apart."""
     separate: list[F64] = []
-    for bearing in _compute_bearings(survey, places).values():
+    for bearing in _compute_bearings(reconstruction, positions).values():
         if all(bearing @ other < math.cos(math.radians(SEPARATE_DEG)) for other in separate):
             separate.append(bearing)
     return len(separate)
 
 
 def _choose_move(
-    survey: Survey, last: View, places: Sequence[Whereabouts], wanted: Sequence[Whereabouts]
+    reconstruction: Reconstruction,
+    last: View,
+    positions: Sequence[PositionEstimate],
+    wanted: Sequence[PositionEstimate],
 ) -> tuple[NextStep, int]:
     """Return the direction and the angle in degrees by which to move the camera for another view.
 
@@ -415,24 +445,24 @@ def _choose_move(
     missing fruitlets.
 
     Args:
-        survey: The scan's usable views, fused.
+        reconstruction: The scan's usable views, fused.
         last: The latest of those views, from which the move starts.
-        places: The positions of all fruitlets, whose center the camera circles.
+        positions: The positions of all fruitlets, whose center the camera circles.
         wanted: The positions of the fruitlets that the scan still looks for.
     """
-    bearings = _compute_bearings(survey, places)
-    to_last = dict(survey.poses)[last].rotation
+    bearings = _compute_bearings(reconstruction, positions)
+    to_last = dict(reconstruction.poses)[last].rotation
     scores_deg = {}
     for step, (right, up) in MOVES.items():
         direction = np.array((right, -up, 0.0)) @ to_last  # A camera's y axis points down.
-        openness = [estimate_open_side(each, survey, direction) for each in wanted]
+        openness = [compare_side_visibility(each, reconstruction, direction) for each in wanted]
         open_side_bonus_deg = SEPARATE_DEG * float(np.mean(openness)) if openness else 0.0
         for turn_deg in TURNS_DEG:
             turn_rad = math.radians(turn_deg)
             bearing = math.cos(turn_rad) * bearings[last] + math.sin(turn_rad) * direction
             bearing /= np.linalg.norm(bearing)
             gap_deg = min(measure_angle_deg(bearing, each) for each in bearings.values())
-            # The survey's frame is that of the average camera, which looks along z.
+            # The reconstruction's frame is that of the average camera, which looks along z.
             off_axis_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
             beyond_reach_deg = np.linalg.norm(np.maximum(np.abs(off_axis_deg) - REACH_DEG, 0))
             scores_deg[step, turn_deg] = gap_deg - beyond_reach_deg + open_side_bonus_deg
@@ -440,12 +470,12 @@ def _choose_move(
 
 
 def _locate_cluster_by_tag(
-    survey: Survey, places: Sequence[Whereabouts]
+    reconstruction: Reconstruction, positions: Sequence[PositionEstimate]
 ) -> tuple[float, float, float] | None:
-    """Return the center of the fruitlets' `places` in the tag's frame, or None without either."""
-    if not places or survey.tag is None or survey.tag.rotation is None:
+    """Return the cluster's center in the tag's frame, or None without a tag pose or a fruitlet."""
+    if not positions or reconstruction.tag is None or reconstruction.tag.rotation is None:
         return None
-    return _to_tag_frame(_find_center_mm(survey, places), survey.tag)
+    return _to_tag_frame(_find_center_mm(reconstruction, positions), reconstruction.tag)
 
 
 def _to_tag_frame(point_mm: F64, tag: TagPose) -> tuple[float, float, float]:

@@ -1,8 +1,8 @@
 """Tracking a cluster's fruitlets across visits (paper, "Growth Rate Tracking").
 
 Visits are processed in date order, and each is matched only to those before it. A new visit
-therefore never changes who was who on an earlier one. A scan extends the tracks only if its outcome
-is known, so a failed or doubted one is no reference for the next.
+therefore never changes the matches on an earlier one. A scan extends the tracks only if its outcome
+is known, so a failed or ambiguous one is no reference for the next.
 
 A stored number decides which track a detection joins, and geometry decides for the others. New
 tracks take the lowest numbers that were never used, in order of appearance and decreasing size.
@@ -21,27 +21,27 @@ from scipy.optimize import linear_sum_assignment
 
 from fieldcam.growth.rates import MIN_MATCH_CONFIDENCE
 from fieldcam.tracking.alignment import Pose
-from fieldcam.tracking.appearance import Looks
+from fieldcam.tracking.appearance import Embeddings
 from fieldcam.tracking.association import BENT_SD_MM, ExpectedFruitlet, VisitMatching, match_visit
 from fieldcam.tracking.baselines import track_by_baseline
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.missing import (
-    Whereabouts,
-    estimate_hiding_probability,
-    settle_absences,
+    PositionEstimate,
+    classify_absences,
+    estimate_occlusion_probability,
     update_fall_probability,
 )
 from fieldcam.tracking.outcomes import decide_outcome
-from fieldcam.tracking.surveys import (
-    Spot,
-    Survey,
+from fieldcam.tracking.reconstruction import (
+    Landmark,
+    Reconstruction,
     apply_numbers,
     remove_struck,
 )
 from fieldcam.tracking.tracks import (
     F64,
     Association,
-    HandSize,
+    CaliperSize,
     ScanInput,
     SizeRule,
     StoredNumber,
@@ -60,7 +60,7 @@ MAX_RELATIVE_SD = 0.2
 SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 SAME_SIZE_FRACTION = 0.2
-"""A new spot may be a fruitlet that was sized by hand if the two sizes differ by less."""
+"""A new landmark may be a fruitlet that was sized by hand if the two sizes differ by less."""
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
@@ -71,9 +71,9 @@ class Tracking:
     scans: Mapping[date, ScanInput]
     tracks: tuple[Track, ...]
     """In order of their numbers."""
-    surveys: Mapping[date, Survey] = field(default_factory=dict)
-    whereabouts: Mapping[date, Mapping[int, Whereabouts]] = field(default_factory=dict)
-    """By day and number, the position in that day's survey of each fruitlet ever photographed."""
+    reconstructions: Mapping[date, Reconstruction] = field(default_factory=dict)
+    position_estimates: Mapping[date, Mapping[int, PositionEstimate]] = field(default_factory=dict)
+    """By day and number, each photographed fruitlet's position in that day's reconstruction."""
     ambiguities: Mapping[date, Ambiguity | None] = field(default_factory=dict)
     outcomes: Mapping[date, ScanOutcome] = field(default_factory=dict)
     unknown: Mapping[date, "Tracking"] = field(default_factory=dict)
@@ -99,7 +99,7 @@ def track_fruitlets(
     if method is not Association.GEOMETRY:
         tracks = _add_other_days(track_by_baseline(scans, method, rule), scans)
         outcomes = dict.fromkeys(by_day, ScanOutcome.MEASURED)
-        return Tracking(by_day, settle_absences(tracks, scans), outcomes=outcomes)
+        return Tracking(by_day, classify_absences(tracks, scans), outcomes=outcomes)
 
     stored = {number.value for scan in scans for number in scan.numbers.values()}
     tracker = _Tracker(rule, stored.union(used))
@@ -111,7 +111,7 @@ def track_fruitlets(
         extended = tracker.copy()
         ambiguity = ambiguities[scan.day] = extended.add(scan)
         trial = extended.build_tracking()
-        usable_views = {view.id for view, _ in extended.survey.poses}
+        usable_views = {view.id for view, _ in extended.reconstruction.poses}
         outcome = decide_outcome(scan, usable_views, _list_rows(trial.tracks), ambiguity, was_bare)
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = trial
@@ -151,18 +151,18 @@ def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list
 
 
 @dataclass(slots=True, eq=False)
-class _OpenTrack:
-    """A track that is being built."""
+class _ActiveTrack:
+    """The mutable state of one fruitlet's track while scans are being added."""
 
     number: int | None = None
     """None until a stored number, or the end of tracking, gives it one."""
     visits: dict[date, TrackedVisit] = field(default_factory=dict)
-    where: Whereabouts | None = None
-    """Its position in the latest survey, or None if no view has shown it."""
-    positions: dict[date, Whereabouts] = field(default_factory=dict)
-    """Its position in the survey of each day."""
+    position: PositionEstimate | None = None
+    """Its position in the latest reconstruction, or None if no view has shown it."""
+    positions: dict[date, PositionEstimate] = field(default_factory=dict)
+    """Its position in the reconstruction of each day."""
     fall_probability: float = 0.0
-    looks: Looks = ()
+    embeddings: Embeddings = ()
     membership: float = 0.0
     """The probability that it is the cluster's, and not a neighbor's, by its clearest visit.
 
@@ -197,34 +197,36 @@ class _OpenTrack:
 
         A view must have shown it before, so that it has a position.
         """
-        assert self.where is not None
+        assert self.position is not None
         sized_on, size = self.find_last_size(today)
         return ExpectedFruitlet(
-            center_mm=self.where.center_mm,
-            covariance_mm2=self.where.covariance_mm2,
+            center_mm=self.position.center_mm,
+            covariance_mm2=self.position.covariance_mm2,
             size=size,
             days=(today - sized_on).days,
             fall_probability=self.fall_probability,
             was_present=self.was_present(today),
-            looks=self.looks,
+            embeddings=self.embeddings,
         )
 
 
 @dataclass(slots=True, eq=False)
 class _Tracker:
+    """The mutable state of tracking one cluster, which is extended by one scan at a time."""
+
     rule: SizeRule
     used: set[int]
-    tracks: list[_OpenTrack] = field(default_factory=list)
-    survey: Survey = field(default_factory=Survey)
-    numbers: Mapping[Spot, StoredNumber] = field(default_factory=dict)
-    """The stored numbers of the survey's spots."""
-    placed: tuple[date, Survey] | None = None
-    """The latest survey that has a usable view, in whose frame the tracks are."""
+    tracks: list[_ActiveTrack] = field(default_factory=list)
+    reconstruction: Reconstruction = field(default_factory=Reconstruction)
+    numbers: Mapping[Landmark, StoredNumber] = field(default_factory=dict)
+    """The stored numbers of the reconstruction's landmarks."""
+    reference: tuple[date, Reconstruction] | None = None
+    """The latest reconstruction that has a usable view, in whose frame the tracks are."""
 
     is_confirmed: bool = False
     """Whether the operator chose or confirmed today's cluster."""
-    history: tuple[tuple[ScanInput, Survey], ...] = ()
-    """The scans that were added, each with its survey."""
+    history: tuple[tuple[ScanInput, Reconstruction], ...] = ()
+    """The scans that were added, each with its reconstruction."""
 
     def copy(self) -> Self:
         """Return a tracker that can be extended without changing this one."""
@@ -240,14 +242,19 @@ class _Tracker:
         numbered.number_tracks()  # No number is None after this, so `or 0` is only for typing.
         scans = {scan.day: scan for scan, _ in self.history}
         tracks = []
-        whereabouts: dict[date, dict[int, Whereabouts]] = {day: {} for day in scans}
+        position_estimates: dict[date, dict[int, PositionEstimate]] = {day: {} for day in scans}
         for track in numbered.tracks:
             tracks.append(Track(track.number or 0, track.visits))
             for day, position in track.positions.items():
-                whereabouts[day][track.number or 0] = position
+                position_estimates[day][track.number or 0] = position
         tracks.sort(key=lambda track: track.number)
-        surveys = {scan.day: survey for scan, survey in self.history}
-        return Tracking(scans, settle_absences(tracks, list(scans.values())), surveys, whereabouts)
+        reconstructions = {scan.day: reconstruction for scan, reconstruction in self.history}
+        return Tracking(
+            scans,
+            classify_absences(tracks, list(scans.values())),
+            reconstructions,
+            position_estimates,
+        )
 
     def add(self, scan: ScanInput) -> Ambiguity | None:
         """Extend the tracks by one scan, which must be later than those added before.
@@ -255,8 +262,8 @@ class _Tracker:
         Returns:
             The reason why the scan may be of the wrong cluster, or None if there is none.
         """
-        self._set_survey(scan)
-        self.history += ((scan, self.survey),)
+        self._set_reconstruction(scan)
+        self.history += ((scan, self.reconstruction),)
 
         # Record the fruitlets from each source: added by hand, on a caliper sheet, or in the views.
         for number in sorted(scan.added):
@@ -266,13 +273,13 @@ class _Tracker:
         if scan.calipers is not None:
             self._add_calipers(scan.day, scan.calipers)
         fits_earlier_visits = True
-        if self.survey.poses:
-            fits_earlier_visits = self._add_survey(scan.day, scan.sizes)
-            self.placed = scan.day, self.survey
+        if self.reconstruction.poses:
+            fits_earlier_visits = self._add_reconstruction(scan.day, scan.sizes)
+            self.reference = scan.day, self.reconstruction
         for track in self.tracks:
             today = track.visits.setdefault(scan.day, _NOT_SEEN)
-            if self.survey.poses and track.where is not None:
-                track.positions[scan.day] = track.where
+            if self.reconstruction.poses and track.position is not None:
+                track.positions[scan.day] = track.position
             if scan.is_called_bare and not today.is_present:
                 track.fall_probability = 1.0
                 track.visits[scan.day] = replace(today, fall_probability=1.0)
@@ -281,15 +288,15 @@ class _Tracker:
         for size in scan.sizes:
             # A size that only checks the camera fills in for a missing one once the scan is
             # finished. Before that, it would settle its fruitlet and end the scan after one view.
-            if size.wins or scan.is_finished:
-                self._add_hand_size(scan.day, size)
+            if size.overrides_camera or scan.is_finished:
+                self._add_caliper_size(scan.day, size)
 
         if not fits_earlier_visits:
             return Ambiguity.UNLIKE_LAST_VISIT
         return self._find_ambiguity(scan.day)
 
     def _find_ambiguity(self, day: date) -> Ambiguity | None:
-        """Return why a day's survey may be of the wrong cluster, though it fits earlier ones.
+        """Return why a day's scan may be of the wrong cluster, although it fits earlier ones.
 
         Returns None if the operator confirmed the cluster, or if there is no such reason.
         """
@@ -298,7 +305,7 @@ class _Tracker:
         memberships = [track.membership for track in self.tracks if track.visits[day].refs]
         if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
-        return Ambiguity.MIXED_VIEWS if self.survey.has_misfit else None
+        return Ambiguity.MIXED_VIEWS if self.reconstruction.has_outlier_views else None
 
     def number_tracks(self) -> None:
         """Give each track without a number the lowest one that was never used."""
@@ -311,16 +318,16 @@ class _Tracker:
                 track.number = number
                 number += 1
 
-    def _find_or_start_track(self, number: int) -> _OpenTrack:
+    def _find_or_start_track(self, number: int) -> _ActiveTrack:
         """Return the track with a number, starting one if there is none."""
         for track in self.tracks:
             if track.number == number:
                 return track
-        track = _OpenTrack(number)
+        track = _ActiveTrack(number)
         self.tracks.append(track)
         return track
 
-    def _find_track(self, number: int, detection: DetectionRef | None) -> _OpenTrack | None:
+    def _find_track(self, number: int, detection: DetectionRef | None) -> _ActiveTrack | None:
         """Return the track that an operator's statement is about, or None if there is none.
 
         The track with the statement's `detection` comes first, because its `number` may have
@@ -334,15 +341,15 @@ class _Tracker:
                 return track
         return None
 
-    def _add_hand_size(self, day: date, size: HandSize) -> None:
+    def _add_caliper_size(self, day: date, size: CaliperSize) -> None:
         """Give a fruitlet its caliper size, if that overrides the camera or the camera has none."""
         self.number_tracks()  # The operator read its number from the screen.
         if (track := self._find_track(size.number, size.detection)) is None:
             return  # The operator has since chosen another cluster.
         visit = track.visits[day]
-        if size.is_adrift and visit.refs:
+        if size.is_unmatched and visit.refs:
             return  # Only its number would give it to the fruit in the photos.
-        if size.wins or visit.camera_mm is None:
+        if size.overrides_camera or visit.camera_mm is None:
             confidence = visit.sighting.confidence
             sized = Sighting(
                 Presence.SIZED, size.diameter_mm, confidence, None, SizeSource.CALIPERS
@@ -361,14 +368,17 @@ class _Tracker:
             elif sighting.presence is not Presence.NOT_SEEN:
                 track.fall_probability = 0.0
 
-    def _set_survey(self, scan: ScanInput) -> None:
-        """Fuse a scan's views into today's `survey`, and set `numbers` and `is_confirmed`."""
-        survey = remove_struck(fuse_views(scan.views), scan.numbers)
-        self.survey, self.numbers = apply_numbers(survey, scan.numbers)
-        self.is_confirmed = scan.is_confirmed or self.survey.is_corrected
-        if self.survey.is_corrected:  # Numbers outside the cluster that the operator chose lapse.
-            chosen = self.survey.chosen
-            self.numbers = {spot: number for spot, number in self.numbers.items() if spot in chosen}
+    def _set_reconstruction(self, scan: ScanInput) -> None:
+        """Fuse a scan's views, and set `reconstruction`, `numbers` and `is_confirmed`."""
+        reconstruction = remove_struck(fuse_views(scan.views), scan.numbers)
+        self.reconstruction, self.numbers = apply_numbers(reconstruction, scan.numbers)
+        self.is_confirmed = scan.is_confirmed or self.reconstruction.is_corrected
+        # Numbers outside the cluster that the operator chose lapse.
+        if self.reconstruction.is_corrected:
+            chosen = self.reconstruction.target
+            self.numbers = {
+                landmark: number for landmark, number in self.numbers.items() if landmark in chosen
+            }
 
     def _apply_answers(self, scan: ScanInput) -> None:
         """Set the fall probability of each fruitlet that the operator called present or fallen."""
@@ -381,326 +391,361 @@ class _Tracker:
             elif answered.answer is Answer.FALLEN:
                 track.fall_probability = 1.0
 
-    def _add_survey(self, day: date, sizes: Sequence[HandSize]) -> bool:
-        """Extend the tracks by today's survey: match the known fruitlets, then add the new ones.
+    def _add_reconstruction(self, day: date, sizes: Sequence[CaliperSize]) -> bool:
+        """Match the tracks to today's landmarks, and start tracks for the new fruitlets.
 
         Args:
             day: Today.
-            sizes: Today's caliper sizes, by which a new spot may be paired with a hand-sized track.
+            sizes: Today's caliper sizes, by which a new landmark may be paired with a hand-sized
+                track.
 
         Returns:
-            Whether the survey fits the earlier visits. It does if there is none to compare with.
+            Whether the reconstruction fits the earlier visits. It does if there is none to compare
+            with.
         """
-        survey = self.survey
-        located = [track for track in self.tracks if track.where]
-        matched: list[Spot] = []
+        reconstruction = self.reconstruction
+        located = [track for track in self.tracks if track.position]
+        matched: list[Landmark] = []
         fits = True
-        if located and self.placed:
-            last_day, last_survey = self.placed
-            matched, fits = self._match_tracks(located, day, last_day, last_survey)
-        # Spots that are matched or numbered are known members, and show which others belong.
-        core = [*matched, *self.numbers]
-        cluster = survey.chosen
-        if core and not survey.is_corrected:
-            cluster = survey.complete(core)
+        if located and self.reference:
+            last_day, last_reconstruction = self.reference
+            matched, fits = self._match_tracks(located, day, last_day, last_reconstruction)
+        # Landmarks that are matched or numbered are known members, and show which others belong.
+        known_members = [*matched, *self.numbers]
+        cluster = reconstruction.target
+        if known_members and not reconstruction.is_corrected:
+            cluster = reconstruction.expand_target(known_members)
         new = sorted(
-            (spot for spot in cluster if spot not in matched), key=self._get_numbering_order
+            (landmark for landmark in cluster if landmark not in matched),
+            key=self._get_numbering_order,
         )
-        # A survey that may be of another cluster adds only numbered or hand-outlined fruit.
-        placeable = [spot for spot in new if fits or spot in self.numbers or spot.is_manual]
-        self._place_new(placeable, day, sizes)
+        # A reconstruction that may be of another cluster adds only numbered or hand-outlined fruit.
+        placeable = [
+            landmark for landmark in new if fits or landmark in self.numbers or landmark.is_manual
+        ]
+        self._start_tracks(placeable, day, sizes)
         return fits
 
     def _match_tracks(
-        self, tracks: Sequence[_OpenTrack], day: date, last_day: date, last_survey: Survey
-    ) -> tuple[list[Spot], bool]:
-        """Match tracks to today's spots, and extend each with its spot or with an absence.
+        self,
+        tracks: Sequence[_ActiveTrack],
+        day: date,
+        last_day: date,
+        last_reconstruction: Reconstruction,
+    ) -> tuple[list[Landmark], bool]:
+        """Match tracks to today's landmarks, and extend each with its landmark or with an absence.
 
         Stored numbers decide first, and geometry matches the rest.
 
         Args:
             tracks: The tracks that have a position.
             day: Today.
-            last_day: The day of `last_survey`.
-            last_survey: The survey in whose frame those positions are.
+            last_day: The day of `last_reconstruction`.
+            last_reconstruction: The reconstruction in whose frame those positions are.
 
         Returns:
-            The matched spots, and whether today's survey fits the tracks.
+            The matched landmarks, and whether today's reconstruction fits the tracks.
         """
-        spots = self.survey.spots
-        # In the matching, each track is a row and each spot is a column.
-        partners, stated = self._assign_by_number(tracks)
+        landmarks = self.reconstruction.landmarks
+        # In the matching, each track is a row and each landmark is a column.
+        matches, stated = self._assign_by_number(tracks)
         predicted = [track.predict(day) for track in tracks]
         days = (day - last_day).days
         # A statement constrains the matching only if it adds something. So confirming a match that
-        # already counts changes neither the other matches nor the falls.
+        # is already certain changes neither the other matches nor the falls.
         constraints: dict[int, int | None] = {}
-        matching = match_visit(predicted, last_survey.tag, self.survey, days, constraints)
+        matching = match_visit(
+            predicted, last_reconstruction.tag, self.reconstruction, days, constraints
+        )
         for column, row in stated.items():
             if row is None or not self._is_certain(matching, tracks[row], row, column):
                 constraints[column] = row
-                matching = match_visit(predicted, last_survey.tag, self.survey, days, constraints)
+                matching = match_visit(
+                    predicted, last_reconstruction.tag, self.reconstruction, days, constraints
+                )
         probabilities = matching.probabilities
-        partners |= self._assign_by_geometry(tracks, probabilities, partners)
+        matches |= self._assign_by_geometry(tracks, probabilities, matches)
 
         for row, track in enumerate(tracks):
-            if row not in partners:
+            if row not in matches:
                 self._record_absence(track, day, matching.pose, probabilities[row].sum())
                 continue
-            column = partners[row]
-            spot = spots[column]
+            column = matches[row]
+            landmark = landmarks[column]
             is_stated = stated.get(column) == row
             is_redundant = is_stated and column not in constraints
-            is_by_hand = self._is_by_hand(spot) and not is_redundant
-            track.membership = self._weigh_membership(track, spot, is_by_hand)
-            confidence = self._weigh_match(matching, row, column) * track.membership
+            is_by_hand = self._is_by_hand(landmark) and not is_redundant
+            track.membership = self._estimate_membership(track, landmark, is_by_hand)
+            confidence = self._compute_match_probability(matching, row, column) * track.membership
             if is_stated:
                 confidence = 1.0
-            self._record_spot(track, day, spot, confidence)
+            self._record_landmark(track, day, landmark, confidence)
         fits = self.is_confirmed or matching.same_cluster >= MIN_MATCH_CONFIDENCE
-        return [spots[column] for column in partners.values()], fits
+        return [landmarks[column] for column in matches.values()], fits
 
-    def _weigh_match(self, matching: VisitMatching, row: int, column: int) -> float:
+    def _compute_match_probability(self, matching: VisitMatching, row: int, column: int) -> float:
         """Return the probability that both the cluster and one match in it are right."""
         same_cluster = 1.0 if self.is_confirmed else matching.same_cluster
         return same_cluster * min(float(matching.probabilities[row, column]), 1.0)
 
-    def _weigh_membership(self, track: _OpenTrack, spot: Spot, is_by_hand: bool) -> float:
-        """Return the probability that a track with today's spot is of the tagged cluster."""
+    def _estimate_membership(
+        self, track: _ActiveTrack, landmark: Landmark, is_by_hand: bool
+    ) -> float:
+        """Return the probability that a track with today's landmark is of the tagged cluster."""
         if is_by_hand or self.is_confirmed:
             return 1.0
-        return max(track.membership, self.survey.membership.get(spot, 0.0))
+        return max(track.membership, self.reconstruction.membership.get(landmark, 0.0))
 
     def _is_certain(
-        self, matching: VisitMatching, track: _OpenTrack, row: int, column: int
+        self, matching: VisitMatching, track: _ActiveTrack, row: int, column: int
     ) -> bool:
-        """Return whether a match would give a rate without the operator's word."""
-        membership = self._weigh_membership(track, self.survey.spots[column], is_by_hand=False)
-        return self._weigh_match(matching, row, column) * membership >= MIN_MATCH_CONFIDENCE
+        """Return whether a match would give a rate without the operator's answer."""
+        membership = self._estimate_membership(
+            track, self.reconstruction.landmarks[column], is_by_hand=False
+        )
+        return (
+            self._compute_match_probability(matching, row, column) * membership
+            >= MIN_MATCH_CONFIDENCE
+        )
 
-    def _is_by_hand(self, spot: Spot) -> bool:
-        return spot in self.numbers and self.numbers[spot].is_by_hand
+    def _is_by_hand(self, landmark: Landmark) -> bool:
+        return landmark in self.numbers and self.numbers[landmark].is_by_hand
 
     def _assign_by_number(
-        self, tracks: Sequence[_OpenTrack]
+        self, tracks: Sequence[_ActiveTrack]
     ) -> tuple[dict[int, int], dict[int, int | None]]:
-        """Match `tracks` (the rows) to today's spots (the columns) by their stored numbers.
+        """Match `tracks` (the rows) to today's landmarks (the columns) by their stored numbers.
 
         Returns:
             The column of each matched row, and the row of each column that the operator confirmed,
-            oldest statement first. In the latter, None means that the spot is a new fruitlet.
+            oldest statement first. In the latter, None means that the landmark is a new fruitlet.
         """
         rows = {track.number: row for row, track in enumerate(tracks)}
         is_every_track_numbered = None not in rows
-        partners: dict[int, int] = {}
+        matches: dict[int, int] = {}
         confirmed: dict[int, int | None] = {}
-        for spot, number in self.numbers.items():
-            column = self.survey.spots.index(spot)
+        for landmark, number in self.numbers.items():
+            column = self.reconstruction.landmarks.index(landmark)
             if number.value in rows:
                 row = rows[number.value]
-                partners[row] = column
+                matches[row] = column
                 # A match is the operator's if the operator has checked both of its ends.
                 is_link_stated = number.is_confirmed and number.scope is NumberScope.LINK
                 if is_link_stated and tracks[row].is_confirmed:
                     confirmed[column] = row
             elif number.is_by_hand and is_every_track_numbered:
-                # No track has this number or could still get it, so the spot is a new fruitlet.
+                # No track has this number or could still get it, so the landmark is a new fruitlet.
                 confirmed[column] = None
-        return partners, confirmed
+        return matches, confirmed
 
     def _assign_by_geometry(
-        self, tracks: Sequence[_OpenTrack], probabilities: F64, partners: Mapping[int, int]
+        self, tracks: Sequence[_ActiveTrack], probabilities: F64, matches: Mapping[int, int]
     ) -> dict[int, int]:
-        """Match the tracks and spots that stored numbers leave free, by the Hungarian algorithm.
+        """Match the remaining tracks and landmarks by the Hungarian algorithm.
 
         Args:
             tracks: The N tracks.
-            probabilities: The (N, M) probability that each track is each of today's spots.
-            partners: The matches by stored number, from a track's index to a spot's index.
+            probabilities: The (N, M) probability that each track is each of today's landmarks.
+            matches: The matches by stored number, from a track's index to a landmark's index.
 
         Returns:
-            The additional matches, in the same form as `partners`.
+            The additional matches, in the same form as `matches`.
         """
         track_numbers = {track.number for track in self.tracks}
         has_number = [track.number is not None for track in tracks]
         # A pair whose score is not positive is never matched.
         scores = probabilities - MIN_MATCH_PROBABILITY
-        scores[list(partners)] = 0
-        for column, spot in enumerate(self.survey.spots):
-            number = self.numbers.get(spot)
+        scores[list(matches)] = 0
+        for column, landmark in enumerate(self.reconstruction.landmarks):
+            number = self.numbers.get(landmark)
             is_matched_by_number = number is not None and number.value in track_numbers
-            is_outside_chosen_cluster = self.survey.is_corrected and spot not in self.survey.chosen
+            is_outside_chosen_cluster = (
+                self.reconstruction.is_corrected and landmark not in self.reconstruction.target
+            )
             if is_matched_by_number or is_outside_chosen_cluster:
                 scores[:, column] = 0
             elif number is not None:
-                # No track has this spot's number, so only a track without one can take it. Such
+                # No track has this landmark's number, so only a track without one can take it. Such
                 # tracks come from an earlier day that was imported late.
                 scores[has_number, column] = 0
         rows, columns = linear_sum_assignment(scores.clip(min=0), maximize=True)
         pairs = zip(rows, columns, strict=True)
         return {int(row): int(column) for row, column in pairs if scores[row, column] > 0}
 
-    def _place_new(self, new: Sequence[Spot], day: date, sizes: Sequence[HandSize]) -> None:
-        """Give each `new` spot a track that no view has shown so far, or else a new track.
+    def _start_tracks(
+        self, new: Sequence[Landmark], day: date, sizes: Sequence[CaliperSize]
+    ) -> None:
+        """Assign each unmatched landmark to a track that has no position yet, or to a new track.
 
         A track that no view has shown comes from calipers, or was added by the operator. It is
-        paired with a spot by its size on today's whole caliper sheet, or else by size rank. A spot
-        with a stored number always goes to the track with that number. A size that would replace
-        the camera's is never paired by size alone: its fruitlet only gets a question.
+        paired with a landmark by its size on today's whole caliper sheet, or else by size rank. A
+        landmark with a stored number always goes to the track with that number. A size that would
+        replace the camera's is never paired by size alone: its fruitlet only gets a question.
         """
-        spot_numbers = {number.value for number in self.numbers.values()}
-        # The tracks without a position, except any that have fallen or whose number a spot has.
+        landmark_numbers = {number.value for number in self.numbers.values()}
+        # The tracks without a position, except any that have fallen or whose number a landmark has.
         unplaced = {
             track.number: track
             for track in self.tracks
-            if not (track.where or track.fall_probability or track.number in spot_numbers)
+            if not (track.position or track.fall_probability or track.number in landmark_numbers)
         }
         unplaced_sizes = [each for each in sizes if each.number in unplaced]
-        unnumbered = [spot for spot in new if spot not in self.numbers]
-        by_size = _pair_with_sheet(unnumbered, [each for each in unplaced_sizes if not each.wins])
+        unnumbered = [landmark for landmark in new if landmark not in self.numbers]
+        by_size = _pair_with_sheet(
+            unnumbered, [each for each in unplaced_sizes if not each.overrides_camera]
+        )
         known_numbers = {track.number for track in self.tracks}
         unclaimed = [
-            spot
-            for spot in new
-            if spot not in by_size and not self._is_by_hand(spot)
-            if spot not in self.numbers or self.numbers[spot].value not in known_numbers
+            landmark
+            for landmark in new
+            if landmark not in by_size and not self._is_by_hand(landmark)
+            if landmark not in self.numbers or self.numbers[landmark].value not in known_numbers
         ]
         unpaired = [each for each in unplaced_sizes if each.number not in by_size.values()]
         lookalikes = _pair_by_size(unclaimed, unpaired, SAME_SIZE_FRACTION)
-        for spot, hand_number in lookalikes.items():
+        for landmark, hand_number in lookalikes.items():
             visits = unplaced[hand_number].visits
-            visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=spot.refs[0])
+            visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=landmark.refs[0])
         sized_today = {each.number for each in sizes}
         unsized = [track for number, track in unplaced.items() if number not in sized_today]
         by_rank = _sort_largest_first(unsized, day)
 
-        for spot in new:
-            if (number := self.numbers.get(spot)) is not None:
+        for landmark in new:
+            if (number := self.numbers.get(landmark)) is not None:
                 track = self._find_or_start_track(number.value)
-            elif spot in by_size:
-                track = unplaced[by_size[spot]]
-            elif by_rank and spot not in lookalikes:
+            elif landmark in by_size:
+                track = unplaced[by_size[landmark]]
+            elif by_rank and landmark not in lookalikes:
                 track = by_rank.pop(0)
             else:
-                track = _OpenTrack()
+                track = _ActiveTrack()
                 self.tracks.append(track)
             has_history = any(earlier < day for earlier in track.visits)
-            is_by_hand = self._is_by_hand(spot)
-            track.membership = self._weigh_membership(track, spot, is_by_hand)
+            is_by_hand = self._is_by_hand(landmark)
+            track.membership = self._estimate_membership(track, landmark, is_by_hand)
             # Geometry did not check this link to earlier visits, so only the operator is trusted.
             is_guess = has_history and not is_by_hand
-            self._record_spot(track, day, spot, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
+            self._record_landmark(track, day, landmark, SIZE_RANK_CONFIDENCE if is_guess else 1.0)
 
-    def _record_spot(self, track: _OpenTrack, day: date, spot: Spot, confidence: float) -> None:
-        """Extend a track with the spot that shows it on `day`, and update its position.
+    def _record_landmark(
+        self, track: _ActiveTrack, day: date, landmark: Landmark, confidence: float
+    ) -> None:
+        """Extend a track with the landmark that shows it on `day`, and update its position.
 
-        `confidence` is the probability that the spot is this track's fruitlet.
+        `confidence` is the probability that the landmark is this track's fruitlet.
         """
-        sighting = combine_views(spot.measurements, self.rule)
+        sighting = combine_views(landmark.measurements, self.rule)
         is_imprecise = (sighting.sd_mm or 0) > MAX_RELATIVE_SD * (sighting.diameter_mm or 0)
-        if is_imprecise and not spot.is_manual:
+        if is_imprecise and not landmark.is_manual:
             sighting = Sighting(Presence.SEEN)
         size_mm = sighting.diameter_mm
-        if not size_mm and track.where is not None:  # Its position keeps the previous diameter.
-            size_mm = track.where.diameter_mm
-        number = self.numbers.get(spot)
+        if not size_mm and track.position is not None:  # Its position keeps the previous diameter.
+            size_mm = track.position.diameter_mm
+        number = self.numbers.get(landmark)
         if number is not None:
             track.number = number.value
         track.is_confirmed = number is not None and number.is_confirmed
         track.visits[day] = TrackedVisit(
             replace(sighting, confidence=confidence),
-            spot.refs,
-            self._is_by_hand(spot),
+            landmark.refs,
+            self._is_by_hand(landmark),
             camera_mm=sighting.diameter_mm,
         )
-        track.where = Whereabouts(
-            spot.center_mm, spot.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
+        track.position = PositionEstimate(
+            landmark.center_mm, landmark.covariance_mm2, size_mm or TYPICAL_DIAMETER_MM
         )
         track.fall_probability = 0.0
-        track.looks = spot.looks
+        track.embeddings = landmark.embeddings
 
     def _record_absence(
-        self, track: _OpenTrack, day: date, pose: Pose, match_probability: float
+        self, track: _ActiveTrack, day: date, pose: Pose, match_probability: float
     ) -> None:
         """Move an unmatched track into today's frame, and judge whether its fruitlet has fallen.
 
         Args:
-            track: A track with a position, which no spot of today's survey was matched to.
+            track: A track with a position, which no landmark of today's reconstruction was matched
+                to.
             day: Today.
-            pose: The transform from the last survey's frame to today's.
-            match_probability: The probability that one of today's spots is the fruitlet after all.
+            pose: The transform from the last reconstruction's frame to today's.
+            match_probability: The probability that one of today's landmarks is the fruitlet after
+                all.
         """
-        assert track.where is not None
-        center_mm = track.where.center_mm
-        covariance = track.where.covariance_mm2
+        assert track.position is not None
+        center_mm = track.position.center_mm
+        covariance = track.position.covariance_mm2
         covariance = pose.rotation @ covariance @ pose.rotation.T + BENT_SD_MM**2 * np.eye(3)
         covariance += pose.compute_error_mm2(center_mm)
-        track.where = Whereabouts(pose.apply(center_mm), covariance, track.where.diameter_mm)
-        miss_probability = estimate_hiding_probability(track.where, self.survey)
+        track.position = PositionEstimate(
+            pose.apply(center_mm), covariance, track.position.diameter_mm
+        )
+        miss_probability = estimate_occlusion_probability(track.position, self.reconstruction)
         fall_probability = update_fall_probability(track.fall_probability, miss_probability)
         track.fall_probability = fall_probability * max(1 - float(match_probability), 0.0)
         track.visits.setdefault(day, replace(_NOT_SEEN, fall_probability=track.fall_probability))
 
-    def _get_numbering_order(self, spot: Spot) -> tuple[int, bool, float]:
-        """Return the sort key that gives new spots their order of numbering.
+    def _get_numbering_order(self, landmark: Landmark) -> tuple[int, bool, float]:
+        """Return the sort key that gives new landmarks their order of numbering.
 
         They are ordered by the view that first showed them. Within a view, its target fruitlets
         come first, and then the larger ones.
         """
-        first = spot.detections[0]
-        views = [view for view, _ in self.survey.poses]
-        if spot.is_manual and first.fruitlet.cluster is None:
+        first = landmark.observations[0]
+        views = [view for view, _ in self.reconstruction.poses]
+        if landmark.is_manual and first.fruitlet.cluster is None:
             # A fruit that only the operator found comes after those of all views.
-            return len(views), False, self.survey.spots.index(spot)
+            return len(views), False, self.reconstruction.landmarks.index(landmark)
         is_outside_target = all(each.id != first.fruitlet.id for each in first.view.target)
         size_mm = first.fruitlet.diameter_mm or 0.0
         return views.index(first.view), is_outside_target, -size_mm
 
 
-def _sort_largest_first(tracks: Sequence[_OpenTrack], today: date) -> list[_OpenTrack]:
+def _sort_largest_first(tracks: Sequence[_ActiveTrack], today: date) -> list[_ActiveTrack]:
     """Sort tracks by their latest size, largest first. Those that never had a size come last."""
 
-    def get_last_mm(track: _OpenTrack) -> float:
+    def get_last_mm(track: _ActiveTrack) -> float:
         _, sighting = track.find_last_size(today)
         return sighting.diameter_mm or 0
 
     return sorted(tracks, key=lambda track: -get_last_mm(track))
 
 
-def _pair_with_sheet(spots: Sequence[Spot], sheet: Sequence[HandSize]) -> dict[Spot, int]:
-    """Pair new spots with the numbers on a whole caliper sheet, which lists every fruitlet.
+def _pair_with_sheet(
+    landmarks: Sequence[Landmark], sheet: Sequence[CaliperSize]
+) -> dict[Landmark, int]:
+    """Pair new landmarks with the numbers on a whole caliper sheet, which lists every fruitlet.
 
-    A spot without a size is paired only if no other spot and no other size is left.
+    A landmark without a size is paired only if no other landmark and no other size is left.
     """
-    sized = [spot for spot in spots if spot.sighting.diameter_mm is not None]
+    sized = [landmark for landmark in landmarks if landmark.sighting.diameter_mm is not None]
     pairs = _pair_by_size(sized, sheet, math.inf)
-    other_spots = [spot for spot in spots if spot not in pairs]
+    other_landmarks = [landmark for landmark in landmarks if landmark not in pairs]
     other_numbers = [each.number for each in sheet if each.number not in pairs.values()]
-    if len(other_spots) == len(other_numbers) == 1:
-        pairs[other_spots[0]] = other_numbers[0]
+    if len(other_landmarks) == len(other_numbers) == 1:
+        pairs[other_landmarks[0]] = other_numbers[0]
     return pairs
 
 
 def _pair_by_size(
-    spots: Sequence[Spot], sizes: Sequence[HandSize], max_difference: float
-) -> dict[Spot, int]:
-    """Pair new spots one to one with fruitlets that were sized by hand, closest sizes first.
+    landmarks: Sequence[Landmark], sizes: Sequence[CaliperSize], max_difference: float
+) -> dict[Landmark, int]:
+    """Pair new landmarks one to one with fruitlets that were sized by hand, closest sizes first.
 
     Returns:
-        The fruitlet's number for each spot whose relative difference is at most `max_difference`.
+        The fruitlet's number for each landmark whose relative difference is at most
+        `max_difference`.
     """
     candidates = []
-    for spot, size in product(spots, sizes):
-        if not size.others.isdisjoint(spot.refs):
-            continue  # The operator saw this spot, and measured another fruitlet.
-        camera_mm = spot.sighting.diameter_mm
-        difference = max_difference  # A spot without a size qualifies, but only just.
+    for landmark, size in product(landmarks, sizes):
+        if not size.others.isdisjoint(landmark.refs):
+            continue  # The operator saw this landmark, and measured another fruitlet.
+        camera_mm = landmark.sighting.diameter_mm
+        difference = max_difference  # A landmark without a size qualifies, but only just.
         if camera_mm is not None:
             difference = abs(camera_mm / size.diameter_mm - 1)
         if difference <= max_difference:
-            candidates.append((difference, spot, size.number))
-    pairs: dict[Spot, int] = {}
-    for _, spot, number in sorted(candidates, key=lambda each: each[0]):
-        if spot not in pairs and number not in pairs.values():
-            pairs[spot] = number
+            candidates.append((difference, landmark, size.number))
+    pairs: dict[Landmark, int] = {}
+    for _, landmark, number in sorted(candidates, key=lambda each: each[0]):
+        if landmark not in pairs and number not in pairs.values():
+            pairs[landmark] = number
     return pairs

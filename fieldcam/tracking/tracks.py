@@ -45,7 +45,7 @@ A frame that is torn by 3 or 4 px changes a size by about 7%, which its ± does 
 """
 
 
-class Sized(Protocol):
+class SizeEstimate(Protocol):
     """A fruitlet's size in one view."""
 
     @property
@@ -66,7 +66,7 @@ class SizeRule(StrEnum):
     """The largest size, as in the paper."""
 
 
-def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sighting:
+def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN) -> Sighting:
     """Combine a fruitlet's sizes in one visit's views into one sighting.
 
     If no view has a size, the fruitlet counts as seen. `rule` chooses the largest size, or the
@@ -82,14 +82,14 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     sizes, sds = np.array([(each.diameter_mm, each.sd_mm or math.nan) for each in sized]).T
     if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
-    is_credible = _find_credible(sizes, sds)
-    precisions = np.where(is_credible, sds**-2, 0.0)
+    is_inlier = _find_inliers(sizes, sds)
+    precisions = np.where(is_inlier, sds**-2, 0.0)
     weights = precisions / precisions.sum()
     mean_mm = float(weights @ sizes)
 
     # Unless most sizes are credible, the outliers may be the right ones, so they add to the error.
-    has_majority = 2 * is_credible.sum() > len(sizes)
-    is_counted = is_credible if has_majority else np.ones_like(is_credible)
+    has_majority = 2 * is_inlier.sum() > len(sizes)
+    is_counted = is_inlier if has_majority else np.ones_like(is_inlier)
     residuals = (sizes - mean_mm) / sds
     reduced_chi_square = (residuals[is_counted] ** 2).sum() / (is_counted.sum() - 1)
     independent_mm2 = max(1 - VIEW_CORRELATION, reduced_chi_square) / precisions.sum()
@@ -97,7 +97,7 @@ def combine_views(views: Iterable[Sized], rule: SizeRule = SizeRule.MEAN) -> Sig
     return Sighting(Presence.SIZED, mean_mm, sd_mm=math.sqrt(independent_mm2 + shared_mm2))
 
 
-def _find_credible(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
+def _find_inliers(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
     """Return an (N,) mask of the sizes of one fruitlet that are not outliers.
 
     If most sizes are close to the median, only those far from it are outliers. Otherwise, the sizes
@@ -140,7 +140,7 @@ class View:
     cluster: int | None = None
     """The target cluster (`Detection.cluster`), if the operator corrected it."""
     is_kept: bool = False
-    """Whether the operator kept it, so that it counts whatever its verdict."""
+    """Whether the operator kept it, so that it is used whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
     part: FittedView | None = None
@@ -186,8 +186,8 @@ class StoredNumber(NamedTuple):
         return self.is_confirmed and self.scope is not NumberScope.ANCHOR
 
 
-class Answered(NamedTuple):
-    """The operator's reason why a fruitlet has no size."""
+class AbsenceAnswer(NamedTuple):
+    """The operator's statement that a fruitlet without a size has fallen or is hidden."""
 
     answer: Answer
     number: int
@@ -197,18 +197,18 @@ class Answered(NamedTuple):
     """Whether the operator saw that it is still on the tree."""
 
 
-class HandSize(NamedTuple):
-    """A fruitlet's caliper size, in a scan that was not measured with calipers alone."""
+class CaliperSize(NamedTuple):
+    """One fruitlet's caliper diameter, entered to replace or supplement the camera's."""
 
     diameter_mm: float
     number: int
     detection: DetectionRef | None = None
-    """As in `Answered`."""
-    wins: bool = True
-    """Whether it replaces the camera's size. Otherwise, it counts only if there is none."""
+    """As in `AbsenceAnswer`."""
+    overrides_camera: bool = True
+    """Whether it replaces the camera's size. Otherwise, it is used only if there is none."""
     others: frozenset[DetectionRef] = frozenset()
     """The detections that the operator had on the list, and knew to be other fruitlets."""
-    is_adrift: bool = False
+    is_unmatched: bool = False
     """Whether its fruit was in a discarded pass, and has not been recognized in the views."""
 
 
@@ -220,11 +220,11 @@ class ScanInput:
     views: tuple[View, ...]
     numbers: Mapping[DetectionRef, StoredNumber] = field(default_factory=dict)
     """In the order in which they were stated."""
-    answers: tuple[Answered, ...] = ()
+    answers: tuple[AbsenceAnswer, ...] = ()
     """Oldest first."""
     added: frozenset[int] = frozenset()
     """The numbers of the fruitlets that the operator listed, whether or not a view shows them."""
-    sizes: tuple[HandSize, ...] = ()
+    sizes: tuple[CaliperSize, ...] = ()
     calipers: Mapping[int, Sighting] | None = None
     """The caliper sheet by number, if the whole cluster was measured that way instead."""
     is_finished: bool = False
@@ -250,7 +250,7 @@ class ScanInput:
 
 @dataclass(frozen=True, slots=True)
 class TrackedVisit:
-    """One fruitlet on one visit."""
+    """One fruitlet's size, presence and detections on one visit."""
 
     sighting: Sighting
     refs: tuple[DetectionRef, ...] = ()
@@ -326,7 +326,7 @@ def build_block_record(
 
 
 def _is_explained(day: date, known: Mapping[date, FruitletList]) -> bool:
-    """Return whether a cluster's known scans leave no question about its empty scan of a day.
+    """Return whether another scan of a cluster resolves its scan of `day` that found no fruit.
 
     Another scan of the same visit or of a later one normally does. If that only finds the cluster
     bare, an empty first scan still decides whether the cluster is part of the sample.

@@ -1,7 +1,7 @@
-"""What each view could see of a place, judging by its depth map.
+"""An occlusion model: the visibility of a 3D position in a view, from the view's depth map.
 
-This one model says whether a detection that the other views lack is a stray, whether a missing
-fruitlet has fallen, and from which side a hidden one may show.
+This one model says whether a detection that the other views lack is a false positive, whether a
+missing fruitlet has fallen, and from which side a hidden one may show.
 """
 
 from collections.abc import Iterable
@@ -24,55 +24,55 @@ _DISK = np.stack([_SUNFLOWER.real, _SUNFLOWER.imag, np.zeros(len(_SUNFLOWER))], 
 
 
 def estimate_miss_probability(
-    poses: Iterable[tuple[View, Pose]], centers_mm: F64, diameter_mm: float, clear_to_mm: float
+    poses: Iterable[tuple[View, Pose]], centers_mm: F64, diameter_mm: float, clearance_mm: float
 ) -> F64:
-    """Return the (K,) probability that all of some views would miss a fruitlet at each place.
+    """Return the (K,) probability that all of some views would miss a fruitlet at each position.
 
     Args:
-        poses: The views, each with the transform from the places' frame to its own.
-        centers_mm: The (K, 3) places.
+        poses: The views, each with the transform from the positions' frame to its own.
+        centers_mm: The (K, 3) positions.
         diameter_mm: The fruitlet's diameter.
-        clear_to_mm: A surface occludes the fruitlet only if it is more than this far in front of
+        clearance_mm: A surface occludes the fruitlet only if it is more than this far in front of
             the fruitlet's center.
     """
     missed = np.ones(len(centers_mm))
     for view, pose in poses:
-        open_fraction = measure_open_fraction(
-            view, pose.apply(centers_mm), diameter_mm, clear_to_mm
+        visible_fraction = measure_visible_fraction(
+            view, pose.apply(centers_mm), diameter_mm, clearance_mm
         )
-        missed *= 1 - DETECTION_RATE * open_fraction
+        missed *= 1 - DETECTION_RATE * visible_fraction
     return missed
 
 
-def measure_open_fraction(
-    view: View, centers_mm: F64, diameter_mm: float, clear_to_mm: float
+def measure_visible_fraction(
+    view: View, centers_mm: F64, diameter_mm: float, clearance_mm: float
 ) -> F64:
-    """Return the (K,) fraction of a fruitlet that a view would see unoccluded at each place.
+    """Return the (K,) fraction of a fruitlet that a view would see unoccluded at each position.
 
     A pixel without a disparity counts as distant background. Nothing is open outside the depth map,
     or near a faint detection, which may be the fruitlet.
 
     Args:
         view: Any view. One without a depth map shows nothing to be open.
-        centers_mm: The (K, 3) places in its camera frame.
+        centers_mm: The (K, 3) positions in its camera frame.
         diameter_mm: The fruitlet's diameter.
-        clear_to_mm: A surface occludes the fruitlet only if it is more than this far in front of
-            the fruitlet's center. Use 0 to ask whether the place is visibly empty, and more than
+        clearance_mm: A surface occludes the fruitlet only if it is more than this far in front of
+            the fruitlet's center. Use 0 to ask whether the position is visibly empty, and more than
             the radius to keep a fruitlet that is there from occluding itself.
     """
     result = view.result
     camera = result.calibration
-    if result.window is None or (centers_mm[:, 2] <= diameter_mm + clear_to_mm).any():
-        return np.zeros(len(centers_mm))  # No depth map, or a place is too near or behind.
+    if result.window is None or (centers_mm[:, 2] <= diameter_mm + clearance_mm).any():
+        return np.zeros(len(centers_mm))  # No depth map, or a position is too near or behind.
     points_mm = centers_mm[:, None] + _DISK * diameter_mm / 2
     points_px = camera.project(points_mm)
     disparities_px = _sample_disparity(result.window, points_px)
     # A larger disparity is nearer. The negation makes a pixel without a disparity count as open.
-    is_open = ~(disparities_px > camera.disparity_px(points_mm[..., 2] - clear_to_mm))
+    is_visible = ~(disparities_px > camera.disparity_px(points_mm[..., 2] - clearance_mm))
     reach_px = diameter_mm * camera.px_per_mm(float(centers_mm[:, 2].mean()))
     for faint_px in result.faint_px:
-        is_open &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
-    return np.asarray(is_open.mean(axis=1), np.float64)
+        is_visible &= np.linalg.norm(points_px - faint_px, axis=-1) > reach_px
+    return np.asarray(is_visible.mean(axis=1), np.float64)
 
 
 def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:

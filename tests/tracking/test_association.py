@@ -19,7 +19,7 @@ from support.factories.clusters import (
 from support.paper_association import associate
 
 from fieldcam.growth.rates import is_uncertain_match
-from fieldcam.tracking.alignment import Motion, PointSet, match_points
+from fieldcam.tracking.alignment import MotionPrior, PointSet, match_points
 from fieldcam.tracking.baselines import match_by_paper, match_by_size_order
 from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -46,7 +46,7 @@ def test_match_probabilities_sum_to_at_most_one() -> None:
     rng, errors_mm2 = np.random.default_rng(3), np.tile(9 * np.eye(3), (5, 1, 1))
     for _ in range(10):
         one, other = (PointSet(rng.normal(0, 14, (5, 3)), errors_mm2, None) for _ in range(2))
-        motion = Motion((0, 30), 0.3, 0.5, 0.3, 5.0)
+        motion = MotionPrior((0, 30), 0.3, 0.5, 0.3, 5.0)
         found = match_points(one, other, np.full((5, 5), 12.0), motion).probabilities
         assert found.min() >= 0
         assert max(found.sum(axis=0).max(), found.sum(axis=1).max()) <= 1 + 1e-9

@@ -18,7 +18,7 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.missing import update_fall_probability
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Answered, ScanInput, Track
+from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput, Track
 from fieldcam.types import Answer, DetectionRef, Presence
 
 GONE = 1
@@ -132,9 +132,9 @@ def test_visit_without_a_capture_decides_nothing() -> None:
 )
 def test_answer_overrides_the_views(answer: Answer, pose: Pose | None, expected: Presence) -> None:
     visit = missing_at(2, pose)
-    answered = replace(visit, answers=(Answered(answer, 99, DetectionRef("a", GONE)),))
+    answered = replace(visit, answers=(AbsenceAnswer(answer, 99, DetectionRef("a", GONE)),))
     assert presences([START, answered])[1] is expected
-    by_number = replace(visit, answers=(Answered(answer, of_gone(track(START)).number),))
+    by_number = replace(visit, answers=(AbsenceAnswer(answer, of_gone(track(START)).number),))
     assert presences([START, by_number])[1] is expected
 
 
@@ -148,8 +148,8 @@ def test_operator_decides_which_fell_and_which_is_occluded(fell: int) -> None:
     marked = replace(
         made_visit(2, view),
         answers=(
-            Answered(Answer.FALLEN, 98, DetectionRef("a", gone[fell])),
-            Answered(Answer.HIDDEN, 99, DetectionRef("a", gone[1 - fell])),
+            AbsenceAnswer(Answer.FALLEN, 98, DetectionRef("a", gone[fell])),
+            AbsenceAnswer(Answer.HIDDEN, 99, DetectionRef("a", gone[1 - fell])),
         ),
     )
     tracks = track(START, marked)

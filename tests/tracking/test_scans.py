@@ -19,7 +19,7 @@ from support.factories.clusters import (
 
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import Answered, ScanInput
+from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.scans import MAX_TURN_DEG, MAX_VIEWS, PASS_VIEWS, FruitletList, NextStep
 
@@ -102,7 +102,7 @@ def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
 def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
     visit = scan_past_leaf(*range(MAX_VIEWS))
     assert list_last(FIRST, visit).next_step is NextStep.CONFIRM
-    listed = list_last(FIRST, replace(visit, answers=(Answered(answer, HIDDEN_NUMBER),)))
+    listed = list_last(FIRST, replace(visit, answers=(AbsenceAnswer(answer, HIDDEN_NUMBER),)))
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6 - (answer is Answer.FALLEN))
 
 

@@ -3,12 +3,12 @@
 import numpy as np
 import pytest
 
-from fieldcam.tracking.appearance import Looks, compare_views, compare_visits
+from fieldcam.tracking.appearance import Embeddings, compare_views, compare_visits
 
 KINDS, GLARE = np.eye(16)[:3], np.eye(16)[8]
 
 
-def look_at(kind: int, *glares: float) -> Looks:
+def look_at(kind: int, *glares: float) -> Embeddings:
     return tuple(KINDS[kind] + each * GLARE for each in glares)
 
 

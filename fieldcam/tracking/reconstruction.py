@@ -1,0 +1,403 @@
+"""The 3D landmarks that one visit's views show, and their membership in the tagged cluster.
+
+`fusion.py` makes a reconstruction from the views. The operator's strikes and numbers are applied
+here.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, lru_cache
+from statistics import median
+
+import numpy as np
+
+from fieldcam.tracking.alignment import (
+    MANUAL_LOG_ODDS,
+    Pose,
+    average_rotations,
+)
+from fieldcam.tracking.appearance import Embeddings
+from fieldcam.tracking.membership import TargetPrior, estimate_membership
+from fieldcam.tracking.tracks import F64, SizeEstimate, StoredNumber, View, combine_views
+from fieldcam.tracking.visibility import estimate_miss_probability
+from fieldcam.types import (
+    Detection,
+    DetectionRef,
+    Flag,
+    Sighting,
+    TagPose,
+)
+from fieldcam.types.passes import OutlineRef, PassFruit
+from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
+
+MIN_SEPARATION = 0.8
+"""The minimum distance between two fruitlet centers, as a fraction of the sum of their radii."""
+SIZED_SD_MM, UNSIZED_SD_MM, NO_DEPTH_SD_MM = (0.3, 1.5), (0.9, 2.8), (1.0, 20.0)
+"""The position errors of a detection across and along its line of sight."""
+FAINT_SUPPORT = 0.2
+"""The weight of a detection that is too faint or lacks the depth to join a cluster in its view."""
+FALSE_POSITIVE_LOG_ODDS, LOG_ODDS_PER_SUPPORT = 5.0, 11.0
+"""The prior log odds of a false positive, and their decrease for each clear detection.
+
+One clear detection is then outweighed by three views that had an open line to the landmark and
+found nothing. On rendered loops, that separated nearly all false positives from well-hidden
+fruitlets.
+"""
+SIZE_SPREAD_MM = 5.0
+"""The width of the range of sizes that unrelated fruitlets have."""
+MIN_SIZE_SD_MM = 0.2
+_combine_known_views = lru_cache(maxsize=256)(combine_views)
+"""Fusion takes landmarks apart and puts them together again, mostly as they were."""
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Observation:
+    """One detection in one view, with its 3D center and covariance in that camera's frame."""
+
+    view: View
+    fruitlet: Detection
+    center_mm: F64
+    covariance_mm2: F64
+
+    @property
+    def ref(self) -> DetectionRef:
+        """The reference to the fruitlet in its result."""
+        return DetectionRef(self.view.id, self.fruitlet.id)
+
+    @property
+    def measurement(self) -> Detection | PassFruit:
+        """The source of its diameter: the fitted fruit of a phone pass, or else the detection."""
+        if self.view.part is None:
+            return self.fruitlet
+        whole, index = self.view.part
+        return whole.fruit_of.get(OutlineRef(index, self.fruitlet.id), self.fruitlet)
+
+    @property
+    def support(self) -> float:
+        """The weight of this detection as evidence of a fruitlet.
+
+        It is 1 if the analysis put the detection in a cluster, and less if it was too faint or
+        lacked the depth for that.
+        """
+        is_clear = self.fruitlet.cluster is not None or self.fruitlet.in_target
+        return 1.0 if is_clear else FAINT_SUPPORT
+
+    @property
+    def embeddings(self) -> Embeddings:
+        """The detector's appearance features as a tuple of one (C,) vector, or () without any."""
+        if not self.fruitlet.appearance:
+            return ()
+        return (np.frombuffer(self.fruitlet.appearance, "<f2").astype(np.float64),)
+
+
+@dataclass(frozen=True, eq=False)
+class Landmark:
+    """One physical object, with its observations in a visit's views and its fused 3D center."""
+
+    observations: tuple[Observation, ...]
+    center_mm: F64
+    covariance_mm2: F64
+
+    @cached_property
+    def refs(self) -> tuple[DetectionRef, ...]:
+        """The references to its detections."""
+        return tuple(each.ref for each in self.observations)
+
+    @cached_property
+    def sighting(self) -> Sighting:
+        """The diameter and its standard deviation, combined from all observations."""
+        return _combine_known_views(tuple(self.measurements))
+
+    @property
+    def measurements(self) -> list[SizeEstimate]:
+        """Its independent sizes: one from each stereo view, and one from each phone's pass."""
+        return list(dict.fromkeys(each.measurement for each in self.observations))
+
+    @property
+    def diameter_mm(self) -> float:
+        """Its size, or a typical one. This is for geometry, and is never reported."""
+        return self.sighting.diameter_mm or TYPICAL_DIAMETER_MM
+
+    @cached_property
+    def embeddings(self) -> Embeddings:
+        """The detector's (C,) appearance features from each view that has them."""
+        return tuple(embedding for each in self.observations for embedding in each.embeddings)
+
+    @cached_property
+    def support(self) -> float:
+        """The evidence that it is a fruitlet: 1 per clear detection, and less per faint one."""
+        return sum(each.support for each in self.observations)
+
+    @property
+    def is_manual(self) -> bool:
+        """Whether the operator pointed at it."""
+        return any(Flag.MANUAL in each.fruitlet.flags for each in self.observations)
+
+
+@dataclass(frozen=True, eq=False)
+class Reconstruction:
+    """The camera poses and 3D landmarks of one visit's usable views of a cluster."""
+
+    poses: tuple[tuple[View, Pose], ...] = ()
+    """Each usable view in order of capture, with the transform to its camera frame."""
+    landmarks: tuple[Landmark, ...] = ()
+    has_outlier_views: bool = False
+    """Whether too many views were left out because they show the tag beside other fruit."""
+
+    @cached_property
+    def tag(self) -> TagPose | None:
+        """The tag with its mean pose in the reconstruction's frame, because the card swings."""
+        tags = []
+        centers_mm = []
+        rotations = []
+        for view, pose in self.poses:
+            tag = view.result.tag
+            if tag is not None and tag.rotation:
+                tags.append(tag)
+                centers_mm.append(pose.invert(np.array(tag.translation_mm)))
+                rotations.append(pose.rotation.T @ np.array(tag.rotation))
+        if not tags:
+            return None
+        x, y, z = np.mean(centers_mm, axis=0).tolist()
+        mean_rotation = average_rotations(rotations)
+        rows = tuple((a, b, c) for a, b, c in mean_rotation.tolist())
+        return replace(tags[0], translation_mm=(x, y, z), rotation=rows)
+
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the operator chose the cluster in one of the views."""
+        return any(view.cluster is not None for view, _ in self.poses)
+
+    @property
+    def membership(self) -> dict[Landmark, float]:
+        """The probability that each landmark is a fruitlet of the cluster, by this visit alone."""
+        probabilities, _ = self._membership_estimate
+        return probabilities
+
+    @property
+    def target(self) -> list[Landmark]:
+        """The landmarks that belong to the tagged cluster."""
+        _, members = self._membership_estimate
+        return members
+
+    def expand_target(self, known_members: Collection[Landmark]) -> list[Landmark]:
+        """Return the landmarks of the tagged cluster, given some that are known to belong to it."""
+        _, members = self._estimate_membership(known_members)
+        return members
+
+    @cached_property
+    def _false_positive_log_odds(self) -> F64:
+        """The (N,) log odds that each landmark is a false positive, such as a round leaf.
+
+        Each detection lowers them. Each view that had a clear line to the landmark, but detected
+        nothing there, raises them.
+        """
+        log_odds = []
+        for landmark in self.landmarks:
+            showing = {each.view for each in landmark.observations}
+            other_poses = ((view, pose) for view, pose in self.poses if view not in showing)
+            size_mm = landmark.diameter_mm
+            # The clearance exceeds the radius, so that the object does not occlude itself.
+            (miss_probability,) = estimate_miss_probability(
+                other_poses, landmark.center_mm[None], size_mm, 0.75 * size_mm
+            )
+            log_odds.append(
+                FALSE_POSITIVE_LOG_ODDS
+                - LOG_ODDS_PER_SUPPORT * landmark.support
+                - math.log(miss_probability)
+            )
+        return np.array(log_odds)
+
+    @cached_property
+    def _membership_estimate(self) -> tuple[dict[Landmark, float], list[Landmark]]:
+        """Each landmark's probability of belonging to the cluster, and the members.
+
+        If the operator chose the cluster in any view, the latest such view's targets are taken as
+        known members.
+        """
+        target_refs: set[DetectionRef] = set()
+        for view, _ in reversed(self.poses):
+            if view.cluster is not None:
+                target_refs = {DetectionRef(view.id, each.id) for each in view.target}
+                break
+        known_members = [
+            landmark for landmark in self.landmarks if target_refs.intersection(landmark.refs)
+        ]
+        return self._estimate_membership(known_members)
+
+    def _estimate_membership(
+        self, known_members: Collection[Landmark]
+    ) -> tuple[dict[Landmark, float], list[Landmark]]:
+        """Return each landmark's probability of belonging to the cluster, and the members.
+
+        The `known_members` landmarks are known to be members.
+        """
+        landmarks = self.landmarks
+        if not landmarks:
+            return {}, []
+        is_known_member = [landmark in known_members for landmark in landmarks]
+        found = estimate_membership(
+            centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
+            diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
+            prior=self._build_target_prior(),
+            log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, 0.0),
+            false_positive_log_odds=self._false_positive_log_odds,
+        )
+        probabilities = dict(zip(landmarks, found.probabilities.tolist(), strict=True))
+        members = []
+        for landmark, is_member in zip(landmarks, found.is_member, strict=True):
+            # A fruit that the operator pointed at is a member, but says nothing about the others.
+            if landmark.is_manual:
+                probabilities[landmark] = 1.0
+            if is_member or landmark.is_manual or landmark in known_members:
+                members.append(landmark)
+        return probabilities, members
+
+    def _build_target_prior(self) -> TargetPrior:
+        """Collect the tag's center and each camera's position and viewing ray."""
+        cameras_mm = []
+        viewing_rays = []
+        for view, pose in self.poses:
+            camera = view.result.calibration
+            ahead_mm = camera.back_project(np.array(camera.size_px) / 2, np.array(1.0))
+            cameras_mm.append(pose.invert(np.zeros(3)))
+            viewing_rays.append(ahead_mm @ pose.rotation / np.linalg.norm(ahead_mm))
+        tag_mm = None if self.tag is None else np.array(self.tag.translation_mm)
+        return TargetPrior(tag_mm, np.array(cameras_mm), np.array(viewing_rays))
+
+
+def make_landmark(observations: Sequence[Observation], poses: Mapping[View, Pose]) -> Landmark:
+    """Fuse observations into a landmark at the precision-weighted mean of their centers."""
+    placed = [_transform_observation(each, poses[each.view]) for each in observations]
+    covariance = np.linalg.inv(np.sum([precision for _, precision in placed], axis=0))
+    weighted = np.sum([precision @ center_mm for center_mm, precision in placed], axis=0)
+    return Landmark(tuple(observations), covariance @ weighted, covariance)
+
+
+@lru_cache(maxsize=256)
+def _transform_observation(observation: Observation, pose: Pose) -> tuple[F64, F64]:
+    """Return a detection's (3,) center and (3, 3) precision in the reconstruction's frame."""
+    center_mm = pose.invert(observation.center_mm)
+    covariance = observation.covariance_mm2 + pose.compute_error_mm2(center_mm)
+    precision = np.linalg.inv(pose.rotation.T @ covariance @ pose.rotation)
+    return center_mm, np.asarray(precision, np.float64)
+
+
+def remove_struck(
+    reconstruction: Reconstruction, stored: Collection[DetectionRef]
+) -> Reconstruction:
+    """Return a reconstruction without the landmarks that the operator struck out in any view.
+
+    A landmark survives if another of its detections has a stored number or is the operator's own
+    outline. The strike then meant a duplicate, and only the struck detection is removed.
+
+    Args:
+        reconstruction: The reconstruction of all detections, including the struck ones.
+        stored: The detections that have a stored number.
+    """
+    landmarks = []
+    for landmark in reconstruction.landmarks:
+        rest = [
+            each for each in landmark.observations if each.fruitlet.id not in each.view.struck_out
+        ]
+        if len(rest) == len(landmark.observations):
+            landmarks.append(landmark)
+        elif any(each.ref in stored or Flag.MANUAL in each.fruitlet.flags for each in rest):
+            landmarks.append(make_landmark(rest, dict(reconstruction.poses)))
+    if landmarks == list(reconstruction.landmarks):
+        return reconstruction  # Reusing the object keeps its cached properties.
+    return replace(reconstruction, landmarks=tuple(landmarks))
+
+
+def apply_numbers(
+    reconstruction: Reconstruction, stored: Mapping[DetectionRef, StoredNumber]
+) -> tuple[Reconstruction, dict[Landmark, StoredNumber]]:
+    """Give a reconstruction's landmarks the numbers that are `stored` for their detections.
+
+    If a landmark's detections have different numbers, it takes the operator's, or else the most
+    frequent one. Landmarks with the same number are joined, unless one view shows both. In that
+    case, the landmark with the weaker claim gets no number.
+
+    Returns:
+        The reconstruction with the joined landmarks, and the number of each landmark that has one,
+        in the order in which the numbers were last stored.
+    """
+    claims = {}
+    for landmark in reconstruction.landmarks:
+        counts = Counter(stored[ref] for ref in landmark.refs if ref in stored)
+        if counts:
+            claims[landmark] = max(counts, key=lambda e: (e.is_by_hand, e.is_confirmed, counts[e]))
+    # Confirmed numbers are given out first, and then those of the landmarks with the most
+    # detections.
+    by_priority = sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs)))
+
+    landmarks = list(reconstruction.landmarks)
+    # The first landmark to claim a number owns it. Later ones are joined to it, or get no number.
+    owners: dict[int, tuple[Landmark, StoredNumber]] = {}
+    for landmark in by_priority:
+        value = claims[landmark].value
+        if value not in owners:
+            owners[value] = (landmark, claims[landmark])
+            continue
+        owner, number = owners[value]
+        owner_views = {ref.view for ref in owner.refs}
+        if owner_views.isdisjoint(ref.view for ref in landmark.refs):
+            joined = replace(owner, observations=owner.observations + landmark.observations)
+            landmarks[landmarks.index(owner)] = joined
+            landmarks.remove(landmark)
+            owners[value] = (joined, number)
+    # An unchanged reconstruction keeps its cached properties.
+    if len(landmarks) != len(reconstruction.landmarks):
+        reconstruction = replace(reconstruction, landmarks=tuple(landmarks))
+    positions = {number: index for index, number in enumerate(stored.values())}
+    return reconstruction, dict(sorted(owners.values(), key=lambda owner: positions[owner[1]]))
+
+
+@lru_cache(maxsize=64)
+def build_observations(view: View) -> tuple[Observation, ...]:
+    """Return a view's detections with their 3D centers and covariances in the camera frame.
+
+    A detection without depth is put at the median range of the target, or else of all fruit, or
+    else at the tag's range. Without any of these, it is left out. Detections that were struck out
+    are included, so that the same object is recognized in other views.
+    """
+    camera = view.result.calibration
+    tag = view.result.tag
+    target = view.target or view.fruitlets
+    ranges_mm = [each.range_mm for each in target if each.range_mm]
+    fallback_range_mm = None
+    if ranges_mm:
+        fallback_range_mm = float(np.median(ranges_mm))
+    elif tag is not None:
+        fallback_range_mm = tag.range_mm
+    found = []
+    for each in view.result.fruitlets:
+        if (range_mm := each.range_mm or fallback_range_mm) is None:
+            continue
+        radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        # The range is that of the visible surface, and the center lies behind it.
+        depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
+        center_mm = camera.back_project(np.array(each.center_px), depth_mm)
+        # The center has one standard deviation along the line of sight, and another across it.
+        if not each.range_mm:
+            across_mm, along_mm = NO_DEPTH_SD_MM
+        elif each.diameter_mm:
+            across_mm, along_mm = SIZED_SD_MM
+        else:
+            across_mm, along_mm = UNSIZED_SD_MM
+        onto_ray = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
+        covariance = along_mm**2 * onto_ray + across_mm**2 * (np.eye(3) - onto_ray)
+        found.append(Observation(view, each, np.asarray(center_mm, np.float64), covariance))
+    return tuple(found)
+
+
+def list_sizes_mm(sizes: Sequence[SizeEstimate]) -> tuple[F64, F64]:
+    """Return the (N,) diameters and (N,) standard deviations of some sizes, for matching.
+
+    An unknown diameter is NaN. A small or unknown standard deviation becomes `MIN_SIZE_SD_MM`.
+    """
+    diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
+    sds_mm = np.array([max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64)
+    return diameters_mm, sds_mm
