@@ -1,6 +1,6 @@
 """The bundle adjustment of a phone's pass: its cameras, fruitlets, focal length and card.
 
-The frame is that of the card in its mean pose, and moves with the spur. A fruitlet is a ball at
+The frame is that of the card in its mean pose, and moves with the spur. A fruitlet is a sphere at
 rest in it, which each view sees as a center and a width. The card's known size sets the scale. It
 swings around its mean pose, by an amount that is estimated too (MacKay 1992), and it may drift
 steadily. A drift looks like a change of scale unless the camera comes back, and so it widens the ±
@@ -21,7 +21,7 @@ from fieldcam.phone.outlines import OutlinedView
 from fieldcam.phone.passes import guess_camera
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import Calibration
-from fieldcam.types.passes import CameraPlace, Track
+from fieldcam.types.passes import CameraPose, Track
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 
 CORNER_SD_PX, CENTER_SD_PX = 0.4, 0.7
@@ -38,14 +38,14 @@ UNTAGGED_SD = (0.18, 0.18, 0.18, 15.0, 15.0, 25.0)
 OUTLIER_SD = 2.5
 """The residual at which the Cauchy loss halves its weight."""
 SPUR_MM = 35.0
-"""About how far a cluster's fruit is from its middle. Beyond that, it may be another spur's."""
+"""About how far a cluster's fruit is from its center. Beyond that, it may be another spur's."""
 SWAY_RAD = 0.08
 """How such fruit sways with its distance, in a wind that gives the card its prior swing."""
 LOG_SIZE_SD = 0.5
 """The spread of the log diameters of unrelated fruit."""
 RAY_SD_MM = 0.3
 TRIANGULATIONS = 5
-"""Each gives less weight to the rays that missed the last, so that a wrong link moves no ball."""
+"""Each gives less weight to the rays that missed the last, so that a wrong link moves no sphere."""
 MAX_STEPS = 12
 MIN_GAIN = 0.3
 """The solver stops when a step lowers the sum of the squared residuals by less."""
@@ -53,21 +53,21 @@ CORNERS = np.array([(-1, 1, 0), (1, 1, 0), (1, -1, 0), (-1, -1, 0)]) / 2
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Geometry:
-    """Where the V cameras of a pass were."""
+class PassGeometry:
+    """The intrinsics and the V camera poses of a phone pass, with the cluster's center."""
 
     camera: Calibration
     rotations: F64
     """(V, 3, 3)"""
     translations_mm: F64
     """(V, 3). With `rotations`, they map the card's mean frame to each camera's."""
-    middle_mm: F64
-    """The (3,) middle of the cluster. Until fruit is fitted, it is the point that was circled."""
+    center_mm: F64
+    """The (3,) center of the cluster. Until fruit is fitted, it is the point that was circled."""
     swing_sd: tuple[float, float] = SWING_SD
 
     @classmethod
     def guess(cls, views: Sequence[OutlinedView]) -> Self:
-        """Place the cameras by their attitudes and tags. At least one view must have a tag."""
+        """Initialize the poses from the views' orientations and tags. One view must have a tag."""
         rotations = Rotation.from_rotvec(
             [each.attitude_deg for each in views], degrees=True
         ).as_matrix()
@@ -84,10 +84,10 @@ class Geometry:
         translations_mm[tagged] = tags_mm
         return cls(guess_camera(views[0].size_px), rotations, translations_mm, aim_mm)
 
-    def get_place(self, view: int) -> CameraPlace:
-        """Return a view's camera as it is stored."""
+    def get_pose(self, view: int) -> CameraPose:
+        """Return a view's camera pose in the form that results store."""
         first, second, third = map(tuple, self.rotations[view].tolist())
-        return CameraPlace((first, second, third), tuple(self.translations_mm[view].tolist()))
+        return CameraPose((first, second, third), tuple(self.translations_mm[view].tolist()))
 
     def to_camera(self, view: int, points_mm: F64) -> F64:
         """Map (..., 3) points to a view's camera frame."""
@@ -95,34 +95,34 @@ class Geometry:
 
     def estimate_sway_mm(self, centers_mm: F64) -> F64:
         """Return the (...) standard deviations of the sway of fruit at (..., 3) places."""
-        beyond_mm = np.linalg.norm(centers_mm - self.middle_mm, axis=-1) - SPUR_MM
+        beyond_mm = np.linalg.norm(centers_mm - self.center_mm, axis=-1) - SPUR_MM
         wind = min(self.swing_sd[1] / SWING_SD[1], 1)
         return np.asarray(wind * SWAY_RAD * beyond_mm.clip(min=0))
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Fruit:
-    """The ball that fits a track best."""
+class FittedSphere:
+    """The sphere that bundle adjustment fitted to one fruit's track, with its residuals."""
 
     track: Track
     center_mm: F64
     """(3,)"""
     scale_sd: float
     """The relative error of its diameter that the geometry causes, without that of its outlines."""
-    misses_sd: F64
-    """The (K,) distances of its outlines' centers from the ball's, in standard deviations."""
+    residuals_sd: F64
+    """The (K,) reprojection errors of its outlines' centers, in standard deviations."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Adjustment:
-    """The outcome of adjusting a pass."""
+    """The result of bundle adjustment: the refined cameras and a sphere for each track."""
 
-    geometry: Geometry
-    fruit: list[Fruit]
+    geometry: PassGeometry
+    fruit: list[FittedSphere]
 
 
-class _Unknowns(NamedTuple):
-    """The parameters, each with any leading axes. A pose is a rotation vector and a translation."""
+class _Parameters(NamedTuple):
+    """The bundle adjustment's parameters by name. A pose is a rotation vector and a translation."""
 
     log_zoom: F64
     """(1,) The change of the focal length. The ranges follow it, which keeps the two apart."""
@@ -132,17 +132,17 @@ class _Unknowns(NamedTuple):
     """(V, 6)"""
     swings: F64
     """(V, 6)"""
-    balls: F64
+    spheres: F64
     """(N, 4) centers and log diameters."""
 
 
-class _Problem:
-    """The residuals of an adjustment, in standard deviations."""
+class _BundleProblem:
+    """The least-squares problem of bundle adjustment, with residuals in standard deviations."""
 
     def __init__(
         self,
         views: Sequence[OutlinedView],
-        geometry: Geometry,
+        geometry: PassGeometry,
         tracks: Sequence[Track],
         tag_size_mm: float,
     ) -> None:
@@ -153,18 +153,18 @@ class _Problem:
         outlines = [views[ref.view].outlines[ref.outline] for ref in refs]
         self.view_of = np.array([ref.view for ref in refs])
         self.fruit_of = np.repeat(range(len(tracks)), [len(track) for track in tracks])
-        middle_px = geometry.camera.cx_px, geometry.camera.cy_px
-        self.centers_px = np.array([each.center_px for each in outlines]) - middle_px
+        center_px = geometry.camera.cx_px, geometry.camera.cy_px
+        self.centers_px = np.array([each.center_px for each in outlines]) - center_px
         self.widths_px = np.array([each.measure_width_px(geometry.camera) for each in outlines])
         self.width_sds = np.array([each.width_sd for each in outlines])
-        balls = self._triangulate()
-        sways = geometry.estimate_sway_mm(balls[:, :3]) / np.exp(balls[:, 3])
-        wobbles = np.hypot(0.7 * self.width_sds, sways[self.fruit_of])
-        self.center_sds_px = np.hypot(CENTER_SD_PX, wobbles * self.widths_px)[:, None]
+        spheres = self._triangulate()
+        sways = geometry.estimate_sway_mm(spheres[:, :3]) / np.exp(spheres[:, 3])
+        relative_sds = np.hypot(0.7 * self.width_sds, sways[self.fruit_of])
+        self.center_sds_px = np.hypot(CENTER_SD_PX, relative_sds * self.widths_px)[:, None]
 
         tags = {k: view.tag for k, view in enumerate(views) if view.tag is not None}
         self.tagged = np.array(list(tags))
-        self.corners_px = np.array([tag.corners_px for tag in tags.values()]) - middle_px
+        self.corners_px = np.array([tag.corners_px for tag in tags.values()]) - center_px
         self.corners_mm = tag_size_mm * CORNERS
         times_s = np.array([view.time_s for view in views])
         self.progress = (times_s - times_s.mean())[:, None] / max(np.ptp(times_s), 1e-3)
@@ -182,57 +182,57 @@ class _Problem:
         self.cameras = np.hstack([np.zeros((len(views), 3)), geometry.translations_mm])
         self.camera_sds = np.array([TAGGED_SD if view.tag else UNTAGGED_SD for view in views])
         self.start = np.concatenate(
-            [np.zeros(4), self.cameras.ravel(), swings.ravel(), balls.ravel()]
+            [np.zeros(4), self.cameras.ravel(), swings.ravel(), spheres.ravel()]
         )
 
     def _triangulate(self) -> F64:
-        """Return the (N, 4) balls where each track's rays meet, or else near the middle."""
+        """Return the (N, 4) spheres where each track's rays meet, or else near the center."""
         geometry = self.geometry
         focal_px = geometry.camera.focal_px
         rotations = geometry.rotations[self.view_of]
         cameras_mm = -np.einsum("kij,ki->kj", rotations, geometry.translations_mm[self.view_of])
         ahead = np.column_stack([self.centers_px, np.full(len(rotations), focal_px)])
-        sights = np.einsum("kij,ki->kj", rotations, ahead / np.linalg.norm(ahead, axis=1)[:, None])
-        is_own = np.arange(self.fruit_count)[:, None] == self.fruit_of
+        rays = np.einsum("kij,ki->kj", rotations, ahead / np.linalg.norm(ahead, axis=1)[:, None])
+        is_in_track = np.arange(self.fruit_count)[:, None] == self.fruit_of
 
-        across = np.eye(3) - sights[:, :, None] * sights[:, None]
-        gaps_mm = np.zeros(len(sights))
+        across = np.eye(3) - rays[:, :, None] * rays[:, None]
+        gaps_mm = np.zeros(len(rays))
         for _ in range(TRIANGULATIONS):
             variances_mm2 = RAY_SD_MM**2 + (self.width_sds * TYPICAL_DIAMETER_MM) ** 2
             variances_mm2 *= 1 + (gaps_mm / SWING_SD[1]) ** 2
             weighted = across / variances_mm2[:, None, None]
-            precisions = np.tensordot(is_own, weighted, 1) + np.eye(3) / SPUR_MM**2
-            pulls = is_own @ np.einsum("kij,kj->ki", weighted, cameras_mm)
-            pulls += geometry.middle_mm / SPUR_MM**2
+            precisions = np.tensordot(is_in_track, weighted, 1) + np.eye(3) / SPUR_MM**2
+            pulls = is_in_track @ np.einsum("kij,kj->ki", weighted, cameras_mm)
+            pulls += geometry.center_mm / SPUR_MM**2
             centers_mm = np.linalg.solve(precisions, pulls[..., None])[..., 0]
-            arms_mm = centers_mm[self.fruit_of] - cameras_mm
-            gaps_mm = np.linalg.norm(np.cross(arms_mm, sights), axis=1)
+            offsets_mm = centers_mm[self.fruit_of] - cameras_mm
+            gaps_mm = np.linalg.norm(np.cross(offsets_mm, rays), axis=1)
 
-        distances_mm = np.linalg.norm(arms_mm, axis=1)
-        weights = is_own * self.width_sds**-2
+        distances_mm = np.linalg.norm(offsets_mm, axis=1)
+        weights = is_in_track * self.width_sds**-2
         log_mm = weights @ np.log(self.widths_px * distances_mm / focal_px) / weights.sum(axis=1)
         return np.column_stack([centers_mm, log_mm])
 
-    def unpack(self, x: F64) -> _Unknowns:
-        """Name the parts of (..., P) parameters."""
+    def unpack(self, x: F64) -> _Parameters:
+        """Split (..., P) parameter vectors into their named parts."""
         poses = 6 * self.view_count
-        log_zoom, drift_mm, cameras, swings, balls = np.split(
+        log_zoom, drift_mm, cameras, swings, spheres = np.split(
             x, np.cumsum([1, 3, poses, poses]), -1
         )
         shape = *x.shape[:-1], -1
-        return _Unknowns(
+        return _Parameters(
             log_zoom,
             drift_mm,
             cameras.reshape(*shape, 6),
             swings.reshape(*shape, 6),
-            balls.reshape(*shape, 4),
+            spheres.reshape(*shape, 4),
         )
 
-    def place_cameras(self, unknowns: _Unknowns) -> tuple[F64, F64]:
+    def compute_poses(self, parameters: _Parameters) -> tuple[F64, F64]:
         """Return the (..., V, 3, 3) rotations and the (..., V, 3) translations."""
-        translations_mm = unknowns.cameras[..., 3:].copy()
-        translations_mm[..., 2] *= np.exp(unknowns.log_zoom)
-        return _to_matrices(unknowns.cameras[..., :3]) @ self.geometry.rotations, translations_mm
+        translations_mm = parameters.cameras[..., 3:].copy()
+        translations_mm[..., 2] *= np.exp(parameters.log_zoom)
+        return _to_matrices(parameters.cameras[..., :3]) @ self.geometry.rotations, translations_mm
 
     def compute_residuals(self, x: F64) -> F64:
         """Return the (R,) residuals of (P,) parameters."""
@@ -240,31 +240,31 @@ class _Problem:
 
     def _compute_batch(self, x: F64) -> F64:
         """Return the (B, R) residuals of (B, P) parameters."""
-        unknowns = self.unpack(x)
-        rotations, translations_mm = self.place_cameras(unknowns)
-        focal_px = self.geometry.camera.focal_px * np.exp(unknowns.log_zoom)
+        parameters = self.unpack(x)
+        rotations, translations_mm = self.compute_poses(parameters)
+        focal_px = self.geometry.camera.focal_px * np.exp(parameters.log_zoom)
 
-        balls = unknowns.balls[:, self.fruit_of]
-        seen_mm = (rotations[:, self.view_of] @ balls[..., :3, None])[..., 0]
+        spheres = parameters.spheres[:, self.fruit_of]
+        seen_mm = (rotations[:, self.view_of] @ spheres[..., :3, None])[..., 0]
         seen_mm += translations_mm[:, self.view_of]
         centers_px = focal_px[..., None] * seen_mm[..., :2] / seen_mm[..., 2:].clip(min=1)
-        log_widths = balls[..., 3] + np.log(focal_px / np.linalg.norm(seen_mm, axis=-1))
+        log_widths = spheres[..., 3] + np.log(focal_px / np.linalg.norm(seen_mm, axis=-1))
 
-        shifts_mm = unknowns.swings[..., 3:] + self.progress * unknowns.drift_mm[:, None]
+        shifts_mm = parameters.swings[..., 3:] + self.progress * parameters.drift_mm[:, None]
         cards_mm = (
-            self.corners_mm @ _to_matrices(unknowns.swings[..., :3]).mT + shifts_mm[:, :, None]
+            self.corners_mm @ _to_matrices(parameters.swings[..., :3]).mT + shifts_mm[:, :, None]
         )
         cards_mm = (cards_mm @ rotations.mT + translations_mm[:, :, None])[:, self.tagged]
         corners_px = focal_px[..., None, None] * cards_mm[..., :2] / cards_mm[..., 2:].clip(min=1)
 
         parts = (
-            _soften((centers_px - self.centers_px) / self.center_sds_px),
-            _soften((log_widths - np.log(self.widths_px)) / self.width_sds),
-            _soften((corners_px - self.corners_px) / CORNER_SD_PX),
-            unknowns.swings / np.repeat(self.geometry.swing_sd, 3),
-            (unknowns.cameras - self.cameras) / self.camera_sds,
-            (unknowns.log_zoom + self.log_zoom) / FOCAL_SD,
-            unknowns.drift_mm / DRIFT_SD_MM,
+            _apply_cauchy_loss((centers_px - self.centers_px) / self.center_sds_px),
+            _apply_cauchy_loss((log_widths - np.log(self.widths_px)) / self.width_sds),
+            _apply_cauchy_loss((corners_px - self.corners_px) / CORNER_SD_PX),
+            parameters.swings / np.repeat(self.geometry.swing_sd, 3),
+            (parameters.cameras - self.cameras) / self.camera_sds,
+            (parameters.log_zoom + self.log_zoom) / FOCAL_SD,
+            parameters.drift_mm / DRIFT_SD_MM,
         )
         return np.hstack([each.reshape(len(x), -1) for each in parts])
 
@@ -299,57 +299,63 @@ class _Problem:
         return np.hstack([np.ones((len(views), 4), np.bool_), on_view, on_view, on_fruit])
 
 
-def adjust(
-    views: Sequence[OutlinedView], geometry: Geometry, tracks: Sequence[Track], tag_size_mm: float
+def adjust_bundle(
+    views: Sequence[OutlinedView],
+    geometry: PassGeometry,
+    tracks: Sequence[Track],
+    tag_size_mm: float,
 ) -> Adjustment:
-    """Fit a pass's geometry to its tags and to at least one track of several outlines.
+    """Fit the cameras and one sphere per track to the tag corners and the fruit outlines.
 
-    The swing's size and the cluster's middle are estimated too, and take effect in the next call.
+    The swing's size and the cluster's center are estimated too, and take effect in the next call.
     """
-    problem = _Problem(views, geometry, tracks, tag_size_mm)
+    problem = _BundleProblem(views, geometry, tracks, tag_size_mm)
     solution, precision = _minimize(problem)
     found = problem.unpack(solution)
     variances = problem.unpack(np.diag(np.linalg.inv(precision)))
-    rotations, translations_mm = problem.place_cameras(found)
+    rotations, translations_mm = problem.compute_poses(found)
     focal_px = geometry.camera.focal_px * float(np.exp(found.log_zoom[0]))
     camera = replace(geometry.camera, focal_px=focal_px)
     swing_sd = _estimate_swing_sd(found.swings, variances.swings, geometry.swing_sd)
 
-    softened = problem.compute_residuals(solution)[: problem.centers_px.size].reshape(-1, 2)
-    misses_sd = OUTLIER_SD * np.sqrt(np.expm1((softened / OUTLIER_SD) ** 2).sum(axis=1))
+    robust_residuals = problem.compute_residuals(solution)[: problem.centers_px.size].reshape(-1, 2)
+    residuals_sd = OUTLIER_SD * np.sqrt(np.expm1((robust_residuals / OUTLIER_SD) ** 2).sum(axis=1))
     of_outlines = 1 / np.bincount(problem.fruit_of, problem.width_sds**-2)
-    scale_sds = np.sqrt((variances.balls[:, 3] - of_outlines).clip(min=0)).tolist()
-    centers_mm = found.balls[:, :3]
+    scale_sds = np.sqrt((variances.spheres[:, 3] - of_outlines).clip(min=0)).tolist()
+    centers_mm = found.spheres[:, :3]
     fruit = [
-        Fruit(track, centers_mm[k], scale_sds[k], misses_sd[problem.fruit_of == k])
+        FittedSphere(track, centers_mm[k], scale_sds[k], residuals_sd[problem.fruit_of == k])
         for k, track in enumerate(tracks)
     ]
 
     # The point that was circled may be well behind the fruit, and the neighbors' is farther still.
-    apart = np.linalg.norm(centers_mm - geometry.middle_mm, axis=1) / SPUR_MM
-    middle_mm = np.average(centers_mm[problem.fruit_of], 0, 1 / (1 + apart[problem.fruit_of] ** 4))
-    return Adjustment(Geometry(camera, rotations, translations_mm, middle_mm, swing_sd), fruit)
+    apart = np.linalg.norm(centers_mm - geometry.center_mm, axis=1) / SPUR_MM
+    center_mm = np.average(centers_mm[problem.fruit_of], 0, 1 / (1 + apart[problem.fruit_of] ** 4))
+    return Adjustment(PassGeometry(camera, rotations, translations_mm, center_mm, swing_sd), fruit)
 
 
-def predict_balls(
-    views: Sequence[OutlinedView], geometry: Geometry, tracks: Sequence[Track], tag_size_mm: float
+def predict_spheres(
+    views: Sequence[OutlinedView],
+    geometry: PassGeometry,
+    tracks: Sequence[Track],
+    tag_size_mm: float,
 ) -> tuple[F64, F64]:
-    """Return where each of N tracks, however short, puts its ball in an adjusted pass.
+    """Triangulate a sphere from each of N tracks, and return them with their joint covariance.
 
     Returns:
         The (N, 4) centers in mm with the log diameters, and their (4 N, 4 N) covariance. That
-        includes the errors of the cameras, which the balls share.
+        includes the errors of the cameras, which the spheres share.
     """
-    problem = _Problem(views, geometry, tracks, tag_size_mm)
+    problem = _BundleProblem(views, geometry, tracks, tag_size_mm)
     jacobian = problem.compute_jacobian(problem.start)
-    balls = problem.unpack(problem.start).balls
+    spheres = problem.unpack(problem.start).spheres
     prior = np.full(len(problem.start), 1e-6)
-    prior[-balls.size :] = np.tile([SPUR_MM, SPUR_MM, SPUR_MM, LOG_SIZE_SD], len(tracks)) ** -2
+    prior[-spheres.size :] = np.tile([SPUR_MM, SPUR_MM, SPUR_MM, LOG_SIZE_SD], len(tracks)) ** -2
     covariance = np.linalg.inv(jacobian.T @ jacobian + np.diag(prior))
-    return balls, np.asarray(covariance[-balls.size :, -balls.size :], np.float64)
+    return spheres, np.asarray(covariance[-spheres.size :, -spheres.size :], np.float64)
 
 
-def _minimize(problem: _Problem) -> tuple[F64, F64]:
+def _minimize(problem: _BundleProblem) -> tuple[F64, F64]:
     """Return the (P,) best parameters and their (P, P) precision, by Levenberg and Marquardt.
 
     SciPy's solver decomposes the whole Jacobian in each step, which takes several times as long.
@@ -378,7 +384,7 @@ def _minimize(problem: _Problem) -> tuple[F64, F64]:
 def _estimate_swing_sd(
     swings: F64, variances: F64, assumed: tuple[float, float]
 ) -> tuple[float, float]:
-    """Return the size of (V, 6) swings, counting each as far as the views determine it."""
+    """Estimate the sd of the card's rotation and translation from its (V, 6) fitted swings."""
     squares = (swings**2).reshape(-1, 2, 3).sum(axis=(0, 2))
     determined = (1 - variances.reshape(-1, 2, 3) / np.square(assumed)[:, None]).sum(axis=(0, 2))
     squares += SWING_PRIOR_COUNT * np.square(SWING_SD)
@@ -386,7 +392,7 @@ def _estimate_swing_sd(
     return turn_rad, shift_mm
 
 
-def _soften(residuals: F64) -> F64:
+def _apply_cauchy_loss(residuals: F64) -> F64:
     """Return residuals whose squares are the Cauchy loss. The priors must not get that loss."""
     return np.asarray(
         np.sign(residuals) * OUTLIER_SD * np.sqrt(np.log1p((residuals / OUTLIER_SD) ** 2))

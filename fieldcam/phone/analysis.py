@@ -13,11 +13,17 @@ from threadpoolctl import threadpool_limits
 
 from fieldcam._util.cpu import detect_cpu_class
 from fieldcam._version import __version__
-from fieldcam.phone.adjustment import CORNERS, Adjustment, Fruit, Geometry
-from fieldcam.phone.following import follow_outlines
+from fieldcam.phone.adjustment import CORNERS, Adjustment, FittedSphere, PassGeometry
 from fieldcam.phone.linking import MIN_LINKED_VIEWS, fit_pass
-from fieldcam.phone.outlines import FruitOutline, OutlinedView, find_tag, outline_fruit, place_tag
+from fieldcam.phone.outlines import (
+    FruitOutline,
+    OutlinedView,
+    estimate_tag_pose,
+    find_tag,
+    outline_fruit,
+)
 from fieldcam.phone.passes import REMEDIES, guess_camera
+from fieldcam.phone.template_tracking import track_outlines
 from fieldcam.tracking.tracks import combine_views
 from fieldcam.types import (
     Calibration,
@@ -44,9 +50,9 @@ MAX_SCALE_SD = 0.025
 """On renders, three quarters of the sizes with a larger relative ± were off by more than 3%."""
 MAX_SD = 0.05
 """The largest relative ± of a size that is reported, including the errors of its outlines."""
-MAX_FRUIT_MISS_SD = 2.0
-"""A fruit whose outlines miss its ball by more, as an RMS, is not one ball at rest."""
-MAX_PASS_MISS_SD = 0.9
+MAX_FRUIT_RESIDUAL_SD = 2.0
+"""A fruit with a larger RMS reprojection error is mismatched or has moved, and gets no size."""
+MAX_PASS_RESIDUAL_SD = 0.9
 """The median outline of a good fit misses by half of its generous standard deviation.
 
 In fits that had mixed up a bunch of grapes, it missed by more than all of it.
@@ -81,10 +87,10 @@ def analyze_pass(
     # With a second thread on a busy computer, the adjustment took twenty times as long.
     with timer.stage("total"), threadpool_limits(1, "blas"):
         views = outline_views(stages, saved.frames, images, saved.tag_id, tag_size_mm)
-        tracks = follow_outlines(views, loop)
+        tracks = track_outlines(views, loop)
         fitted = fit_pass(views, tracks, tag_size_mm) if tracks else None
     verdict = Verdict(Status.ACCEPT)
-    if (flaw := judge_pass(views, fitted)) is not None:
+    if (flaw := find_pass_flaw(views, fitted)) is not None:
         verdict = Verdict(Status.RETAKE, (Reason(flaw, REMEDIES[flaw]),))
         fitted = None
         views = [replace(view, outlines=()) for view in views]
@@ -94,13 +100,15 @@ def analyze_pass(
     fruit_of = {ref: each for each in fruit for ref in each.track}
     described = []
     for index, view in enumerate(views):
-        tag = view.tag and place_tag(view.tag, np.array(view.tag.corners_px), camera, tag_size_mm)
+        tag = view.tag and estimate_tag_pose(
+            view.tag, np.array(view.tag.corners_px), camera, tag_size_mm
+        )
         outlines = tuple(
             _describe_outline(k, each, fruit_of.get(OutlineRef(index, k)))
             for k, each in enumerate(view.outlines)
         )
-        place = fitted.geometry.get_place(index) if fitted else None
-        described.append(PassView(tag, outlines, place))
+        pose = fitted.geometry.get_pose(index) if fitted else None
+        described.append(PassView(tag, outlines, pose))
     result = PassResult(
         tuple(described),
         fruit,
@@ -146,7 +154,7 @@ def outline_views(
     ]
 
 
-def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> ReasonCode | None:
+def find_pass_flaw(views: Sequence[OutlinedView], fitted: Adjustment | None) -> ReasonCode | None:
     """Return why a pass gives no sizes, or None if it does."""
     tagged = [view for view in views if view.tag is not None]
     if len(tagged) < MIN_TAGGED_VIEWS:
@@ -167,7 +175,10 @@ def judge_pass(views: Sequence[OutlinedView], fitted: Adjustment | None) -> Reas
     if min(each.scale_sd for each in fitted.fruit) > MAX_SCALE_SD:
         _, swing_mm = fitted.geometry.swing_sd
         return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
-    if np.median(np.concatenate([each.misses_sd for each in fitted.fruit])) > MAX_PASS_MISS_SD:
+    if (
+        np.median(np.concatenate([each.residuals_sd for each in fitted.fruit]))
+        > MAX_PASS_RESIDUAL_SD
+    ):
         return ReasonCode.BAD_FIT
     return None
 
@@ -177,20 +188,22 @@ def estimate_stretch(tags: Sequence[TagPose], camera: Calibration) -> float:
 
     A tilt also shortens a tag, but it makes the far edge smaller too, which a stretch does not.
     """
-    middle_px = np.array([camera.cx_px, camera.cy_px])
-    misses_px = np.zeros((len(STRETCHES), len(tags)))
+    center_px = np.array([camera.cx_px, camera.cy_px])
+    errors_px = np.zeros((len(STRETCHES), len(tags)))
     for row, stretch in enumerate(STRETCHES):
         for column, tag in enumerate(tags):
-            corners_px = middle_px + (tag.corners_px - middle_px) / (1, math.exp(stretch))
-            posed = place_tag(tag, corners_px, camera, 1.0)
+            corners_px = center_px + (tag.corners_px - center_px) / (1, math.exp(stretch))
+            posed = estimate_tag_pose(tag, corners_px, camera, 1.0)
             if posed.rotation is not None:
                 square = CORNERS @ np.array(posed.rotation).T + posed.translation_mm
-                misses_px[row, column] = np.linalg.norm(camera.project(square) - corners_px)
-    return float(STRETCHES[misses_px.sum(axis=1).argmin()])
+                errors_px[row, column] = np.linalg.norm(camera.project(square) - corners_px)
+    return float(STRETCHES[errors_px.sum(axis=1).argmin()])
 
 
-def measure_fruit(views: Sequence[OutlinedView], geometry: Geometry, fruit: Fruit) -> PassFruit:
-    """Size a fruit from its good outlines, unless they fit no one ball or are too uncertain."""
+def measure_fruit(
+    views: Sequence[OutlinedView], geometry: PassGeometry, fruit: FittedSphere
+) -> PassFruit:
+    """Compute a fruit's diameter from its outlines, unless the fit is poor or too uncertain."""
     sizes = []
     for ref in fruit.track:
         outline = views[ref.view].outlines[ref.outline]
@@ -205,8 +218,8 @@ def measure_fruit(views: Sequence[OutlinedView], geometry: Geometry, fruit: Frui
     size = combine_views(sizes)
     x, y, z = fruit.center_mm.tolist()
     unsized = PassFruit(fruit.track, (x, y, z), None, None)
-    is_ball = math.sqrt(np.mean(fruit.misses_sd**2)) <= MAX_FRUIT_MISS_SD
-    if size.diameter_mm is None or size.sd_mm is None or not is_ball:
+    is_sphere = math.sqrt(np.mean(fruit.residuals_sd**2)) <= MAX_FRUIT_RESIDUAL_SD
+    if size.diameter_mm is None or size.sd_mm is None or not is_sphere:
         return unsized
     sd_mm = math.hypot(size.sd_mm, fruit.scale_sd * size.diameter_mm)
     if fruit.scale_sd > MAX_SCALE_SD or sd_mm > MAX_SD * size.diameter_mm:
@@ -215,7 +228,7 @@ def measure_fruit(views: Sequence[OutlinedView], geometry: Geometry, fruit: Frui
 
 
 def _describe_outline(index: int, outline: FruitOutline, fruit: PassFruit | None) -> Detection:
-    """Return an outline as it is stored, with the reason if it does not show its fruit's size."""
+    """Convert an outline to a `Detection`, with a flag if its fruit has no size."""
     flags = outline.rough.flags
     if fruit is None:
         flags = (Flag.NO_DEPTH,)

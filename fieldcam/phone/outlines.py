@@ -1,4 +1,4 @@
-"""What one frame of a phone shows without any depth: its tag, and the outlines of its fruit."""
+"""Detection of the tag and the fruit outlines in one phone frame, without depth."""
 
 import math
 from dataclasses import dataclass, replace
@@ -19,18 +19,18 @@ from fieldcam.vision.tags import TagHint, choose_tag, refit_corners, solve_tag_p
 from fieldcam.vision.verdict import MAX_TAG_BLUR_PX
 
 AIM_REACH_MM = 68.0
-"""Half the side of the square in the middle of the image that is always searched."""
+"""Half the side of the square in the center of the image that is always searched."""
 ABOVE_TAG_MM, TAG_REACH_MM = 40.0, 50.0
 """The place and half the side of another square, for an operator who aims at the tag."""
 TAG_REACH = 0.3
-"""How far from the middle a tag is searched for thoroughly, in long sides of the image."""
+"""How far from the center a tag is searched for thoroughly, in long sides of the image."""
 UNSIZED_SD = 0.15
 """The relative error of the width of an outline that is too poor for a size."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class FruitOutline:
-    """One fruit in one frame."""
+    """One fruit's mask, fitted ellipse and approximate size in one phone frame."""
 
     instance: Instance
     fit: EllipseFit | None
@@ -64,13 +64,13 @@ class FruitOutline:
         return (np.frombuffer(self.instance.appearance, "<f2").astype(np.float64),)
 
     def measure_width_px(self, camera: Calibration) -> float:
-        """Return the focal length times its diameter, divided by its distance."""
+        """Return the fruit's width in pixels, corrected for perspective if it has an ellipse."""
         return self.width_px if self.fit is None else measure_width_px(self.fit, camera)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class OutlinedView:
-    """One frame of a pass."""
+    """One selected frame of a phone pass, with its detected tag and fruit outlines."""
 
     time_s: float
     attitude_deg: tuple[float, float, float]
@@ -91,22 +91,24 @@ def find_tag(
     """Return a cluster's tag in an (H, W, 3) image if it is whole, and whether it is blurred."""
     gray = as_gray(image)
     camera = guess_camera((image.shape[1], image.shape[0]))
-    middle = Region.around([(camera.cx_px, camera.cy_px)], TAG_REACH * max(camera.size_px))
-    tags = stages.read_tags(gray, hint=TagHint(tag_id, middle))
+    center = Region.around([(camera.cx_px, camera.cy_px)], TAG_REACH * max(camera.size_px))
+    tags = stages.read_tags(gray, hint=TagHint(tag_id, center))
     own = [each for each in tags if tag_id in (None, each.id)]
     tag = choose_tag(own, tag_id, camera.size_px)
     corners_px = None if tag is None else refit_corners(gray, tag)
     if tag is None or corners_px is None:
         return None, False
-    tag = place_tag(tag, corners_px, camera, tag_size_mm)
+    tag = estimate_tag_pose(tag, corners_px, camera, tag_size_mm)
     if tag.range_mm is None:
         return None, False
     blur_px = measure_tag_blur_px(gray, tag) or 0.0
     return tag, blur_px > MAX_TAG_BLUR_PX * camera.px_per_mm(tag.range_mm) / USUAL_PX_PER_MM
 
 
-def place_tag(tag: TagPose, corners_px: Floats, camera: Calibration, size_mm: float) -> TagPose:
-    """Return a tag with (4, 2) corners, and with the pose that they have for a camera."""
+def estimate_tag_pose(
+    tag: TagPose, corners_px: Floats, camera: Calibration, size_mm: float
+) -> TagPose:
+    """Return a tag with new (4, 2) corners, and with the pose that is solved from them."""
     translation_mm, rotation = solve_tag_pose(corners_px, camera, size_mm) or (None, None)
     corners = tuple((x, y) for x, y in corners_px.tolist())
     return replace(tag, corners_px=corners, translation_mm=translation_mm, rotation=rotation)
@@ -115,7 +117,7 @@ def place_tag(tag: TagPose, corners_px: Floats, camera: Calibration, size_mm: fl
 def outline_fruit(
     stages: Stages, image: ImageU8, tag: TagPose | None, px_per_mm: float
 ) -> tuple[FruitOutline, ...]:
-    """Outline the fruit around the middle of an (H, W, 3) image, at the cluster's image scale."""
+    """Outline the fruit around the center of an (H, W, 3) image, at the cluster's image scale."""
     whole = Region.whole(image.shape[1], image.shape[0])
     region = Region.around([(whole.width / 2, whole.height / 2)], AIM_REACH_MM * px_per_mm)
     if tag is not None:

@@ -31,7 +31,7 @@ MAX_UNREAD_S = 5.0
 CHANGE_PREVIEWS = MAX_UNREAD_S * PREVIEWS_PER_S / 2
 """The cost of a change of tag. A neighbor must lead for `MAX_UNREAD_S` to interrupt a pass."""
 MIN_AIMED_FRAMES = 6
-"""A tag that is in the middle of fewer previews was only passed by."""
+"""A tag that is in the center of fewer previews was only passed by."""
 MIN_LOOP_PREVIEWS = 4 * PREVIEWS_PER_S
 MAX_CUT_CORRELATION = 0.6
 """Consecutive previews of a loop correlate by about 0.9, and those of two days by under 0.5."""
@@ -45,36 +45,36 @@ STIFFNESS = np.diag([0.0, 0.003, 0.01])
 """The penalties on the curve's slope and bend, which keep it from running off in a long gap."""
 FLIPPED_POSE = 0.7
 """The distance between two rotation matrices that are about 30° apart."""
-UNTAGGED_WORTH = 0.7
-"""The worth of a new direction in which the tag is unreadable, which adds nothing to the scale."""
+UNTAGGED_WEIGHT = 0.7
+"""The weight of a new direction in which the tag is unreadable, which adds nothing to the scale."""
 
 
 REMEDIES = {
     ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the picture.",
     ReasonCode.SEVERAL_TAGS: "It was beside another tag, which may have got its fruitlets. Film"
-    " each of the two with its own fruit and tag in the middle.",
+    " each of the two with its own fruit and tag in the center.",
     ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
     ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
     ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
     ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
-    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
+    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the center.",
     ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",
     ReasonCode.BAD_FIT: "The fruit could not be followed. Move slowly, and keep the spur still.",
 }
-"""What to say about a pass that gives no sizes."""
+"""The message to the user for each reason why a pass gives no sizes."""
 
 
 @dataclass(frozen=True, slots=True)
 class ViewSelection:
-    """The views that were chosen of one stay at a cluster."""
+    """The keyframes that were selected from one cluster's segment of a phone video."""
 
     tag_id: int
     attitudes_deg: Mapping[int, tuple[float, float, float]]
     """By each view's index among the previews, the rotation vector from the card to the camera."""
     flaw: ReasonCode | None = None
     """Why it has no views, if it has none."""
-    stay: range = field(default=range(0), compare=False)
+    segment: range = field(default=range(0), compare=False)
     """The indices of its previews."""
 
 
@@ -86,48 +86,55 @@ def guess_camera(size_px: tuple[int, int]) -> Calibration:
 
 
 def find_passes(
-    times_s: Sequence[float], seen: Sequence[PreviewResult], sketches: Floats | None = None
+    times_s: Sequence[float], seen: Sequence[PreviewResult], thumbnails: Floats | None = None
 ) -> list[ViewSelection]:
     """Return the passes of a video in order, given its previews as `guess_camera` sees them.
 
     Each preview belongs to at most one pass. A tag that was aimed at, but only during the passes of
-    other tags, gets a pass without views and with a reason. `sketches` holds the (N, K) pixels of a
-    tiny copy of each preview, which show where one tag has a second loop.
+    other tags, gets a pass without views and with a reason. `thumbnails` holds the (N, K) pixels of
+    a tiny copy of each preview, which show where one tag has a second loop.
     """
-    stays: list[tuple[int, range]] = []
+    segments: list[tuple[int, range]] = []
     unclaimed = [each.aimed.id if each.aimed else None for each in seen]
     claimed: set[int] = set()
-    while True:  # A short stay may lose its previews to a long one, and so gets another round.
-        candidates = _list_stays(times_s, _drop_glimpses(times_s, unclaimed))
-        found = [(tag_id, stay) for tag_id, stay in candidates if claimed.isdisjoint(stay)]
+    while True:  # A short segment may lose its previews to a long one, and so gets another round.
+        candidates = _list_segments(times_s, _smooth_tag_sequence(times_s, unclaimed))
+        found = [(tag_id, segment) for tag_id, segment in candidates if claimed.isdisjoint(segment)]
         if not found:
             break
-        stays += found
+        segments += found
         tag_ids = {tag_id for tag_id, _ in found}
-        claimed.update(index for _, stay in found for index in stay)
+        claimed.update(index for _, segment in found for index in segment)
         for index, tag_id in enumerate(unclaimed):
             if tag_id in tag_ids or index in claimed:
                 unclaimed[index] = None
-    stays.sort(key=lambda each: each[1].start)
-    if sketches is not None:
-        stays = [(k, loop) for k, stay in stays for loop in _split_loops(k, stay, seen, sketches)]
-    passes = [replace(_choose_views(tag_id, stay, seen), stay=stay) for tag_id, stay in stays]
-    neighbors = {tag_id for _, stay in stays for tag_id in _list_central_tags(seen, stay)}
-    for tag_id in sorted(neighbors - {tag_id for tag_id, _ in stays}):
+    segments.sort(key=lambda each: each[1].start)
+    if thumbnails is not None:
+        segments = [
+            (k, loop)
+            for k, segment in segments
+            for loop in _split_loops(k, segment, seen, thumbnails)
+        ]
+    passes = [
+        replace(_choose_views(tag_id, segment, seen), segment=segment)
+        for tag_id, segment in segments
+    ]
+    neighbors = {tag_id for _, segment in segments for tag_id in _list_central_tags(seen, segment)}
+    for tag_id in sorted(neighbors - {tag_id for tag_id, _ in segments}):
         passes.append(ViewSelection(tag_id, {}, ReasonCode.SEVERAL_TAGS))
     return passes
 
 
 def _split_loops(
-    tag_id: int, stay: range, seen: Sequence[PreviewResult], sketches: Floats
+    tag_id: int, segment: range, seen: Sequence[PreviewResult], thumbnails: Floats
 ) -> list[range]:
-    """Split a stay where the picture changes entirely, and the same directions are filmed again.
+    """Split a video segment at each scene cut after which the same directions are filmed again.
 
     The tag may have been moved to another cluster there, or two recordings may have been joined.
     """
-    bearings = {k: compute_bearing(tag) for k in stay if (tag := seen[k].find_tag(tag_id))}
-    starts = stay[MIN_LOOP_PREVIEWS : len(stay) - MIN_LOOP_PREVIEWS + 1]
-    correlations = {k: np.corrcoef(sketches[k - 1], sketches[k])[0, 1] for k in starts}
+    bearings = {k: compute_bearing(tag) for k in segment if (tag := seen[k].find_tag(tag_id))}
+    starts = segment[MIN_LOOP_PREVIEWS : len(segment) - MIN_LOOP_PREVIEWS + 1]
+    correlations = {k: np.corrcoef(thumbnails[k - 1], thumbnails[k])[0, 1] for k in starts}
     cuts = [k for k in starts if correlations[k] <= MAX_CUT_CORRELATION]
     # A fast move within a loop also changes the picture, but less than a cut does.
     for cut in sorted(cuts, key=correlations.__getitem__):
@@ -135,13 +142,13 @@ def _split_loops(
         later = {k: each for k, each in bearings.items() if k >= cut}
         cosines = np.array(list(later.values())) @ np.array(list(earlier.values())).T
         if np.median(cosines.max(axis=1)) > math.cos(math.radians(MIN_SPREAD_DEG)):
-            parts = range(stay.start, max(earlier) + 1), range(min(later), stay.stop)
-            return [each for part in parts for each in _split_loops(tag_id, part, seen, sketches)]
-    return [stay]
+            parts = range(segment.start, max(earlier) + 1), range(min(later), segment.stop)
+            return [each for part in parts for each in _split_loops(tag_id, part, seen, thumbnails)]
+    return [segment]
 
 
-def _drop_glimpses(times_s: Sequence[float], aimed: Sequence[int | None]) -> list[int | None]:
-    """Return the tag that each preview aims at, or None if the moment belongs to another tag.
+def _smooth_tag_sequence(times_s: Sequence[float], aimed: Sequence[int | None]) -> list[int | None]:
+    """Return each preview's aimed tag, with brief sightings of other tags replaced by None.
 
     A neighbor's tag is the nearest one for as long as the cluster's own is hidden. The moments are
     therefore divided among the tags so that as many previews as possible aim at their own, less a
@@ -165,41 +172,42 @@ def _drop_glimpses(times_s: Sequence[float], aimed: Sequence[int | None]) -> lis
     return kept
 
 
-def _list_central_tags(seen: Sequence[PreviewResult], stay: range) -> set[int]:
-    """Return the tags that a stay aims at for a while, or has near its middle half of the time."""
+def _list_central_tags(seen: Sequence[PreviewResult], segment: range) -> set[int]:
+    """Return the tags that are aimed at, or often near the image center, in a video segment."""
     aimed = Counter[int]()
     central = Counter[int]()
-    for each in (seen[index] for index in stay):
+    for each in (seen[index] for index in segment):
         if each.aimed is not None:
             aimed[each.aimed.id] += 1
         central.update({tag.id for tag in each.tags if each.measure_offset_mm(tag) <= AIM_MM})
     return {
         tag_id
         for tag_id, count in central.items()
-        if aimed[tag_id] >= MIN_AIMED_FRAMES or 2 * count >= len(stay)
+        if aimed[tag_id] >= MIN_AIMED_FRAMES or 2 * count >= len(segment)
     }
 
 
-def _list_stays(
+def _list_segments(
     times_s: Sequence[float], aimed: Sequence[int | None]
 ) -> Iterator[tuple[int, range]]:
     """Yield each stretch of previews in which one tag is aimed at often enough for a pass."""
-    stays: list[tuple[int, list[int]]] = []
+    segments: list[tuple[int, list[int]]] = []
     latest: dict[int, list[int]] = {}
     for index, tag_id in enumerate(aimed):
         if tag_id is None:
             continue
         if tag_id not in latest or times_s[index] - times_s[latest[tag_id][-1]] > MAX_UNREAD_S:
             latest[tag_id] = []
-            stays.append((tag_id, latest[tag_id]))
+            segments.append((tag_id, latest[tag_id]))
         latest[tag_id].append(index)
-    for tag_id, indices in stays:
+    for tag_id, indices in segments:
         if len(indices) >= MIN_AIMED_FRAMES:
             yield tag_id, range(indices[0], indices[-1] + 1)
 
 
-def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -> ViewSelection:
-    seen = [previews[index] for index in stay]
+def _choose_views(tag_id: int, segment: range, previews: Sequence[PreviewResult]) -> ViewSelection:
+    """Select a segment's keyframes from distinct directions, or give the reason for having none."""
+    seen = [previews[index] for index in segment]
     tags = [each.find_tag(tag_id) for each in seen]
     camera = seen[0].calibration
     assert camera is not None  # A tag was aimed at.
@@ -210,25 +218,25 @@ def _choose_views(tag_id: int, stay: range, previews: Sequence[PreviewResult]) -
         return ViewSelection(tag_id, {}, ReasonCode.TOO_FAR)
     usual = np.sort(px_per_mm[is_near])[is_near.sum() // 2]
     is_in_scale = is_near & (np.abs(np.log(px_per_mm / usual)) <= math.log(SAME_SCALE))
-    worths = np.array([_judge_frame(each, tag_id) for each in seen])
+    weights = np.array([_score_frame(each, tag_id) for each in seen])
     attitudes = estimate_attitudes(tags)
     bearings = attitudes.inv().apply((0, 0, 1))
-    chosen = _spread_views(bearings, worths * is_in_scale)
+    chosen = _sample_farthest_views(bearings, weights * is_in_scale)
     if chosen:
         vectors_deg = attitudes.as_rotvec(degrees=True).round(2).tolist()
-        return ViewSelection(tag_id, {stay[k]: tuple(vectors_deg[k]) for k in sorted(chosen)})
-    if _spread_views(bearings, worths * is_near):
+        return ViewSelection(tag_id, {segment[k]: tuple(vectors_deg[k]) for k in sorted(chosen)})
+    if _sample_farthest_views(bearings, weights * is_near):
         return ViewSelection(tag_id, {}, ReasonCode.ZOOMED)
-    if _spread_views(bearings, worths):
+    if _sample_farthest_views(bearings, weights):
         return ViewSelection(tag_id, {}, ReasonCode.TOO_FAR)
     return ViewSelection(tag_id, {}, ReasonCode.TOO_LITTLE_MOVEMENT)
 
 
-def _judge_frame(seen: PreviewResult, tag_id: int) -> float:
-    """Return a preview's worth as a view of a tag's cluster, from 0 to 1."""
+def _score_frame(seen: PreviewResult, tag_id: int) -> float:
+    """Return a preview's weight as a keyframe of a tag's cluster, from 0 to 1."""
     if seen.aimed is not None:
         return float(seen.aimed.id == tag_id)
-    return UNTAGGED_WORTH
+    return UNTAGGED_WEIGHT
 
 
 def estimate_attitudes(tags: Sequence[TagPose | None]) -> Rotation:
@@ -238,33 +246,35 @@ def estimate_attitudes(tags: Sequence[TagPose | None]) -> Rotation:
     """
     read = np.flatnonzero([tag is not None for tag in tags])
     poses = np.array([tag.rotation for tag in tags if tag is not None]).reshape(-1, 9)
-    trust = np.ones(len(read))
+    robust_weights = np.ones(len(read))
     smooth = np.zeros((len(tags), 9))
     for _ in range(2):
         for index in range(len(tags)):
             apart = (read - index) / SMOOTHING_FRAMES
             # The weights have long tails, so that they also reach across a gap.
-            weights = trust / (1 + apart**2 / 14) ** 8
+            weights = robust_weights / (1 + apart**2 / 14) ** 8
             powers = np.vander(apart, 3, increasing=True)
             weighted = powers.T * weights / weights.sum()
             smooth[index] = np.linalg.solve(weighted @ powers + STIFFNESS, weighted @ poses)[0]
         # A small tag has two poses that look alike, and sometimes gets the wrong one.
-        trust = 1 / (1 + (np.linalg.norm(poses - smooth[read], axis=1) / FLIPPED_POSE) ** 4)
+        robust_weights = 1 / (
+            1 + (np.linalg.norm(poses - smooth[read], axis=1) / FLIPPED_POSE) ** 4
+        )
     left, _, right = np.linalg.svd(smooth.reshape(-1, 3, 3))
     left[..., 2] *= np.linalg.det(left @ right)[:, None]
     return Rotation.from_matrix(left @ right)
 
 
-def _spread_views(bearings: Floats, worths: Floats) -> list[int]:
+def _sample_farthest_views(bearings: Floats, weights: Floats) -> list[int]:
     """Choose among (N, 3) directions by farthest-point sampling, or none if they are too close."""
-    chosen = [int(worths.argmax())]
+    chosen = [int(weights.argmax())]
     gaps_deg = np.full(len(bearings), np.inf)
     while len(chosen) < MAX_VIEWS:
         apart_deg = np.degrees(np.arccos((bearings @ bearings[chosen[-1]]).clip(-1, 1)))
         gaps_deg = np.minimum(gaps_deg, apart_deg)
-        if (worths * gaps_deg).max() < MIN_STEP_DEG:
+        if (weights * gaps_deg).max() < MIN_STEP_DEG:
             break
-        chosen.append(int((worths * gaps_deg).argmax()))
+        chosen.append(int((weights * gaps_deg).argmax()))
     is_wide = (bearings[chosen] @ bearings[chosen].T).min() <= math.cos(
         math.radians(MIN_SPREAD_DEG)
     )

@@ -13,7 +13,7 @@ import numpy as np
 
 from fieldcam.types import Detection
 from fieldcam.types.passes import (
-    CameraPlace,
+    CameraPose,
     FittedView,
     OutlineRef,
     PassFruit,
@@ -70,7 +70,7 @@ def _convert_fit(stored: list[tuple[EncodedResult, _Copy]]) -> PassResult:
             for each in result.fruitlets
         )
         fit = copy.joint_fit
-        place = None if fit is None else CameraPlace(fit.rotation, fit.translation_mm)
+        place = None if fit is None else CameraPose(fit.rotation, fit.translation_mm)
         views.append(PassView(result.tag, outlines, place))
         for each, said in zip(result.fruitlets, copy.fruitlets, strict=True):
             if said.link is not None:

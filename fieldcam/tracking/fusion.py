@@ -43,7 +43,7 @@ from fieldcam.types import (
     Status,
     TagPose,
 )
-from fieldcam.types.passes import CameraPlace, PassFruit
+from fieldcam.types.passes import CameraPose, PassFruit
 from fieldcam.types.results import HARMLESS_FLAWS
 
 RANGE_SLACK = 1.35
@@ -166,7 +166,7 @@ def _fuse(views: Sequence[View]) -> Reconstruction:
     )
 
 
-def _get_camera_pose(view: View) -> CameraPlace | None:
+def _get_camera_pose(view: View) -> CameraPose | None:
     """Return a phone view's bundle-adjusted camera pose, or None for any other view."""
     return view.part and view.part.whole.views[view.part.view].place
 

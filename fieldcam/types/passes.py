@@ -39,7 +39,7 @@ Track = tuple[OutlineRef, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class CameraPlace:
+class CameraPose:
     """The map from the mean frame of a pass's card to one view's camera frame."""
 
     rotation: tuple[Vector, Vector, Vector]
@@ -58,7 +58,7 @@ class PassView:
     tag: TagPose | None
     outlines: tuple[Detection, ...]
     """In the order of their IDs. None has a size or a depth, which belong to its fruit."""
-    place: CameraPlace | None
+    place: CameraPose | None
     """None if the pass could not be fitted."""
 
 

@@ -108,7 +108,7 @@ def read_clip(
     previews = PreviewSequence(finds_motion=False)
     times_s: list[float] = []
     seen: list[PreviewResult] = []
-    sketches = []
+    thumbnails = []
     waiting = {}
     held = deque[_Waiting]()
     aimed_s = -math.inf
@@ -117,7 +117,7 @@ def read_clip(
             gray = as_gray(burst.small[0])
             times_s.append(burst.time_s)
             seen.append(previews.analyze(gray, step, camera, tag_size_mm))
-            sketches.append(cv2.resize(gray, SKETCH_PX, interpolation=cv2.INTER_AREA).ravel())
+            thumbnails.append(cv2.resize(gray, SKETCH_PX, interpolation=cv2.INTER_AREA).ravel())
             if seen[-1].aimed is not None:
                 aimed_s = burst.time_s
             if burst.time_s - aimed_s <= MAX_UNREAD_S:
@@ -128,11 +128,11 @@ def read_clip(
         _check_single(path, seen)
         has_tag = any(each.tags for each in seen)
         reading = VideoReading(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
-        for found in find_passes(times_s, seen, np.array(sketches, np.float64)):
+        for found in find_passes(times_s, seen, np.array(thumbnails, np.float64)):
             if found.flaw is not None:
                 reading.flaws.append((found.tag_id, found.flaw))
                 continue
-            tags = {times_s[k]: seen[k].find_tag(found.tag_id) for k in found.stay}
+            tags = {times_s[k]: seen[k].find_tag(found.tag_id) for k in found.segment}
             trail = tuple(record_trail(time_s, tag) for time_s, tag in tags.items() if tag)
             reading.passes.append(replace(_save_pass(found, waiting, sha256, objects), trail=trail))
     yield reading

@@ -8,16 +8,16 @@ import pytest
 from support.phone_loops import DIAMETERS_MM, film
 
 from fieldcam.phone.adjustment import Adjustment
-from fieldcam.phone.analysis import judge_pass, measure_fruit
-from fieldcam.phone.following import follow_outlines
+from fieldcam.phone.analysis import find_pass_flaw, measure_fruit
 from fieldcam.phone.linking import fit_pass
 from fieldcam.phone.outlines import OutlinedView
+from fieldcam.phone.template_tracking import track_outlines
 from fieldcam.types import TAG_SIZE_MM, ReasonCode
 from fieldcam.types.passes import OutlineRef, PassFruit
 
 
 def fit(views: Sequence[OutlinedView]) -> Adjustment | None:
-    return fit_pass(views, follow_outlines(views, []), TAG_SIZE_MM)
+    return fit_pass(views, track_outlines(views, []), TAG_SIZE_MM)
 
 
 def measure(views: Sequence[OutlinedView]) -> tuple[Adjustment, list[PassFruit]]:
@@ -34,7 +34,7 @@ def test_sizes_do_not_depend_on_the_guessed_focal_length(focal_px: float) -> Non
     assert [len(each.track) for each in fitted.fruit] == [12] * 4
     assert [each.diameter_mm for each in sizes] == pytest.approx(DIAMETERS_MM, rel=0.005)
     assert fitted.geometry.camera.focal_px == pytest.approx(focal_px, rel=0.05)
-    assert judge_pass(views, fitted) is None
+    assert find_pass_flaw(views, fitted) is None
 
 
 @pytest.mark.integration
@@ -58,7 +58,7 @@ def test_error_of_a_one_way_arc_allows_for_the_drift_of_the_card() -> None:
 def test_uncertain_scale_gives_no_size() -> None:
     views = film(np.linspace(-0.35, 0.35, 4), swing_mm=5)
     fitted, sizes = measure(views)
-    assert judge_pass(views, fitted) is ReasonCode.CARD_SWUNG
+    assert find_pass_flaw(views, fitted) is ReasonCode.CARD_SWUNG
     assert all(each.diameter_mm is None for each in sizes)
 
 
@@ -67,14 +67,14 @@ def test_views_without_a_tag_are_used_unless_too_few_have_it() -> None:
     fitted, sizes = measure(film(tagged=range(0, 12, 2)))
     assert [len(each.track) for each in fitted.fruit] == [12] * 4
     assert [each.diameter_mm for each in sizes] == pytest.approx(DIAMETERS_MM, rel=0.01)
-    assert judge_pass(film(tagged=[0, 6]), None) is ReasonCode.TAG_HIDDEN
+    assert find_pass_flaw(film(tagged=[0, 6]), None) is ReasonCode.TAG_HIDDEN
 
 
 @pytest.mark.integration
 @pytest.mark.parametrize("stretch", [0.9, 1.12])
 def test_stretched_picture_gives_no_size(stretch: float) -> None:
     views = film(stretch=stretch)
-    assert judge_pass(views, fit(views)) is ReasonCode.STRETCHED
+    assert find_pass_flaw(views, fit(views)) is ReasonCode.STRETCHED
 
 
 @pytest.mark.parametrize("is_fitted", [False, True])
@@ -84,7 +84,7 @@ def test_outlines_that_are_unfit_for_a_size_are_no_fruit(is_fitted: bool) -> Non
         unfit = (replace(e, rough=replace(e.rough, diameter_mm=None)) for e in view.outlines)
         views.append(replace(view, outlines=tuple(unfit)))
     fitted = fit(views) if is_fitted else None
-    assert judge_pass(views, fitted) is ReasonCode.NO_FRUITLETS
+    assert find_pass_flaw(views, fitted) is ReasonCode.NO_FRUITLETS
 
 
 def shake(
@@ -108,7 +108,7 @@ def test_fruit_that_fits_no_ball_gets_no_size() -> None:
     tracks = [each.track for each in measure(film())[1]]
     views = shake(film(), tracks[:1], 4)
     fitted = fit_pass(views, tracks, TAG_SIZE_MM)
-    assert fitted is not None and judge_pass(views, fitted) is None
+    assert fitted is not None and find_pass_flaw(views, fitted) is None
     sizes_mm = [measure_fruit(views, fitted.geometry, each).diameter_mm for each in fitted.fruit]
     assert len(sizes_mm) == 4
     assert sorted(filter(None, sizes_mm)) == pytest.approx(DIAMETERS_MM[1:], rel=0.02)
@@ -117,7 +117,7 @@ def test_fruit_that_fits_no_ball_gets_no_size() -> None:
 def test_pass_that_fits_badly_gets_a_reason() -> None:
     tracks = [each.track for each in measure(film())[1]]
     views = shake(film(), tracks, 3)
-    assert judge_pass(views, fit_pass(views, tracks, TAG_SIZE_MM)) is ReasonCode.BAD_FIT
+    assert find_pass_flaw(views, fit_pass(views, tracks, TAG_SIZE_MM)) is ReasonCode.BAD_FIT
 
 
 def test_followed_link_that_the_fit_contradicts_is_undone() -> None:

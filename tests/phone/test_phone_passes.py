@@ -136,9 +136,9 @@ def test_two_loops_of_one_tag_part_at_the_cut_and_not_where_the_tag_was_hidden()
     tags = [*film(circle()), *film(circle())]
     tags[34:44] = [None] * 10
     steps = np.random.default_rng(0).normal(size=(len(tags), 500))
-    sketches = steps.copy()
+    thumbnails = steps.copy()
     for k in (*range(1, 56), *range(57, len(tags))):
-        sketches[k] = 0.9 * sketches[k - 1] + 0.44 * steps[k]
+        thumbnails[k] = 0.9 * thumbnails[k - 1] + 0.44 * steps[k]
     seen = [PreviewResult(() if tag is None else (tag,), CAMERA) for tag in tags]
-    found = find_passes([k / 8 for k in range(len(tags))], seen, sketches)
-    assert [each.stay for each in found] == [range(56), range(56, 112)]
+    found = find_passes([k / 8 for k in range(len(tags))], seen, thumbnails)
+    assert [each.segment for each in found] == [range(56), range(56, 112)]

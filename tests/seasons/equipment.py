@@ -23,7 +23,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.passes import CameraPlace, OutlineRef, PassFruit, PassResult, PassView
+from fieldcam.types.passes import CameraPose, OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.vision.providers import CPU
 from seasons.orchard import Fruit
@@ -126,7 +126,7 @@ class OrchardPhone(Phone):
             pose = Pose(center_mm=center_mm, orbit_deg=angle_deg, rise_deg=rng.uniform(-25, 25))
             result = detect(scene, pose)
             right, down, forward = map(tuple, pose.orbit.tolist())
-            place = CameraPlace((right, down, forward), center_mm)
+            place = CameraPose((right, down, forward), center_mm)
             outlines = tuple(detection.strip_depth() for detection in result.fruitlets)
             outlines = tuple(replace(outline, in_target=True, cluster=0) for outline in outlines)
             views.append(PassView(result.tag, outlines, place if outlines else None))

@@ -10,7 +10,7 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.phone import analysis
 from fieldcam.phone.adjustment import CORNERS
-from fieldcam.phone.outlines import FruitOutline, OutlinedView, place_tag
+from fieldcam.phone.outlines import FruitOutline, OutlinedView, estimate_tag_pose
 from fieldcam.phone.passes import guess_camera
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, Instance, Mask, Settings, TagPose
@@ -63,7 +63,7 @@ def film(
         corners_px = camera.project(attitude.apply(card_mm) + translation_mm)
         corners_px[:, 1] = camera.cy_px + stretch * (corners_px[:, 1] - camera.cy_px)
         unplaced = TagPose(8, tuple(corners_px.mean(axis=0)), (), None, None, 0.0)
-        tag = place_tag(unplaced, corners_px, guess_camera(SIZE_PX), TAG_SIZE_MM)
+        tag = estimate_tag_pose(unplaced, corners_px, guess_camera(SIZE_PX), TAG_SIZE_MM)
         outlines = tuple(
             outline_ball(camera, attitude.apply(centers_mm[k]) + translation_mm, diameters_mm[k])
             for k in rng.permutation(len(diameters_mm))

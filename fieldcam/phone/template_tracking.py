@@ -1,0 +1,167 @@
+"""Template tracking of each fruit outline through the video frames between a pass's views.
+
+A fruit hardly changes from one frame to the next, so its patch is found again by template matching.
+Dense optical flow fails here, because the background moves much faster than the fruit. A leaf that
+passes in front can drag a patch away, so two outlines are linked only if each leads to the other.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Self
+
+import cv2
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+
+from fieldcam.phone.outlines import OutlinedView
+from fieldcam.tracking.tracks import F64
+from fieldcam.types import ImageU8
+from fieldcam.types.passes import OutlineRef, Track
+
+Image = cv2.typing.MatLike
+FRUIT_PX = 14
+"""Frames in which a typical fruit is wider are reduced, because that is faster and no worse."""
+PATCH_RADIUS = 0.55
+"""In widths of the fruit, as are the next two. A smooth fruit has nothing to match but its rim."""
+SEARCH_RADIUS = 0.75
+"""How far from its predicted place a patch is searched for."""
+MAX_MATCH_DISTANCE = 0.35
+"""How near to an outline's center a patch must arrive."""
+MAX_WIDTH_RATIO = 1.35
+MAX_DIFFERENCE = 30
+"""The cap on a pixel's difference, out of 255, so that a bright background cannot drag a patch."""
+LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
+"""A patch is lost if its pixels differ by more on average."""
+CACHE_BYTES = 100_000
+"""The size of the patches compared in one step, chosen to fit the processor's cache."""
+TEMPLATE_MOMENTUM = 0.7
+"""The weight of the earlier frames in a template. The fruit stays in it, and the rest fades."""
+
+
+class _Patch(NamedTuple):
+    """The center, width and template of a tracked fruit in a downscaled frame."""
+
+    center_px: F64
+    width_px: float
+    template: Image | None = None
+    """The running average of its pixels, or None in the frame in which it was detected."""
+
+    def measure_distance(self, other: Self) -> float:
+        """Return the distance to another patch's center, in widths of this one."""
+        return math.dist(self.center_px, other.center_px) / self.width_px
+
+
+_Patches = Mapping[OutlineRef, _Patch]
+
+
+def track_outlines(views: Sequence[OutlinedView], loop: Sequence[ImageU8]) -> list[Track]:
+    """Link the views' outlines into tracks by template matching. A track may have one outline.
+
+    Args:
+        views: The views of a pass, in order.
+        loop: Its (h, w, 3) frames at any resolution, or none if they were not kept.
+    """
+    refs = [OutlineRef(v, k) for v, view in enumerate(views) for k in range(len(view.outlines))]
+    successors = _find_links(views, loop) if refs and loop else {}
+    tracks = []
+    for ref in sorted(set(refs).difference(successors.values())):
+        track = [ref]
+        while track[-1] in successors:
+            track.append(successors[track[-1]])
+        tracks.append(tuple(track))
+    return tracks
+
+
+def _find_links(
+    views: Sequence[OutlinedView], loop: Sequence[ImageU8]
+) -> dict[OutlineRef, OutlineRef]:
+    """Map each outline to its successor, if forward and backward tracking agree."""
+    typical_px = np.median([each.width_px for view in views for each in view.outlines])
+    full_px = views[0].size_px
+    scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
+    size_px = round(scale * full_px[0]), round(scale * full_px[1])
+    frames = [cv2.resize(each, size_px, interpolation=cv2.INTER_AREA) for each in loop]
+
+    outlined: list[dict[OutlineRef, _Patch]] = [{} for _ in frames]
+    for index, view in enumerate(views):
+        for k, each in enumerate(view.outlines):
+            center_px = (np.array(each.center_px) + 0.5) * scale - 0.5
+            outlined[view.loop_frame][OutlineRef(index, k)] = _Patch(
+                center_px, scale * each.width_px
+            )
+    forward = _track_patches(frames, outlined)
+    backward = _track_patches(frames[::-1], outlined[::-1])
+    return {start: end for start, end in forward.items() if backward.get(end) == start}
+
+
+def _track_patches(
+    frames: Sequence[Image], outlined: Sequence[_Patches]
+) -> dict[OutlineRef, OutlineRef]:
+    """Track each outline's patch through the frames, and map it to the outline that it reaches.
+
+    A patch that meets no outline in a view goes on, because the detector may have missed its fruit.
+    """
+    links = {}
+    moving = dict(outlined[0])
+    shift_px = np.zeros(2)
+    for before, after, outlines in zip(frames, frames[1:], outlined[1:], strict=False):
+        moved = {}
+        for ref, patch in moving.items():
+            if (found := _find_patch(before, after, patch, shift_px)) is not None:
+                moved[ref] = found
+        shifts_px = [patch.center_px - moving[ref].center_px for ref, patch in moved.items()]
+        shift_px = np.median(shifts_px, axis=0) if moved else np.zeros(2)
+
+        for end, outline in outlines.items():
+            gaps = {ref: patch.measure_distance(outline) for ref, patch in moved.items()}
+            # Discs that have run together all stop here, and only the nearest one arrives.
+            candidates = {ref: moved.pop(ref) for ref in gaps if gaps[ref] < MAX_MATCH_DISTANCE}
+            if candidates:
+                start = min(candidates, key=gaps.__getitem__)
+                width_ratio = outline.width_px / candidates[start].width_px
+                if 1 / MAX_WIDTH_RATIO < width_ratio < MAX_WIDTH_RATIO:
+                    links[start] = end
+        moving = {**moved, **outlines}
+    return links
+
+
+def _find_patch(before: Image, after: Image, patch: _Patch, shift_px: F64) -> _Patch | None:
+    """Find a patch in the next frame near its predicted shift, or return None if it is lost."""
+    side = 2 * max(round(PATCH_RADIUS * patch.width_px), 2) + 1
+    reach = math.ceil(SEARCH_RADIUS * patch.width_px)
+    expected_px = patch.center_px + shift_px
+    if (expected_px < 0).any() or (expected_px >= after.shape[1::-1]).any():
+        return None
+    template = cv2.getRectSubPix(before, (side, side), patch.center_px.tolist())
+    if patch.template is not None:
+        template = cv2.addWeighted(
+            patch.template, TEMPLATE_MOMENTUM, template, 1 - TEMPLATE_MOMENTUM, 0
+        )
+    window = cv2.getRectSubPix(after, (side + 2 * reach, side + 2 * reach), expected_px.tolist())
+    differences = _compare_patches(window, template)
+    least, _, (x, y), _ = cv2.minMaxLoc(differences)
+    is_at_edge = not (0 < x < 2 * reach and 0 < y < 2 * reach)
+    if is_at_edge or least > LOST_DIFFERENCE:
+        return None
+    # The differences rise like a V around their minimum, which places it between the pixels.
+    low, _, high = np.array([differences[y, x - 1 : x + 2], differences[y - 1 : y + 2, x]]).T
+    fraction = (low - high) / (2 * (np.maximum(low, high) - least)).clip(min=1e-6)
+    return _Patch(expected_px + np.array([x, y]) - reach + fraction, patch.width_px, template)
+
+
+def _compare_patches(window: Image, template: Image) -> F64:
+    """Return a round template's mean absolute difference at each offset in a search window."""
+    side = len(template)
+    windows = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
+    is_in_patch = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
+    # A few rows of places at a time fit the processor's cache. Skipping any place loses links.
+    rows = min(max(CACHE_BYTES // windows[0].size, 1), len(windows))
+    templates = np.tile(template.ravel(), (rows * windows.shape[1], 1))
+    caps = np.tile(MAX_DIFFERENCE * is_in_patch, (len(templates), 1))
+    sums = []
+    for first in range(0, len(windows), rows):
+        patches = windows[first : first + rows].reshape(-1, template.size)
+        differences = cv2.absdiff(patches, templates[: len(patches)])
+        capped = cv2.min(differences, caps[: len(patches)])
+        sums.append(cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S))
+    return np.asarray(np.vstack(sums) / np.count_nonzero(is_in_patch)).reshape(windows.shape[:2])
