@@ -142,14 +142,20 @@ def import_captures(
 
 def _ask_for_tag_size(request: ImportRequest, block: str) -> ImportRequest:
     """Return a request with the tags' size, if a phone needs it, and with any doubt answered."""
-    from fieldcam.commands.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
+    from fieldcam.commands.blocks import (
+        check_tag_size_change,
+        find_measured_tag_size_mm,
+        load_block,
+    )
 
     season = load_block(request.data, block)
     size_mm = request.tag_size_mm
     if size_mm is None and request.is_phone and find_measured_tag_size_mm(season) is None:
         narrate(f"Measure the side of a tag's black square with calipers. {TAG_SIZE_REASON}")
         size_mm = _ask_for_length_mm()
-    while size_mm and not request.is_forced and (question := doubt_tag_size(size_mm, season)):
+    while (
+        size_mm and not request.is_forced and (question := check_tag_size_change(size_mm, season))
+    ):
         if confirm(question):
             break
         size_mm = _ask_for_length_mm()

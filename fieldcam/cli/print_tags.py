@@ -40,7 +40,7 @@ def print_tags(
         block: The block that will use these tags, to check that its others are as large.
     """
     from fieldcam._util.atomic import check_target, write_target
-    from fieldcam.commands.blocks import doubt_tag_size, load_block
+    from fieldcam.commands.blocks import check_tag_size_change, load_block
     from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
     from fieldcam.store.folder import resolve_data_path
 
@@ -65,7 +65,7 @@ def print_tags(
     emit_either(as_json, document, [written, PRINT_HINT])
     season = None if block is None else load_block(resolve_data_path(data), block)
     if season is not None and season.captures:
-        if doubt_tag_size(tag_size_mm, season):
+        if check_tag_size_change(tag_size_mm, season):
             narrate(
                 f"Warning: The tags of block {block} are {season.tag_size_mm:g} mm wide. These"
                 " would give wrong sizes beside them, so print them again at that size."

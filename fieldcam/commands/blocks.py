@@ -222,7 +222,7 @@ def load_block(data: Path, name: str) -> Season | None:
         return find_season(store, name)
 
 
-def doubt_tag_size(size_mm: float, season: Season | None) -> str:
+def check_tag_size_change(size_mm: float, season: Season | None) -> str:
     """Return the question about a measured tag size that is far from the expected one, or ""."""
     expected_mm = season.tag_size_mm if season else TAG_SIZE_MM
     if abs(size_mm / expected_mm - 1) <= MAX_TAG_SIZE_ERROR:

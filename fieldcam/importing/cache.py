@@ -1,4 +1,4 @@
-"""What an import has read and analyzed, but not yet stored.
+"""The on-disk cache of an import's extracted frames and analysis results.
 
 It is kept in the data folder, so that an interrupted import goes on where it stopped, and a pass
 that was held back is asked about again at once. Everything in it can be made again from the videos.
@@ -25,19 +25,19 @@ WAIT_S = 0.2
 
 @dataclass(frozen=True, slots=True)
 class Cache:
-    """Files under their hashes, and values under the hash of their key."""
+    """An import's on-disk cache of content-addressed files and of key-value pairs."""
 
     objects: Objects
     stored: Objects
     """The data folder's own files, which need no second copy."""
 
     def locate(self, name: str) -> Path:
-        """Return the path of a file that is here, or else in the data folder."""
+        """Return a file's path in the cache, or else in the data folder."""
         path = self.objects.path(name)
         return path if path.exists() else self.stored.path(name)
 
     def has(self, name: str) -> bool:
-        """Return whether a file is intact in the place that `locate` gives."""
+        """Return whether the cache, or else the data folder, has an intact copy of a file."""
         is_here = self.objects.path(name).exists()
         return (self.objects if is_here else self.stored).is_intact(name)
 

@@ -1,4 +1,4 @@
-"""What two passes of one tag are to each other: a copy, more of one scan, or a contradiction."""
+"""Detection of duplicate and of contradictory passes of one tag."""
 
 import math
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from fieldcam.types.videos import PREVIEWS_PER_S
 MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD = 0.8, 3.0
 """Two passes of one day differ by about 0.2 mm. A change beyond both of these is growth."""
 SHIFTS_PER_S = 120
-MISS_PER_VIEW, MAX_MISS = 0.015, 0.09
+ERROR_PER_VIEW, MAX_ERROR = 0.015, 0.09
 """How far a copy's tag may be from the original's, in sides of the tag. Few views prove less.
 
 Copies of real and rendered loops missed by up to 0.07, and other loops by at least 0.17.
@@ -26,7 +26,7 @@ MIN_SHARED_VIEWS = 4
 
 @dataclass(frozen=True, slots=True)
 class Contradiction:
-    """How two passes cannot be of one cluster on one day."""
+    """Evidence that two passes of one tag show different clusters or different days."""
 
     growth_mm: float | None
     """The largest change of a fruitlet's size, or None if they show different clusters."""
@@ -51,12 +51,12 @@ def find_contradiction(
     if changes_mm and np.count_nonzero(changes_mm) >= min(2, len(changes_mm)):
         return Contradiction(max(changes_mm))
     # A pass of one or two views often fits its own cluster badly, so it proves nothing.
-    is_thin = any(len(each.strip.listed.used) < FIRST_VISIT_VIEWS for each in ordered)
-    return None if match.is_same or is_thin else Contradiction(None)
+    has_few_views = any(len(each.strip.listed.used) < FIRST_VISIT_VIEWS for each in ordered)
+    return None if match.is_same or has_few_views else Contradiction(None)
 
 
 def is_copy(new: NewPass, other: NewPass | StoredPass) -> bool:
-    """Return whether a new pass repeats the path of another's camera.
+    """Return whether a new pass duplicates another, judging by the tag's trajectory.
 
     No hand moves twice in the same way. Trimming a video shifts its times, and cropping or scaling
     it moves all of its pixels alike, so the tag's corners need only agree up to those.
@@ -74,12 +74,14 @@ def is_copy(new: NewPass, other: NewPass | StoredPass) -> bool:
     if count < 2:
         return False
     since_s = np.array(times_s[:count]) - times_s[0]
-    misses = measure_misses(np.array(new.found.trail), since_s, np.array(corners_px[:count]))
-    return bool((misses <= 1).any())
+    errors = compute_trajectory_errors(
+        np.array(new.found.trail), since_s, np.array(corners_px[:count])
+    )
+    return bool((errors <= 1).any())
 
 
-def measure_misses(trail: Floats, times_s: Floats, corners_px: Floats) -> Floats:
-    """Return how far a tag's (V, 4, 2) corners at (V,) times are from a (T, 9) `FoundPass.trail`.
+def compute_trajectory_errors(trail: Floats, times_s: Floats, corners_px: Floats) -> Floats:
+    """Compare a tag's (V, 4, 2) corners at (V,) times with the (T, 9) trajectory of a pass.
 
     There is one value for each shift of the times, and 1 is the limit for a copy.
     """
@@ -97,8 +99,8 @@ def measure_misses(trail: Floats, times_s: Floats, corners_px: Floats) -> Floats
     seen_px = weights * corners_px.reshape(-1, 2)
     maps = np.linalg.solve(known.mT @ known, known.mT @ seen_px)
     shared = weights.sum(axis=(1, 2)) / 4
-    misses_px = np.linalg.norm(known @ maps - seen_px, axis=2).sum(axis=1) / (4 * shared)
+    errors_px = np.linalg.norm(known @ maps - seen_px, axis=2).sum(axis=1) / (4 * shared)
     side_px = np.median(np.linalg.norm(corners_px - np.roll(corners_px, 1, axis=1), axis=2))
-    limits_px = side_px * np.minimum(MISS_PER_VIEW * (shared - 1), MAX_MISS)
-    no_proof = np.full(len(at_s), np.inf)
-    return np.asarray(np.divide(misses_px, limits_px, out=no_proof, where=limits_px > 0))
+    limits_px = side_px * np.minimum(ERROR_PER_VIEW * (shared - 1), MAX_ERROR)
+    infinite = np.full(len(at_s), np.inf)
+    return np.asarray(np.divide(errors_px, limits_px, out=infinite, where=limits_px > 0))

@@ -13,7 +13,7 @@ from pathlib import Path
 from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.errors import CalibrationError, InputError, VideoError
 from fieldcam.growth.visits import MAX_SEASON
-from fieldcam.importing.requests import Doubt, DoubtKind, Outcome
+from fieldcam.importing.requests import HoldCode, HoldReason, Outcome
 from fieldcam.io.capture_folders import IMAGE_SUFFIXES, recording_day
 from fieldcam.types.videos import VideoInfo
 
@@ -41,7 +41,7 @@ DATE_HINT = "Give the day of the walk with --date."
 
 @dataclass(frozen=True, slots=True)
 class Video:
-    """A video that can be opened."""
+    """A readable video file, with its metadata and checksum."""
 
     path: Path
     info: VideoInfo
@@ -57,12 +57,12 @@ class Video:
         return abs(gap_s) <= MAX_GAP_S
 
     def start_on(self, day: date | None) -> datetime:
-        """Return when it began, on a given day or else on its own. An undated one began at noon."""
+        """Return the recording's start time, moved to `day` if given. An undated one is at noon."""
         stated = self.info.recorded_at or datetime.combine(date.today(), time(12)).astimezone()
         return stated if day is None else stated + (day - recording_day(stated))
 
-    def doubt_date(self, given: date | None) -> Doubt | None:
-        """Return what is wrong with its own date, or with a given one, or None if nothing is."""
+    def check_date(self, given: date | None) -> HoldReason | None:
+        """Return why the video's recorded or given date is implausible, or None if it is fine."""
         name = self.path.name
         today = date.today()
         latest = today + timedelta(days=1)  # Time zones may differ.
@@ -70,10 +70,10 @@ class Video:
         day = recording_day(self.start_on(given))
         if stated_at is None and given is None:
             text = f"{name} does not state when it was recorded. {DATE_HINT}"
-            return Doubt(DoubtKind.NO_DATE, text, can_override=False)
+            return HoldReason(HoldCode.NO_DATE, text, can_override=False)
         if day > latest:
             text = f"Its date, {day}, is in the future. Check this computer's clock. {DATE_HINT}"
-            return Doubt(DoubtKind.NO_DATE, text, can_override=False)
+            return HoldReason(HoldCode.NO_DATE, text, can_override=False)
         if stated_at is None:
             return None
 
@@ -84,14 +84,16 @@ class Video:
         is_credible = today - MAX_AGE <= stated <= latest and not is_new_year
         said = f"{name} states that it was recorded on {stated}"
         if given is None and not is_credible:
-            return Doubt(DoubtKind.ODD_DATE, f"{said}. Was the clock set? {DATE_HINT}")
+            return HoldReason(HoldCode.ODD_DATE, f"{said}. Was the clock set? {DATE_HINT}")
         if given is None and other is not None and other.date() != stated:
             text = f"{said}, but it may mean {other:%Y-%m-%d at %H:%M}. {DATE_HINT}"
-            return Doubt(DoubtKind.ODD_DATE, text)
+            return HoldReason(HoldCode.ODD_DATE, text)
         is_near = abs(stated - day) <= MAX_SEASON and not is_new_year
         is_own = day in (stated, stated_at.date(), other and other.date())
         if not is_own and (is_credible or is_near):
-            return Doubt(DoubtKind.ODD_DATE, f"{said}, not on {day}. Correct --date, or omit it.")
+            return HoldReason(
+                HoldCode.ODD_DATE, f"{said}, not on {day}. Correct --date, or omit it."
+            )
         return None
 
 
@@ -139,7 +141,7 @@ def name_files(paths: Sequence[Path]) -> dict[Path, str]:
 
 
 def explain_non_video(path: Path, is_named: bool) -> tuple[Outcome, str] | None:
-    """Return what becomes of a file that is no video, or None if it may be one.
+    """Return the import outcome and reason for a file that is not a video, or else None.
 
     A file that the user has named is tried as a video, even if its suffix is unknown.
     """

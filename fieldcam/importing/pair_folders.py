@@ -10,8 +10,8 @@ from datetime import date
 from pathlib import Path
 
 from fieldcam.errors import InputError
-from fieldcam.importing.reading import Decoder
 from fieldcam.importing.requests import ImportRequest
+from fieldcam.importing.view_selection import Decoder
 from fieldcam.io.capture_folders import (
     LEFT_RIGHT_NAMING,
     SIDES,
@@ -100,6 +100,7 @@ def _read_tags(
 
 
 def _choose_day(folder: Path, given: date | None) -> date:
+    """Return the given date, or else the one in the folder's name, or raise InputError."""
     with suppress(ValueError):
         return given or date.fromisoformat(folder.name)
     raise InputError(

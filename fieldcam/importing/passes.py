@@ -12,7 +12,7 @@ from fieldcam.capturing.analysis import MAX_ATTEMPTS, AnalysisService
 from fieldcam.dataset.best_views import Comparison, show_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
-from fieldcam.importing.requests import Doubt
+from fieldcam.importing.requests import HoldReason
 from fieldcam.journal.events import Footage, PassExcluded
 from fieldcam.journal.season import Capture
 from fieldcam.store.captures import read_result_file
@@ -30,9 +30,9 @@ from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot
 from fieldcam.vision.providers import describe_fallback
 
-MOMENT = "#t="
+TIME_SEPARATOR = "#t="
 """What separates a video's path from the time of a view, as in a URL."""
-SAME_MOMENT_S = 0.5
+MAX_TIME_GAP_S = 0.5
 """Another version may have chosen other views of a pass, but none that is farther from these."""
 INCOMPLETE = Reason(
     ReasonCode.TOO_LITTLE_MOVEMENT, "The loop is incomplete. Take the camera around the cluster."
@@ -55,7 +55,7 @@ class ViewOrigin:
 
 @dataclass(frozen=True, eq=False)
 class NewPass:
-    """A pass of the files that are being imported."""
+    """One pass around a cluster that an import has found, but has not stored yet."""
 
     found: FoundPass
     origins: tuple[ViewOrigin, ...]
@@ -67,14 +67,14 @@ class NewPass:
     """The name of that file, or None for a phone."""
     tag_size_mm: float
     cache: Cache
-    doubt: Doubt | None = None
-    """What is wrong with its date."""
+    hold_reason: HoldReason | None = None
+    """Why its date is implausible, if it is."""
     results: tuple[str, ...] = ()
     """Once it is analyzed, the name of each view's result file, or of a phone's one."""
 
     @property
     def key(self) -> str:
-        """As in `ImportRow`."""
+        """The ID that the pass has in any import of the same file."""
         return self.found.key
 
     @property
@@ -89,7 +89,7 @@ class NewPass:
 
     @property
     def footage(self) -> list[Footage]:
-        """The parts of the files that show it: one for each of its videos or pairs."""
+        """The pass's time span in each of its source videos or pairs."""
         times_s: dict[str, list[float]] = {}
         for shot in self.found.shots:
             times_s.setdefault(shot.video or shot.left, []).append(shot.time_s)
@@ -102,7 +102,7 @@ class NewPass:
             if (footage.source, footage.tag_id) == (
                 other.source,
                 other.tag_id,
-            ) and gap_s <= SAME_MOMENT_S:
+            ) and gap_s <= MAX_TIME_GAP_S:
                 return True
         return False
 
@@ -141,8 +141,8 @@ class NewPass:
 
     @cached_property
     def strip(self) -> Comparison:
-        """Its fruitlets, as its own views list and show them."""
-        return _show_pass(self)
+        """The pass's fruitlet list, with the best view of each fruitlet for display."""
+        return _build_strip(self)
 
 
 @dataclass(frozen=True, eq=False)
@@ -169,13 +169,13 @@ class StoredPass:
 
     @property
     def key(self) -> str:
-        """As in `ImportRow`."""
+        """The ID that the pass has in any import of the same file."""
         taken = self.captures[0].taken
         return f"{taken.frame.sha256 if taken.frame else None} {taken.left.name}"
 
     @property
     def is_imported(self) -> bool:
-        """Whether it can be withdrawn, unlike a pass of a live walk."""
+        """Whether the pass was imported from a file, and not captured on a live walk."""
         return self.captures[0].taken.source is not None
 
     @property
@@ -203,30 +203,33 @@ class StoredPass:
 
     @cached_property
     def strip(self) -> Comparison:
-        """Its fruitlets, as its own views list and show them."""
-        return _show_pass(self)
+        """The pass's fruitlet list, with the best view of each fruitlet for display."""
+        return _build_strip(self)
 
 
 def find_flaw(checked: NewPass | StoredPass) -> Reason | None:
-    """Return why a pass gives no size, if its last view says so."""
+    """Return the last view's RETAKE reason if a pass has no sized fruitlet, or else None."""
     if checked.strip.listed.count(Presence.SIZED):
         return None
     verdicts = [view.result.verdict for view in checked.load_views()]
     return verdicts[-1].reasons[0] if verdicts and verdicts[-1].status is Status.RETAKE else None
 
 
-def _show_pass(shown: NewPass | StoredPass) -> Comparison:
+def _build_strip(shown: NewPass | StoredPass) -> Comparison:
+    """List a pass's fruitlets, and choose the best view of each for display."""
     views = shown.load_views()
-    return show_views(shown.tag_id, shown.day, _list_alone(views, shown.day).conclude(), views)
+    return show_views(
+        shown.tag_id, shown.day, _list_without_history(views, shown.day).conclude(), views
+    )
 
 
-def _list_alone(views: Iterable[View], day: date) -> FruitletList:
+def _list_without_history(views: Iterable[View], day: date) -> FruitletList:
     return list_fruitlets(track_fruitlets([ScanInput(day, tuple(views))]), day)
 
 
 def split_source(source: str) -> tuple[str, float | None]:
     """Return the path in `Captured.source`, and the time in it if it is a video."""
-    path, _, moment = source.rpartition(MOMENT)
+    path, _, moment = source.rpartition(TIME_SEPARATOR)
     with suppress(ValueError):
         if path:
             return path, float(moment)
@@ -257,7 +260,7 @@ def list_stored_passes(store: StoreReader) -> list[StoredPass]:
 
 @dataclass(frozen=True, slots=True)
 class PassAnalyzer:
-    """An analyzer of new passes, which analyzes nothing twice."""
+    """A client that submits the views of new passes for analysis, and caches the results."""
 
     service: AnalysisService
     models: dict[str, str]
@@ -281,7 +284,9 @@ class PassAnalyzer:
             views = done.load_views()
             _check_halves(new, list(views))
             try:
-                name = self._analyze_view(new, index, _list_alone(views, new.day).cluster_mm)
+                name = self._analyze_view(
+                    new, index, _list_without_history(views, new.day).cluster_mm
+                )
             except WorkerStoppedError:
                 raise
             except AnalysisError as error:
@@ -297,7 +302,7 @@ class PassAnalyzer:
     def _analyze_view(
         self, new: NewPass, index: int, cluster_mm: tuple[float, float, float] | None
     ) -> str:
-        """Return the name of a view's result. It is searched only where the cluster was found."""
+        """Analyze one view unless its result is cached, and return the result file's name."""
         shot = new.found.shots[index]
         key = self.build_cache_key(new, shot)
         name = (new.cache.get(key) or b"").decode(errors="replace")
@@ -324,6 +329,7 @@ class PassAnalyzer:
 
 
 def _check_halves(new: NewPass, views: Sequence[View]) -> None:
+    """Raise VideoError if a video's first views all show mismatched left and right images."""
     if len(views) != MAX_STEREO_FAULTS or not new.is_filmed:
         return
     faults = [[e for e in v.result.verdict.reasons if e.code in STEREO_FAULTS] for v in views]

@@ -1,4 +1,4 @@
-"""What an import is asked to do, and what it answers. The screens load this at startup."""
+"""The request, progress and report types of an import. The screens load this at startup."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ from fieldcam.types.scans import FruitletList
 
 
 class Outcome(StrEnum):
-    """What became of a pass. A file gets the first of these that any of its passes has."""
+    """The import status of a pass. A file gets the first of these that any of its passes has."""
 
     HELD = "held"
     MEASURED = "measured"
@@ -30,8 +30,8 @@ class Outcome(StrEnum):
         return {Outcome.HELD: "held back", Outcome.KNOWN: "already imported"}.get(self, self.value)
 
 
-class DoubtKind(StrEnum):
-    """Why a pass is held back."""
+class HoldCode(StrEnum):
+    """The kind of problem for which an import holds a pass back for the user's decision."""
 
     NO_DATE = "no_date"
     """Its day is unknown, or cannot be one of the block's."""
@@ -48,20 +48,20 @@ class DoubtKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class UserAnswer:
-    """What the user has said about one pass."""
+    """The user's corrections and overrides for one pass of an import."""
 
     day: date | None = None
     block: str | None = None
     is_left_out: bool = False
     is_bare: bool = False
     """Whether its cluster has no fruit, if it shows none."""
-    overridden: frozenset[DoubtKind] = frozenset()
-    """The doubts despite which it is used, in place of any stored pass that contradicts it."""
+    overridden: frozenset[HoldCode] = frozenset()
+    """The hold codes despite which it is used, in place of any stored pass that contradicts it."""
 
 
 @dataclass(frozen=True, slots=True)
 class ImportRequest:
-    """One import."""
+    """The source files, the target block and the options of one import."""
 
     sources: tuple[Path, ...]
     """Videos, folders of them or wildcards, or else one folder of pairs."""
@@ -76,11 +76,11 @@ class ImportRequest:
     tag_size_mm: float | None = None
     """The default is the block's."""
     is_size_confirmed: bool = False
-    """Whether the user has stood by that size, although it is far from the expected one."""
+    """Whether the user has confirmed that size, although it is far from the expected one."""
     accepts_confirm: bool = False
     """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
     replaces: bool = False
-    """Whether each pass replaces its earlier import, and goes in even if it was excluded."""
+    """Whether each pass replaces its earlier import, and is accepted even if it was excluded."""
     bare_tags: frozenset[int] = frozenset()
     """The clusters whose empty scans are bare, unless a later one of this import shows fruit."""
     is_forced: bool = False
@@ -95,33 +95,33 @@ class ImportRequest:
 
 @dataclass(frozen=True, slots=True)
 class ImportConflict:
-    """The other pass that a doubt is about."""
+    """Another pass that duplicates or contradicts the one that is held back."""
 
     name: str
     key: str
-    """As in `ImportRow`."""
+    """The ID that the pass has in any import of the same file."""
     strip: Comparison
 
 
 @dataclass(frozen=True, slots=True)
-class Doubt:
-    """Why a pass is held back, and what would settle it."""
+class HoldReason:
+    """Why an import holds a pass back: a code, a message and any conflicting passes."""
 
-    kind: DoubtKind
+    kind: HoldCode
     text: str
     """Any sentence in it that names an option is only for the command line."""
     conflicts: tuple[ImportConflict, ...] = ()
     can_override: bool = True
 
-    def has_same_cause(self, other: "Doubt") -> bool:
-        """Return whether one answer may fit both. Another cluster can look like another day."""
-        conflicts = {DoubtKind.OTHER_DAY, DoubtKind.OTHER_CLUSTER}
+    def has_same_cause(self, other: "HoldReason") -> bool:
+        """Return whether two hold reasons are similar enough for one answer to resolve both."""
+        conflicts = {HoldCode.OTHER_DAY, HoldCode.OTHER_CLUSTER}
         return self.kind is other.kind or conflicts >= {self.kind, other.kind}
 
 
 @dataclass(frozen=True, slots=True)
 class ImportRow:
-    """One pass of an import. Its outcome may change until the import ends."""
+    """The displayed status of one pass of an import. It may change until the import ends."""
 
     key: str
     """As in `FoundPass`."""
@@ -132,7 +132,7 @@ class ImportRow:
     """Its tag, its day, its fruitlets and their pictures."""
     outcome: Outcome
     note: str = ""
-    doubt: Doubt | None = None
+    hold_reason: HoldReason | None = None
     empty_photo: DisplayedCapture | None = None
     """A stored view, if its scan found no fruit and a person must say whether it is bare."""
 
@@ -154,7 +154,7 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class FileReport:
-    """What became of one file."""
+    """The import outcome of one file, with its problems."""
 
     name: str
     """Its path from the folder that holds all of the import's files."""
@@ -182,7 +182,7 @@ class ImportedScan:
     views: int
     """The number of its photos, including those of other imports and the rejected ones."""
     left_out: Counter[str]
-    """How many of them do not count, by the reason."""
+    """How many of them are unused, by the reason."""
     question: str
     """The warning of a photo that awaits a decision, or "" if none does."""
 
@@ -203,13 +203,13 @@ class Retake:
 
 @dataclass(frozen=True, slots=True)
 class Withdrawal:
-    """What was taken back from one visit."""
+    """The numbers of photos and corrections that undoing an import removed from one visit."""
 
     block: str
     day: date
     photos: int
     corrections: int
-    """The operators' statements about those photos, which no longer count either."""
+    """The operators' statements about those photos, which are withdrawn too."""
 
     @property
     def label(self) -> str:
@@ -222,7 +222,7 @@ class Withdrawal:
 
 @dataclass(slots=True)
 class ImportReport:
-    """What an import has done."""
+    """The result of an import: the outcomes of its files, passes and scans, and warnings."""
 
     files: list[FileReport] = field(default_factory=list)
     rows: list[ImportRow] = field(default_factory=list)

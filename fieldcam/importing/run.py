@@ -20,7 +20,7 @@ from fieldcam.calibration.history import find_current_calibration
 from fieldcam.capturing import analysis
 from fieldcam.capturing.analysis import AnalysisService
 from fieldcam.commands.blocks import (
-    doubt_tag_size,
+    check_tag_size_change,
     find_measured_tag_size_mm,
     find_season,
 )
@@ -50,7 +50,6 @@ from fieldcam.importing.passes import (
     locate_footage,
 )
 from fieldcam.importing.pool import WorkerPool
-from fieldcam.importing.reading import Decoder, Reader
 from fieldcam.importing.requests import (
     FileReport,
     ImportedScan,
@@ -62,11 +61,12 @@ from fieldcam.importing.requests import (
     Retake,
     Withdrawal,
 )
-from fieldcam.importing.storing import finish_scan, leave_out, save_files, store_pass
+from fieldcam.importing.storing import exclude_pass, finish_scan, save_files, store_pass
 from fieldcam.importing.validation import Validator
+from fieldcam.importing.view_selection import Decoder, VideoReader
 from fieldcam.importing.withdrawal import (
     check_whole_passes,
-    find_earlier,
+    find_imported_captures,
     sum_withdrawals,
     withdraw,
     withdraw_bare_answers,
@@ -96,18 +96,18 @@ from fieldcam.types import (
     WalkRoute,
 )
 from fieldcam.types.state import WorkerConfig
-from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoReading
+from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoContents
 from fieldcam.vision.model_registry import find_models
 
 _Result = TypeVar("_Result")
-_PendingRead = tuple[list[VideoReading], dict[NewPass, Future[NewPass]]]
+_PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]
 """What each part of a recording shows, and the analysis of each of its passes."""
 POLL_S = 0.25
 NO_TAG = "No tag could be read in it."
 NOT_FILMED = Reason(
     ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the picture."
 )
-DOUBTED = Reason(
+AMBIGUOUS = Reason(
     ReasonCode.WRONG_TAG, "It may be another cluster. Confirm it on the route, or check the tag."
 )
 UNSIZED = Reason(
@@ -120,7 +120,7 @@ def run_import(
     notify: Callable[[Progress], None] = lambda progress: None,
     service: AnalysisService | None = None,
 ) -> ImportReport:
-    """Analyze all passes of some files, and store those that nothing speaks against.
+    """Find and analyze the passes in a request's files, and store those that pass validation.
 
     Args:
         request: The import.
@@ -133,7 +133,7 @@ def run_import(
         StorageError: If the data folder cannot be written.
         WorkerStoppedError: If the analysis cannot go on.
     """
-    files = _Files()
+    files = _FileLog()
     folder = find_pair_folder(request)
     videos = [] if folder else _open_videos(request, files)
     with ExitStack() as stack:
@@ -147,7 +147,9 @@ def run_import(
         config = WorkerConfig(None, data=request.data, threads=allocation.threads)
         for _ in range(0 if services else allocation.workers):
             services.append(stack.enter_context(analysis.start_analysis(config, request.data)))
-        run = stack.enter_context(closing(_Run(request, store, cache, services, files, notify)))
+        run = stack.enter_context(
+            closing(_ImportJob(request, store, cache, services, files, notify))
+        )
         if folder is None:
             run.measure_videos(videos)
         else:
@@ -171,7 +173,9 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
     with open_with_tables(request.data) as store:
         store.operator = IMPORT_OPERATOR
         stored = list_stored_passes(store)
-        captures = {each for own in find_earlier(store, stored, files).values() for each in own}
+        captures = {
+            each for own in find_imported_captures(store, stored, files).values() for each in own
+        }
         if not captures:
             raise InputError(
                 "These files were not imported into this data folder, or are already withdrawn.",
@@ -192,7 +196,7 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
 
 
 def _check_block(season: Season | None) -> Iterator[str]:
-    """Yield what is odd about a block's dates and tag sizes, after an import."""
+    """Yield warnings about a block's visit dates and inconsistent tag sizes."""
     if season is None:
         return
     yield from map(format_warning, check_dates(sorted(season.visits), date.today()))
@@ -205,7 +209,7 @@ def _check_block(season: Season | None) -> Iterator[str]:
         )
 
 
-def _show_scan(
+def _update_row(
     row: ImportRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan
 ) -> ImportRow:
     """Return a stored pass's row with its scan's pictures. `outcome` is the validator's."""
@@ -220,7 +224,7 @@ def _show_scan(
         note = f"No fruitlet was found. Is the cluster bare? If so, add --bare {scan.tag_id}."
         return replace(row, outcome=Outcome.UNUSABLE, note=note, empty_photo=photo)
     if listed.ambiguity is not None:
-        return replace(row, note=DOUBTED.text)
+        return replace(row, note=AMBIGUOUS.text)
     return row
 
 
@@ -230,8 +234,8 @@ def _get_label(store: Store | None, name: str) -> str:
 
 
 @dataclass(slots=True)
-class _Files:
-    """What is known about each file, apart from its passes."""
+class _FileLog:
+    """The display name, outcome and error messages of each file of an import."""
 
     names: dict[Path, str] = field(default_factory=dict)
     outcomes: dict[Path, Outcome] = field(default_factory=dict)
@@ -239,12 +243,12 @@ class _Files:
     notes: dict[Path, list[str]] = field(default_factory=dict)
     cluster_notes: dict[Path, list[str]] = field(default_factory=dict)
 
-    def note(self, path: Path, outcome: Outcome, *texts: str) -> None:
+    def record(self, path: Path, outcome: Outcome, *texts: str) -> None:
         self.outcomes[path] = outcome
         self.notes.setdefault(path, []).extend(texts)
 
 
-def _open_videos(request: ImportRequest, files: _Files) -> list[Video]:
+def _open_videos(request: ImportRequest, files: _FileLog) -> list[Video]:
     """Return the distinct videos in the order of their recording, and account for the rest."""
     paths = find_files(request.sources, request.data)
     files.names = name_files(paths)
@@ -252,15 +256,15 @@ def _open_videos(request: ImportRequest, files: _Files) -> list[Video]:
     with closing(Decoder()) as decoder:
         for path in paths:
             if (other := explain_non_video(path, path in request.sources)) is not None:
-                files.note(path, *other)
+                files.record(path, *other)
                 continue
             try:
                 video = decoder.open_video(path, request.is_phone)
             except VideoError as error:
-                files.note(path, Outcome.UNUSABLE, str(error))
+                files.record(path, Outcome.UNUSABLE, str(error))
                 continue
             if (first := videos.setdefault(video.sha256, video)) is not video:
-                files.note(
+                files.record(
                     path, Outcome.KNOWN, f"It is the same file as {files.names[first.path]}."
                 )
     if not videos:
@@ -275,8 +279,8 @@ def _open_videos(request: ImportRequest, files: _Files) -> list[Video]:
     return sorted(videos.values(), key=lambda each: each.start_on(None))
 
 
-class _Run:
-    """An import under way."""
+class _ImportJob:
+    """The state of a running import, which reads, analyzes, validates and stores passes."""
 
     def __init__(
         self,
@@ -284,7 +288,7 @@ class _Run:
         store: Store | None,
         cache: Cache,
         services: Sequence[AnalysisService],
-        files: _Files,
+        files: _FileLog,
         notify: Callable[[Progress], None],
     ) -> None:
         self._request = request
@@ -295,7 +299,7 @@ class _Run:
         self._report = ImportReport()
         self._block = _get_label(store, request.block or "")
         self._season = find_season(store, self._block) if store else None
-        self._measured_mm = self._settle_tag_size()
+        self._measured_mm = self._resolve_tag_size()
         self._tag_size_mm = self._measured_mm or (
             self._season.tag_size_mm if self._season else TAG_SIZE_MM
         )
@@ -318,7 +322,7 @@ class _Run:
         self._is_stopped.set()
         self._analysis.close()
 
-    def _settle_tag_size(self) -> float | None:
+    def _resolve_tag_size(self) -> float | None:
         """Return the tags' measured size, or None if a stereo camera does without it."""
         request = self._request
         known_mm = find_measured_tag_size_mm(self._season)
@@ -329,7 +333,7 @@ class _Run:
             )
         if request.tag_size_mm is None or request.block is None:
             return request.tag_size_mm or known_mm
-        question = doubt_tag_size(request.tag_size_mm, self._season)
+        question = check_tag_size_change(request.tag_size_mm, self._season)
         if question and not (request.is_forced or request.is_size_confirmed):
             raise InputError(question, "Measure only the black square. To insist, add --force.")
         return request.tag_size_mm
@@ -356,7 +360,7 @@ class _Run:
         # A video that was not closed properly does not state its duration.
         total_s = sum(each.info.duration_s or 1.0 for each in videos)
 
-        def note_frame(video: Video, time_s: float) -> None:
+        def on_frame(video: Video, time_s: float) -> None:
             if self._is_stopped.is_set():
                 raise CancelledError
             self._read[video] = min(time_s, video.info.duration_s or 1.0) / total_s
@@ -366,56 +370,62 @@ class _Run:
             route = WalkRoute(
                 tuple(Stop(k, None, ScanState.TODO) for k in self._season.route), True
             )
-        options = self._cache, request.is_phone, calibration, self._tag_size_mm, route, note_frame
-        readers = [Reader(*options) for _ in self._analyzers]
+        options = self._cache, request.is_phone, calibration, self._tag_size_mm, route, on_frame
+        readers = [VideoReader(*options) for _ in self._analyzers]
         with ExitStack() as stack:
             for reader in readers:
                 stack.callback(reader.decoder.close)
-            reading = stack.enter_context(closing(WorkerPool(readers)))
+            reader_pool = stack.enter_context(closing(WorkerPool(readers)))
             stack.callback(self._is_stopped.set)
             futures = [
-                reading.submit(partial(self._start_reading, e, name or None)) for e in recordings
+                reader_pool.submit(partial(self._start_reading, e, name or None))
+                for e in recordings
             ]
             for parts, future in zip(recordings, futures, strict=True):
-                share = sum(each.info.duration_s or 1.0 for each in parts) / total_s
-                self._measure_recording(parts, future, share)
+                fraction = sum(each.info.duration_s or 1.0 for each in parts) / total_s
+                self._measure_recording(parts, future, fraction)
 
     def _start_reading(
-        self, parts: Sequence[Video], calibration: str | None, reader: Reader
+        self, parts: Sequence[Video], calibration: str | None, reader: VideoReader
     ) -> _PendingRead:
         """Read a recording, and queue the analysis of its passes. This runs in the background."""
-        readings = reader.read(parts)
-        passes = [self._place(e, parts, calibration) for each in readings for e in each.passes]
-        return readings, {each: self._queue_analysis(each) for each in passes}
+        part_contents = reader.read(parts)
+        passes = [
+            self._build_pass(e, parts, calibration) for each in part_contents for e in each.passes
+        ]
+        return part_contents, {each: self._queue_analysis(each) for each in passes}
 
     def _measure_recording(
-        self, parts: Sequence[Video], future: Future[_PendingRead], share: float
+        self, parts: Sequence[Video], future: Future[_PendingRead], fraction: float
     ) -> None:
-        done = self._done + share
+        """Wait for a recording's passes, validate each, and record its files' problems."""
+        done = self._done + fraction
         analyses: dict[NewPass, Future[NewPass]] = {}
         try:
-            readings, analyses = self._wait(future)
-            for video, reading in zip(parts, readings, strict=True):
-                is_blank = not (reading.has_tag or reading.notes)
+            part_contents, analyses = self._wait(future)
+            for video, contents in zip(parts, part_contents, strict=True):
+                is_blank = not (contents.has_tag or contents.notes)
                 outcome = Outcome.SKIPPED if is_blank else Outcome.UNUSABLE
-                self._files.note(video.path, outcome, *([NO_TAG] if is_blank else reading.notes))
-                for tag_id, code in reading.flaws:
+                self._files.record(video.path, outcome, *([NO_TAG] if is_blank else contents.notes))
+                for tag_id, code in contents.flaws:
                     day = recording_day(video.start_on(self._request.day))
                     self._flaws[day, tag_id] = Reason(code, REMEDIES[code])
                     notes = self._files.cluster_notes.setdefault(video.path, [])
                     notes.append(f"Tag {tag_id}: {REMEDIES[code]}")
             for new, pending in analyses.items():
                 self._measure(new, pending)
-                self._done += share / len(analyses)
+                self._done += fraction / len(analyses)
         except InputError as error:  # One bad video must not hold up the others.
             for pending in analyses.values():
                 pending.cancel()
             for video in parts:
-                self._files.note(video.path, Outcome.UNUSABLE, str(error))
+                self._files.record(video.path, Outcome.UNUSABLE, str(error))
         self._done = done
 
-    def _place(self, found: FoundPass, parts: Sequence[Video], calibration: str | None) -> NewPass:
-        """Return a video's pass with its day and its block."""
+    def _build_pass(
+        self, found: FoundPass, parts: Sequence[Video], calibration: str | None
+    ) -> NewPass:
+        """Build a `NewPass` from a video's pass, resolving its date, block and tag size."""
         answer = self._request.get_answer(found.key)
         videos = {each.sha256: each for each in parts}
         first = videos[found.shots[0].video or ""]
@@ -437,7 +447,7 @@ class _Run:
             calibration,
             find_measured_tag_size_mm(elsewhere) or self._tag_size_mm,
             self._cache,
-            None if answer.day else first.doubt_date(given),
+            None if answer.day else first.check_date(given),
         )
 
     def measure_folder(self, folder: CaptureFolder) -> None:
@@ -446,7 +456,7 @@ class _Run:
         top = self._request.sources[0]
         self._files.names = {each: each.relative_to(top).as_posix() for each in sorted(paths)}
         for problem in folder.problems:
-            self._files.note(problem.path, Outcome.UNUSABLE, problem.text)
+            self._files.record(problem.path, Outcome.UNUSABLE, problem.text)
         self._find_replaced(folder.captures)
         seen: dict[Shot, Path] = {}
         for _, files in groupby(folder.captures, lambda each: (each.day, each.tag_id)):
@@ -458,7 +468,7 @@ class _Run:
                     pair = self._read_pair(file, seen)
                 except InputError as error:
                     text = str(error).replace(f"{file.left.parent}{os.sep}", "")
-                    self._files.note(file.left, Outcome.UNUSABLE, text)
+                    self._files.record(file.left, Outcome.UNUSABLE, text)
                     continue
                 own = self._validator.find_stored(pair)
                 place = own and (own.block, own.day, own.tag_id)
@@ -489,8 +499,9 @@ class _Run:
         )
 
     def _find_replaced(self, files: Sequence[Path | CaptureFile]) -> None:
+        """Find the stored captures of these files that `--replace` is to replace."""
         if self._store is not None and self._request.replaces:
-            self._earlier = find_earlier(self._store, self._validator.stored, files)
+            self._earlier = find_imported_captures(self._store, self._validator.stored, files)
             self._validator.replaced.update(each for own in self._earlier.values() for each in own)
             if not self._request.is_forced:
                 check_whole_passes(self._validator.stored, self._validator.replaced)
@@ -514,10 +525,12 @@ class _Run:
         except AnalysisError as error:
             text = f"{error.message} Import it again when the computer is less busy."
             for each in new.origins:
-                self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {text}")
+                self._files.record(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {text}")
             return
         for each in set(new.origins).difference(analyzed.origins):
-            self._files.note(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed.")
+            self._files.record(
+                each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed."
+            )
         self._validator.add(analyzed)
         self._show_progress()
 
@@ -548,7 +561,7 @@ class _Run:
             self._get_analyzed(new).strip,
             decision.outcome,
             decision.note,
-            decision.doubt,
+            decision.hold_reason,
         )
         if flaw := self._find_flaw(new):
             return replace(row, outcome=Outcome.UNUSABLE, note=flaw.text)
@@ -566,7 +579,7 @@ class _Run:
         return flaw
 
     def finish(self) -> ImportReport:
-        """Store the passes that go in, and return the report."""
+        """Store the passes that are accepted, and return the report."""
         report = self._report
         rows = {new: self._describe(new) for new in self._validator.decisions}
         for new in rows:
@@ -604,8 +617,10 @@ class _Run:
             for (day, tag_id, _), passes in sorted(scans.items())
             if any(rows[new].strip.listed.present for new in passes)
         }
-        doubts = [row.doubt for row in rows.values() if row.doubt]
-        conflicts = {conflict.key for doubt in doubts for conflict in doubt.conflicts}
+        hold_reasons = [row.hold_reason for row in rows.values() if row.hold_reason]
+        conflicts = {
+            conflict.key for hold_reason in hold_reasons for conflict in hold_reason.conflicts
+        }
         for (day, tag_id, block), passes in sorted(scans.items()):
             may_be_bare = block == self._block and day > fruit_seen_on.get(tag_id, date.min)
             is_bare = may_be_bare and tag_id in self._request.bare_tags
@@ -622,7 +637,7 @@ class _Run:
                     report.added += len(new.origins)
                 else:
                     report.known += len(new.origins)
-                rows[new] = _show_scan(rows[new], decisions[new].outcome, season, scan)
+                rows[new] = _update_row(rows[new], decisions[new].outcome, season, scan)
                 keys = [self._analyzers[0].build_cache_key(new, shot) for shot in new.found.shots]
                 if new.key not in conflicts:  # Its pictures may still be asked for.
                     self._cache.discard([*new.found.names, *new.results], keys)
@@ -660,7 +675,7 @@ class _Run:
         return replaced
 
     def _record_exclusions(self, store: Store) -> None:
-        """Keep the passes out of the block that the user has left out, or moved to another."""
+        """Record an exclusion for each pass that the user left out or moved to another block."""
         for new, decision in self._validator.decisions.items():
             is_left_out = self._request.get_answer(new.key).is_left_out
             is_moved = new.block != self._block and decision.outcome is Outcome.MEASURED
@@ -671,7 +686,7 @@ class _Run:
                     self._report.withdrawals += withdraw(store, own.captures)
                     withdraw_bare_answers(store, own.captures)
             elif is_left_out or is_moved:
-                leave_out(store, self._block, new)
+                exclude_pass(store, self._block, new)
 
     def _list_unmet_options(self, store: Store) -> Iterator[str]:
         """Yield a warning for each pass that was not replaced, and each tag that is not bare."""
@@ -722,5 +737,5 @@ class _Run:
                     if scan is not None and scan.listed.is_interrupted:
                         flaw = INCOMPLETE
                     elif scan is not None and scan.listed.ambiguity is not None:
-                        flaw = DOUBTED
+                        flaw = AMBIGUOUS
                     yield Retake(day, tag_id, flaw or otherwise)

@@ -33,7 +33,7 @@ TWO_LOOPS = Reason(
 
 @dataclass(frozen=True, slots=True)
 class VideoScan:
-    """What a video shows of one tagged cluster."""
+    """The analyzed views and pictures of one tagged cluster in a video."""
 
     tag_id: int
     day: date

@@ -1,4 +1,4 @@
-"""Writing the passes that go in to the journal, and finishing their scans."""
+"""Storage of an import's accepted passes in the journal, and completion of their scans."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -9,7 +9,7 @@ from fieldcam.commands.counts import enter_count
 from fieldcam.commands.scans import exclude_passes, locate_detection, record_finish
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
-from fieldcam.importing.passes import MOMENT, NewPass
+from fieldcam.importing.passes import TIME_SEPARATOR, NewPass
 from fieldcam.importing.requests import ImportedScan
 from fieldcam.journal import events
 from fieldcam.journal.lists import build_scan_input
@@ -47,7 +47,7 @@ def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
         source = escape_surrogates(str(origin.path.absolute()))
         frame = None
         if shot.video is not None:
-            source += f"{MOMENT}{shot.time_s:.2f}"
+            source += f"{TIME_SEPARATOR}{shot.time_s:.2f}"
             loop = files.get(new.found.loop or "")
             frame = events.VideoFrame(shot.video, shot.attitude_deg, shot.loop_frame, loop)
         taken = events.Captured(
@@ -69,14 +69,14 @@ def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
         result = read_result_file(new.cache.locate(name))
         store.save_result(key, result, result.decoded.timing_ms.get("total", 0.0))
     if new.is_filmed:
-        # As on a walk, a failed or doubted attempt must not spoil a complete pass.
+        # As on a walk, a failed or ambiguous attempt must not spoil a complete pass.
         supersedes = new.found.is_complete and season.load_state(new.tag_id, new.day).is_due
         excluded = exclude_passes(OpenVisit(store, visit), scan.kept if supersedes else ())
         store.append(events.PassRecorded(block, tuple(keys), new.found.is_complete), *excluded)
 
 
-def leave_out(store: Store, block: str, new: NewPass) -> None:
-    """Record that a pass that is not stored in a block must stay out of it."""
+def exclude_pass(store: Store, block: str, new: NewPass) -> None:
+    """Record that an unstored pass is excluded, so that later imports into the block skip it."""
     key = store.ensure_block(events.BlockCreated(block))
     for footage in new.footage:
         if footage not in store.load_season(key).left_out:
@@ -111,8 +111,12 @@ def finish_scan(
             # The texts of one flaw differ in their figures, so the first stands for all.
             cause = each.result.reasons if each.result and each.is_flawed else text
             left_out[texts.setdefault(cause, text)] += 1
-    doubtful = (e.result for e in scan.undecided if e.result and e.result.status is Status.CONFIRM)
-    reasons = [reason for each in doubtful for reason in season.load_result(each).verdict.reasons]
+    unconfirmed = (
+        e.result for e in scan.undecided if e.result and e.result.status is Status.CONFIRM
+    )
+    reasons = [
+        reason for each in unconfirmed for reason in season.load_result(each).verdict.reasons
+    ]
     question = reasons[0].text if reasons else ""
     return ImportedScan(
         block,

@@ -1,4 +1,4 @@
-"""Whether each pass of an import goes in, is there already, or is held back for a person."""
+"""Validation of an import's passes: each is accepted, already stored, or held back."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -13,7 +13,7 @@ from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
 from fieldcam.importing.passes import NewPass, StoredPass, locate_footage
-from fieldcam.importing.requests import Doubt, DoubtKind, ImportConflict, ImportRequest, Outcome
+from fieldcam.importing.requests import HoldCode, HoldReason, ImportConflict, ImportRequest, Outcome
 from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
@@ -26,21 +26,21 @@ REPLACE_HINT = "To withdraw that import and make this one instead, add --replace
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """What becomes of a pass."""
+    """The validator's outcome for one pass, with its reason and the passes that it replaces."""
 
     outcome: Outcome
     note: str = ""
-    doubt: Doubt | None = None
+    hold_reason: HoldReason | None = None
     original: NewPass | StoredPass | None = None
-    """The pass that stands for it, if it is known."""
+    """The stored or earlier pass that it duplicates, if any."""
     replaced: tuple[StoredPass, ...] = ()
-    """The stored passes that are withdrawn if it goes in."""
+    """The stored passes that are withdrawn if it is accepted."""
     warnings: tuple[str, ...] = ()
 
 
 @dataclass(eq=False)
 class Validator:
-    """The decisions on the passes of one import, which may change with each further pass."""
+    """A checker of an import's passes for duplicates, contradictions and implausible dates."""
 
     request: ImportRequest
     stored: Sequence[StoredPass]
@@ -64,7 +64,7 @@ class Validator:
         self._find_contradiction = cache(find_contradiction)
 
     def find_stored(self, new: NewPass) -> StoredPass | None:
-        """Return the stored captures that are this very pass, unless they are being replaced."""
+        """Return the earlier import of the same pass, unless it is being replaced."""
         shots = new.found.shots
         images = {(each.left, each.right) for each in shots}
         candidates = {each for shot in shots for each in self._by_file[shot.video or shot.left]}
@@ -81,7 +81,7 @@ class Validator:
         return None
 
     def is_excluded(self, new: NewPass) -> bool:
-        """Return whether the journal keeps a pass out of its block, and nobody now lifts that."""
+        """Return whether a pass was withdrawn or left out, and this request does not restore it."""
         if self.request.replaces or new.key in self.request.user_answers:
             return False
         own = self.find_stored(new)
@@ -95,8 +95,8 @@ class Validator:
             return True
         if own.is_retaken:
             return not self.is_excluded(new)
-        is_insisted = DoubtKind.IMPORTED in self.request.get_answer(new.key).overridden
-        return is_insisted and self.describe_difference(new, own) is not None
+        is_overridden = HoldCode.IMPORTED in self.request.get_answer(new.key).overridden
+        return is_overridden and self.describe_difference(new, own) is not None
 
     def add(self, new: NewPass) -> None:
         """Validate one more pass, and again the others of its tag.
@@ -107,18 +107,18 @@ class Validator:
         passes = [each for each in self.decisions if each.tag_id == new.tag_id]
         originals: list[NewPass] = []
         for each in passes:
-            decision = self.decisions[each] = self._validate_alone(each, originals)
+            decision = self.decisions[each] = self._validate_individually(each, originals)
             if decision.outcome in (Outcome.MEASURED, Outcome.HELD) and decision.original is None:
                 originals.append(each)
         distinct = [each for each in originals if self.decisions[each].outcome is Outcome.MEASURED]
-        # Only passes that would otherwise go in can contradict each other.
+        # Only passes that would otherwise be accepted can contradict each other.
         for each in distinct:
             others: list[NewPass | StoredPass] = [*self._list_stored(each), *distinct]
-            self.decisions[each] = self._apply_objections(
+            self.decisions[each] = self._apply_violations(
                 each, self.decisions[each], self._list_contradictions(each, others)
             )
 
-    def _validate_alone(self, new: NewPass, earlier: Sequence[NewPass]) -> Decision:
+    def _validate_individually(self, new: NewPass, earlier: Sequence[NewPass]) -> Decision:
         decision = Decision(Outcome.MEASURED)
         own = self.find_stored(new)
         if self.request.get_answer(new.key).is_left_out:
@@ -133,7 +133,7 @@ class Validator:
             if (difference := self.describe_difference(new, own)) is None:
                 return Decision(Outcome.KNOWN, original=own)
             text = f"It was already imported {difference}. {REPLACE_HINT}"
-            decision = self._apply_objections(new, decision, [(DoubtKind.IMPORTED, text, own)])
+            decision = self._apply_violations(new, decision, [(HoldCode.IMPORTED, text, own)])
             if decision.outcome is Outcome.HELD:
                 return replace(decision, original=own)
 
@@ -147,23 +147,23 @@ class Validator:
                 return Decision(Outcome.KNOWN, f"It is a copy of {other.name}.", original=other)
             else:
                 text = (
-                    f"It is a copy of {other.name}, which is for {_format_place(other)}. A copy"
+                    f"It is a copy of {other.name}, which is for {_format_visit(other)}. A copy"
                     " needs no import."
                 )
                 if isinstance(other, StoredPass):
                     text += " To use it in place of that one, add --replace."
-                decision = self._apply_objections(new, decision, [(DoubtKind.COPY, text, other)])
+                decision = self._apply_violations(new, decision, [(HoldCode.COPY, text, other)])
                 if decision.outcome is Outcome.HELD:
                     return replace(decision, original=other)
-        return self._apply_objections(new, decision, list(self._check_placement(new)))
+        return self._apply_violations(new, decision, list(self._check_placement(new)))
 
     def describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
-        """Return how a pass was imported before, or None if nothing now contradicts that."""
+        """Describe how a pass's earlier import differs in its options, or return None."""
         first = own.captures[0]
         # Without a given day, one that was given or corrected earlier stands.
         is_day_given = self.request.day or self.request.get_answer(new.key).day or not new.is_filmed
         if own.block != new.block or (is_day_given and own.day != new.day):
-            return f"as {_format_place(own)}"
+            return f"as {_format_visit(own)}"
         if first.taken.tag_expected != new.tag_id:
             return f"as tag {first.taken.tag_expected}"
         size_mm = own.season.get_tag_size_mm(first) or TAG_SIZE_MM
@@ -185,8 +185,8 @@ class Validator:
         gone = self.replaced.union(own.captures if own else ())
         return [e for e in self.stored if e.tag_id == new.tag_id and gone.isdisjoint(e.captures)]
 
-    def _check_placement(self, new: NewPass) -> Iterator["_Objection"]:
-        """Yield what speaks against a pass's day and block, or against replacing its import."""
+    def _check_placement(self, new: NewPass) -> Iterator["_Violation"]:
+        """Yield the problems with a pass's date, its block, or replacing its earlier import."""
         if self.request.block is None:
             return
         for other in self.decisions:
@@ -195,9 +195,9 @@ class Validator:
                 text = (
                     f"It is a copy of {other.name}, which was left out or withdrawn. {FORCE_HINT}"
                 )
-                yield DoubtKind.COPY, text, None
-        if new.doubt is not None:
-            yield new.doubt.kind, new.doubt.text, None
+                yield HoldCode.COPY, text, None
+        if new.hold_reason is not None:
+            yield new.hold_reason.kind, new.hold_reason.text, None
         if (season := self.seasons.get(new.block)) is not None:
             days = self._list_kept_days(season)
             if is_out_of_season(new.day, days):
@@ -206,16 +206,16 @@ class Validator:
                     f" on {max(days)}. A block covers one season. Correct either date, or use"
                     " another block."
                 )
-                yield DoubtKind.NO_DATE, text, None
+                yield HoldCode.NO_DATE, text, None
             if season.is_planned and new.is_filmed and new.tag_id not in season.route:
-                yield DoubtKind.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
+                yield HoldCode.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
         results = (e.result for e in self.replaced if e.taken.tag_expected == new.tag_id)
         if any(each and each.status is Status.ACCEPT for each in results):
             verdicts = [view.result.verdict for view in new.load_views()]
             if not any(each.status is Status.ACCEPT for each in verdicts):
                 reasons = (reason.text for each in verdicts for reason in each.reasons)
                 text = f"The earlier import has good views, and this one none. {next(reasons, '')}"
-                yield DoubtKind.WORSE, text, None
+                yield HoldCode.WORSE, text, None
 
     def _list_kept_days(self, season: StoredSeason) -> list[date]:
         """Return the days of the visits that keep anything after this import's replacements."""
@@ -228,8 +228,8 @@ class Validator:
 
     def _list_contradictions(
         self, new: NewPass, others: Sequence[NewPass | StoredPass]
-    ) -> list["_Objection"]:
-        found: list[_Objection] = []
+    ) -> list["_Violation"]:
+        found: list[_Violation] = []
         for other in others:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
             if other is new or not is_same_scan or other in self.decisions[new].replaced:
@@ -247,53 +247,57 @@ class Validator:
                     f"{both}, but they do not fit each other, as with two clusters or two visits."
                     " Import each one's videos with its own --block or --date."
                 )
-                found.append((DoubtKind.OTHER_CLUSTER, text, other))
+                found.append((HoldCode.OTHER_CLUSTER, text, other))
             else:
                 text = (
                     f"{both}, but the sizes differ by up to {contradiction.growth_mm:.1f} mm, as on"
                     " two visits or in two blocks. Import each one's videos with its own --date or"
                     " --block."
                 )
-                found.append((DoubtKind.OTHER_DAY, text, other))
+                found.append((HoldCode.OTHER_DAY, text, other))
         return found
 
-    def _apply_objections(
-        self, new: NewPass, decision: Decision, objections: Sequence["_Objection"]
+    def _apply_violations(
+        self, new: NewPass, decision: Decision, violations: Sequence["_Violation"]
     ) -> Decision:
-        """Return a decision after some objections, of which the user may have overridden some."""
-        for kind, text, conflict in objections:
+        """Hold a pass back for its first violation that the user has not overridden or forced."""
+        for kind, text, conflict in violations:
             if decision.outcome is Outcome.HELD:
                 break
             is_walked = isinstance(conflict, StoredPass) and not conflict.is_imported
-            can_override = kind is not DoubtKind.NO_DATE and not is_walked
-            can_force = kind not in (DoubtKind.NO_DATE, DoubtKind.IMPORTED)
+            can_override = kind is not HoldCode.NO_DATE and not is_walked
+            can_force = kind not in (HoldCode.NO_DATE, HoldCode.IMPORTED)
             if can_override and kind in self.request.get_answer(new.key).overridden:
                 if isinstance(conflict, StoredPass):
                     decision = replace(decision, replaced=(*decision.replaced, conflict))
             elif can_force and self.request.is_forced:
                 decision = replace(decision, warnings=(*decision.warnings, text))
             else:
-                conflicts = tuple(_show(e) for other, _, e in objections if e and other is kind)
-                if can_force and kind is not DoubtKind.COPY:
+                conflicts = tuple(
+                    _describe_conflict(e) for other, _, e in violations if e and other is kind
+                )
+                if can_force and kind is not HoldCode.COPY:
                     text += f" {FORCE_HINT}"
-                decision = Decision(Outcome.HELD, text, Doubt(kind, text, conflicts, can_override))
+                decision = Decision(
+                    Outcome.HELD, text, HoldReason(kind, text, conflicts, can_override)
+                )
         return decision
 
 
-_Objection = tuple[DoubtKind, str, NewPass | StoredPass | None]
-"""A doubt, its text, and the other pass that it is about."""
+_Violation = tuple[HoldCode, str, NewPass | StoredPass | None]
+"""A hold code, its message, and the conflicting pass, if any."""
 
 
 def _can_contradict(other: NewPass | StoredPass, new: NewPass) -> bool:
-    """Return False for a glance, and for an unknown scan's pass, which a new loop supersedes."""
+    """Return whether another pass is complete and reliable enough to contradict a new one."""
     if isinstance(other, NewPass):
         return other.found.is_complete
     return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
-def _show(conflict: NewPass | StoredPass) -> ImportConflict:
+def _describe_conflict(conflict: NewPass | StoredPass) -> ImportConflict:
     return ImportConflict(conflict.name, conflict.key, conflict.strip)
 
 
-def _format_place(placed: NewPass | StoredPass) -> str:
+def _format_visit(placed: NewPass | StoredPass) -> str:
     return f"the visit of {placed.day} in block {placed.block}"

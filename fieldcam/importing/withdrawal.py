@@ -23,7 +23,7 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 
 
-def find_earlier(
+def find_imported_captures(
     store: Store, passes: Iterable[StoredPass], files: Iterable[Path | CaptureFile]
 ) -> dict[Path, list[Capture]]:
     """Return the active captures of each video, and of each pair by its left image's path."""
@@ -108,7 +108,7 @@ def _withdraw_from_visit(
     keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
     store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
     restore_superseded(store, ordered)
-    _undo_stranded_work(store, block, day, ordered)
+    _undo_orphaned_statements(store, block, day, ordered)
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
     # Version 0.5.0 put an imported tag on the route with an entry of its own.
@@ -121,7 +121,9 @@ def _withdraw_from_visit(
     return Withdrawal(after.block.label, day, len(captures), corrections)
 
 
-def _undo_stranded_work(store: Store, block: str, day: date, withdrawn: Sequence[Capture]) -> None:
+def _undo_orphaned_statements(
+    store: Store, block: str, day: date, withdrawn: Sequence[Capture]
+) -> None:
     """Undo the sizes and answers of each scan that has lost all its views, except a whole sheet."""
     season = store.load_season(block)
     first_views = {each.tag_id: each for each in reversed(withdrawn)}
@@ -131,7 +133,7 @@ def _undo_stranded_work(store: Store, block: str, day: date, withdrawn: Sequence
         scan = season.get_scan(tag_id, day)
         if scan.kept or scan.is_calipered:
             continue
-        # Statements that a later one has replaced would otherwise count again.
+        # Statements that a later one has replaced would otherwise become active again.
         stated = (e for e in season.iter_corrections() if (e.tag_id, e.day) == (tag_id, day))
         about_fruit = (
             e.statement for e in stated if isinstance(e.statement.event, events.FruitletEvent)

@@ -70,8 +70,8 @@ class FoundPass:
 
 
 @dataclass(slots=True)
-class VideoReading:
-    """What one video shows, whatever its name, its day and its block."""
+class VideoContents:
+    """The passes and problems that were found in one video."""
 
     passes: list[FoundPass] = field(default_factory=list)
     """Those that begin in it."""
@@ -83,6 +83,6 @@ class VideoReading:
     end_s: float = 0.0
 
 
-def record_trail(time_s: float, tag: TagPose) -> tuple[float, ...]:
+def make_trajectory_point(time_s: float, tag: TagPose) -> tuple[float, ...]:
     """Return one entry of `FoundPass.trail`."""
     return round(time_s, 4), *(round(px, 2) for corner in tag.corners_px for px in corner)

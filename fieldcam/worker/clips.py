@@ -30,9 +30,9 @@ from fieldcam.types.videos import (
     PREVIEWS_PER_S,
     FoundPass,
     Shot,
+    VideoContents,
     VideoInfo,
-    VideoReading,
-    record_trail,
+    make_trajectory_point,
 )
 from fieldcam.vision.previews import PreviewSequence
 from fieldcam.vision.tags import detect_tags
@@ -91,7 +91,7 @@ def _choose_step(info: VideoInfo) -> int:
 
 def read_clip(
     path: Path, sha256: str, objects: Objects, tag_size_mm: float
-) -> Iterator[float | VideoReading]:
+) -> Iterator[float | VideoContents]:
     """Yield the time of each moment of a phone's clip, and then what it shows.
 
     The files of its passes are saved in `objects`.
@@ -127,13 +127,13 @@ def read_clip(
             yield burst.time_s
         _check_single(path, seen)
         has_tag = any(each.tags for each in seen)
-        reading = VideoReading(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
+        reading = VideoContents(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
         for found in find_passes(times_s, seen, np.array(thumbnails, np.float64)):
             if found.flaw is not None:
                 reading.flaws.append((found.tag_id, found.flaw))
                 continue
             tags = {times_s[k]: seen[k].find_tag(found.tag_id) for k in found.segment}
-            trail = tuple(record_trail(time_s, tag) for time_s, tag in tags.items() if tag)
+            trail = tuple(make_trajectory_point(time_s, tag) for time_s, tag in tags.items() if tag)
             reading.passes.append(replace(_save_pass(found, waiting, sha256, objects), trail=trail))
     yield reading
 

@@ -28,7 +28,7 @@ from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
 from fieldcam.importing.files import Video, hash_video
-from fieldcam.importing.reading import Decoder
+from fieldcam.importing.view_selection import Decoder
 from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.fold import fold

@@ -18,7 +18,7 @@ from fieldcam._util.cores import Allocation
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.importing.requests import DoubtKind, ImportReport, Outcome, Progress, UserAnswer
+from fieldcam.importing.requests import HoldCode, ImportReport, Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session.setup import WalkSetup
 from fieldcam.store.recovery import verify_folder
@@ -36,8 +36,8 @@ def list_outcomes(report: ImportReport) -> dict[str, str]:
     return {each.name: each.outcome.value for each in report.files}
 
 
-def list_doubts(report: ImportReport) -> list[DoubtKind]:
-    return [each.doubt.kind for each in report.rows if each.doubt]
+def list_doubts(report: ImportReport) -> list[HoldCode]:
+    return [each.hold_reason.kind for each in report.rows if each.hold_reason]
 
 
 def test_every_file_of_a_messy_folder_gets_one_outcome(phone: Phone, capsys: Capture) -> None:
@@ -72,11 +72,11 @@ def test_wildcard_is_expanded(phone: Phone) -> None:
 
 
 @pytest.mark.parametrize(
-    ("other", "kind"), [(GROWN, DoubtKind.OTHER_DAY), (ELSEWHERE, DoubtKind.OTHER_CLUSTER)]
+    ("other", "kind"), [(GROWN, HoldCode.OTHER_DAY), (ELSEWHERE, HoldCode.OTHER_CLUSTER)]
 )
 @pytest.mark.parametrize("is_one_video", [False, True])
 def test_two_new_passes_that_conflict_are_both_held_and_the_rest_go_in(
-    phone: Phone, other: Loop, kind: DoubtKind, is_one_video: bool
+    phone: Phone, other: Loop, kind: HoldCode, is_one_video: bool
 ) -> None:
     phone.film("1.mov", FIRST, Loop(), *[other] * is_one_video)
     phone.film("2.mov", FIRST, Loop(9), *[other] * (not is_one_video))
@@ -93,10 +93,10 @@ def test_pass_that_contradicts_a_stored_one_is_held_or_takes_its_place(phone: Ph
     phone.run(phone.film("1.mov", FIRST, Loop()))
     later = phone.film("2.mov", FIRST, GROWN)
     (held,) = phone.run(later).held
-    assert held.doubt and [each.name for each in held.doubt.conflicts] == ["1.mov"]
+    assert held.hold_reason and [each.name for each in held.hold_reason.conflicts] == ["1.mov"]
     assert phone.list_sizes() == {(FIRST, 8): TRUE_MM}
     report = phone.run(
-        later, user_answers={held.key: UserAnswer(overridden=frozenset([held.doubt.kind]))}
+        later, user_answers={held.key: UserAnswer(overridden=frozenset([held.hold_reason.kind]))}
     )
     assert len(report.withdrawals) == 1 and min(phone.list_sizes()[FIRST, 8]) > 8.9
 
@@ -230,10 +230,10 @@ def test_copy_with_the_same_frames_can_replace_its_misdated_original(phone: Phon
     phone.film("real.mov", FIRST, Loop(frames="same"))
     phone.run()
     (held,) = phone.run().held
-    assert held.doubt is not None
+    assert held.hold_reason is not None
     user_answers = {
-        held.key: UserAnswer(overridden=frozenset([DoubtKind.COPY])),
-        held.doubt.conflicts[0].key: UserAnswer(is_left_out=True),
+        held.key: UserAnswer(overridden=frozenset([HoldCode.COPY])),
+        held.hold_reason.conflicts[0].key: UserAnswer(is_left_out=True),
     }
     phone.run(user_answers=user_answers)
     assert list(phone.list_sizes()) == [(FIRST, 8)]
@@ -243,14 +243,14 @@ def test_copy_with_the_same_frames_can_replace_its_misdated_original(phone: Phon
 def test_copy_of_a_pass_that_is_held_for_its_date_is_held_too(phone: Phone) -> None:
     phone.film("1.mov", date(2016, 3, 1), Loop())
     phone.film("2.mov", FIRST, Loop())
-    assert list_doubts(phone.run()) == [DoubtKind.ODD_DATE, DoubtKind.COPY]
+    assert list_doubts(phone.run()) == [HoldCode.ODD_DATE, HoldCode.COPY]
 
 
 def test_stored_pass_moves_to_another_block_with_its_tag_size_and_stays(phone: Phone) -> None:
     phone.run(phone.film("south/1.mov", FIRST, Loop()), block="South", tag_size_mm=26.6)
     clip = phone.film("2.mov", SECOND, Loop(hand=1))
     (row,) = phone.run(clip).rows
-    moving = UserAnswer(block="South", overridden=frozenset([DoubtKind.IMPORTED]))
+    moving = UserAnswer(block="South", overridden=frozenset([HoldCode.IMPORTED]))
     phone.run(clip, user_answers={row.key: moving})
     south = phone.list_sizes("South")
     assert south[SECOND, 8] == pytest.approx(south[FIRST, 8], abs=0.06) and not phone.list_sizes()

@@ -33,7 +33,7 @@ from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode, VideoError
 from fieldcam.importing import run
 from fieldcam.importing.files import Video, check_stereo_frames, find_files
-from fieldcam.importing.requests import DoubtKind, ImportReport, ImportRequest, Outcome
+from fieldcam.importing.requests import HoldCode, ImportReport, ImportRequest, Outcome
 from fieldcam.journal.events import BlockCreated
 from fieldcam.store.store import open_store
 from fieldcam.types import (
@@ -190,11 +190,11 @@ def test_date_comes_from_the_option_or_the_container_and_never_from_the_file(
     undated = write_video(tmp_path / "undated.avi", read_frames(DEMO, 5, 1))
     os.utime(dated, (0, 1e9))
     with_date, without = (Video(each, read_video_info(each), "") for each in (dated, undated))
-    assert with_date.start_on(None) == NOON and with_date.doubt_date(None) is None
+    assert with_date.start_on(None) == NOON and with_date.check_date(None) is None
     for video in (with_date, without):
         assert video.start_on(date(2026, 5, 30)).date() == date(2026, 5, 30)
-    for doubt in (without.doubt_date(None), with_date.doubt_date(date(2962, 5, 21))):
-        assert doubt is not None and doubt.kind is DoubtKind.NO_DATE
+    for hold_reason in (without.check_date(None), with_date.check_date(date(2962, 5, 21))):
+        assert hold_reason is not None and hold_reason.kind is HoldCode.NO_DATE
 
 
 @pytest.mark.parametrize("matrix", [(0, 1, 0, -1, 0), (-1, 0, 0, 0, -1)], ids=["90", "180"])

@@ -19,15 +19,15 @@ import pytest
 from PIL import Image
 
 from fieldcam.errors import VideoError
-from fieldcam.importing.reading import Decoder
 from fieldcam.importing.requests import ImportReport, ImportRequest
 from fieldcam.importing.run import run_import
+from fieldcam.importing.view_selection import Decoder
 from fieldcam.store.folder import Objects
 from fieldcam.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Expectation, PixelFormat, SavedCapture
 from fieldcam.types.passes import PassResult
 from fieldcam.types.serialization import EncodedResult
-from fieldcam.types.videos import FoundPass, Shot, VideoInfo, VideoReading, record_trail
+from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo, make_trajectory_point
 from support.factories.results import encoded
 from support.phone_loops import CENTERS_MM, DIAMETERS_MM, LOOP, analyze, film
 from support.recorded_pairs import ImmediateAnalyzer
@@ -88,7 +88,7 @@ def _save_pass(
         time_s = 20.0 * index + number
         shots.append(Shot(name, name, PixelFormat.RGB8_PHONE, sha256, time_s, (0, 0, 0)))
         assert view.tag is not None
-        trail.append(record_trail(time_s, view.tag))
+        trail.append(make_trajectory_point(time_s, view.tag))
     described = objects.save(msgspec.json.encode(loop) + b" " * len(clip.name), ".h264")
     return FoundPass(loop.tag_id, tuple(shots), described.name, tuple(trail))
 
@@ -164,4 +164,4 @@ class Phone:
                 _save_pass(clip, index, self.fit(loop), *arguments[:2])
                 for index, loop in enumerate(clip.loops)
             ]
-            yield VideoReading(passes, has_tag=True, end_s=7.0)
+            yield VideoContents(passes, has_tag=True, end_s=7.0)

@@ -7,7 +7,7 @@ from support.recordings import read_frames, write_video
 
 from fieldcam.store.folder import Objects
 from fieldcam.types import TAG_SIZE_MM
-from fieldcam.types.videos import VideoReading
+from fieldcam.types.videos import VideoContents
 from fieldcam.worker import clips
 
 
@@ -20,5 +20,5 @@ def test_photos_that_wait_on_the_disk_give_the_same_views(
     *_, in_memory = clips.read_clip(video, "", Objects(tmp_path), TAG_SIZE_MM)
     monkeypatch.setattr(clips, "MAX_HELD_BYTES", 5 << 20)
     *_, on_disk = clips.read_clip(video, "", Objects(tmp_path), TAG_SIZE_MM)
-    assert isinstance(in_memory, VideoReading) and len(in_memory.passes[0].shots) > 3
+    assert isinstance(in_memory, VideoContents) and len(in_memory.passes[0].shots) > 3
     assert on_disk == in_memory

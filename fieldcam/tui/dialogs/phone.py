@@ -9,7 +9,7 @@ from pathlib import Path
 
 from textual.app import App
 
-from fieldcam.commands.blocks import doubt_tag_size, find_measured_tag_size_mm, load_block
+from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, load_block
 from fieldcam.errors import InputError
 from fieldcam.importing.files import VIDEO_SUFFIXES, explain_non_video, find_files
 from fieldcam.importing.requests import ImportRequest, Outcome
@@ -101,7 +101,7 @@ async def ask_for_block(
         request = await app.push_screen_wait(FormDialog(question, fields, make))
         if request is None or request.block is None or request.tag_size_mm is None:
             return request
-        doubt = doubt_tag_size(request.tag_size_mm, load_block(data, request.block))
+        doubt = check_tag_size_change(request.tag_size_mm, load_block(data, request.block))
         if not doubt or await app.push_screen_wait(ConfirmDialog(doubt)):
             return request
         block = request.block

@@ -19,7 +19,7 @@ from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
 from fieldcam.dataset.best_views import Comparison
 from fieldcam.importing.requests import (
-    DoubtKind,
+    HoldCode,
     ImportReport,
     ImportRequest,
     ImportRow,
@@ -54,7 +54,7 @@ COLORS = {
 CHECK_HINT = "On the route, V shows what was measured in a cluster."
 WAITING = "Esc stops the import. Choosing the same videos again continues it."
 SETTLING = frozenset({"use", "leave_out", "bare", "redate", "move"})
-MOVING = frozenset({DoubtKind.IMPORTED})
+MOVING = frozenset({HoldCode.IMPORTED})
 """A pass that is given another day or block leaves the one that it is stored in."""
 OPTION = re.compile(r" --[a-z-]+([ ,]|\.?$)")
 
@@ -184,7 +184,9 @@ class ImportScreen(FullScreen):
             label = outcome.label
         name = row.name if len(row.name) <= MAX_NAME else f"…{row.name[1 - MAX_NAME :]}"
         day = (
-            "?" if row.doubt and row.doubt.kind is DoubtKind.NO_DATE else format_day(row.strip.day)
+            "?"
+            if row.hold_reason and row.hold_reason.kind is HoldCode.NO_DATE
+            else format_day(row.strip.day)
         )
         cells: list[Cell] = [str(row.strip.tag_id), name, day]
         return [*cells, (label, COLORS[outcome]), format_sizes(row.strip)]
@@ -200,7 +202,11 @@ class ImportScreen(FullScreen):
 
     def _show_selected(self) -> None:
         row = self._row
-        conflict = row.doubt.conflicts[0] if row and row.doubt and row.doubt.conflicts else None
+        conflict = (
+            row.hold_reason.conflicts[0]
+            if row and row.hold_reason and row.hold_reason.conflicts
+            else None
+        )
         self.query_one(Table).select(None if row is None else self._index)
         self._draw("own", row.name if row else "", row.strip if row else None)
         if row is not None and row.empty_photo is not None:
@@ -250,10 +256,12 @@ class ImportScreen(FullScreen):
         if (row := self._row) is None or self._report is None:
             return False
         if action == "use":
-            return row.doubt.can_override if row.doubt else row.outcome is Outcome.SKIPPED
+            return (
+                row.hold_reason.can_override if row.hold_reason else row.outcome is Outcome.SKIPPED
+            )
         if action == "bare":
             return row.empty_photo is not None
-        is_in_question = bool(row.doubt or row.empty_photo or row.strip.listed.ambiguity)
+        is_in_question = bool(row.hold_reason or row.empty_photo or row.strip.listed.ambiguity)
         return action != "leave_out" or is_in_question
 
     @work(exclusive=True, group="settle")
@@ -266,7 +274,7 @@ class ImportScreen(FullScreen):
         """Use the selected pass despite its doubt, in place of those that it contradicts."""
         if (row := self._row) is None:
             return
-        conflicts = row.doubt.conflicts if row.doubt else ()
+        conflicts = row.hold_reason.conflicts if row.hold_reason else ()
         if conflicts:
             names = " and ".join(each.name for each in conflicts)
             question = (
@@ -277,7 +285,7 @@ class ImportScreen(FullScreen):
                 return
         for conflict in conflicts:
             self._set_answer(conflict.key, partial(replace, is_left_out=True))
-        kinds = {row.doubt.kind} if row.doubt else set()
+        kinds = {row.hold_reason.kind} if row.hold_reason else set()
         self._set_answer(
             row.key, lambda e: replace(e, is_left_out=False, overridden=e.overridden | kinds)
         )
@@ -308,7 +316,7 @@ class ImportScreen(FullScreen):
         """Apply an answer to the selected pass and, if wanted, to those filmed before or after."""
         if (row := self._row) is None or self._report is None:
             return
-        scopes = _list_scopes(row, self._report.held) if row.doubt else {"": [row]}
+        scopes = _list_scopes(row, self._report.held) if row.hold_reason else {"": [row]}
         chosen: int | None = 0
         if len(scopes) > 1:
             question = "Which passes does that apply to?"
@@ -339,8 +347,14 @@ def _list_scopes(row: ImportRow, held: Sequence[ImportRow]) -> dict[str, list[Im
     alike = []
     conflicts = {}
     for each in held:
-        if each.doubt and row.doubt and each.doubt.has_same_cause(row.doubt):
-            conflicts[each.key] = {conflict.key for conflict in each.doubt.conflicts} - {each.key}
+        if (
+            each.hold_reason
+            and row.hold_reason
+            and each.hold_reason.has_same_cause(row.hold_reason)
+        ):
+            conflicts[each.key] = {conflict.key for conflict in each.hold_reason.conflicts} - {
+                each.key
+            }
             if each.strip.day == row.strip.day:
                 alike.append(each)
     at = alike.index(row)

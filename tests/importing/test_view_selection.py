@@ -8,7 +8,7 @@ import psutil
 import pytest
 from support.recordings import write_video
 
-from fieldcam.importing.reading import Decoder
+from fieldcam.importing.view_selection import Decoder
 
 pytestmark = pytest.mark.integration
 

@@ -37,7 +37,13 @@ from fieldcam.types import Settings, WalkRoute
 from fieldcam.types.aiming import Guide, PreviewResult, compute_bearing, measure_angle_deg
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import WorkerConfig
-from fieldcam.types.videos import PREVIEWS_PER_S, FoundPass, Shot, VideoReading, record_trail
+from fieldcam.types.videos import (
+    PREVIEWS_PER_S,
+    FoundPass,
+    Shot,
+    VideoContents,
+    make_trajectory_point,
+)
 from fieldcam.worker.previews import PreviewProcess
 
 MAX_SHORTFALL_S = 1.5
@@ -45,7 +51,7 @@ MAX_SHORTFALL_S = 1.5
 MIN_LOOP_S = 2.0
 MAX_STEP_DEG, MAX_STEP_PARALLAX = 20.0, 0.02
 """No hand moves farther around a cluster from one preview to the next. The latter is in widths."""
-MISSED_BECAUSE = {
+NO_PASS_REASONS = {
     Guide.FOREIGN_TAG: "is not on the block's route",
     Guide.CLOSER: "is too far from the camera",
     Guide.FARTHER: "is too near the camera",
@@ -63,13 +69,13 @@ STEREO_MISSED = (
 
 
 class Decoder:
-    """A subprocess for `worker/clips.py`. The thread that first uses it must outlive its use."""
+    """A subprocess that decodes videos. The thread that first uses it must outlive its use."""
 
     def __init__(self) -> None:
         self._process: FunctionProcess | None = None
 
     def run(self, function: str, path: Path, *arguments: object) -> Iterator[Any]:
-        """Yield what a function of that module does for a video, or raise VideoError."""
+        """Run a generator of `worker/clips.py` on a video, or raise VideoError."""
         self._process = self._process or FunctionProcess()
         time_s = 0.0
         try:
@@ -83,7 +89,7 @@ class Decoder:
             raise explain_crash(path, time_s) from error
 
     def open_video(self, path: Path, is_phone: bool) -> Video:
-        """Return a video with what it says about itself, or raise VideoError."""
+        """Read a video's metadata and checksum, or raise VideoError."""
         sha256 = hash_video(path)
         return Video(path, next(self.run("read_info", path, is_phone)), sha256)
 
@@ -95,6 +101,7 @@ class Decoder:
 
 
 def _call(function: str, path: Path, arguments: tuple[object, ...]) -> Iterator[object]:
+    """Run a generator of `worker/clips.py` under the subprocess's memory limit."""
     system.limit_resources(MEMORY_BYTES)
     # PyAV's objects refer to each other, so only the collector frees the last video's 200 MB of
     # frames. It counts objects and not bytes, and may not run before the limit is reached.
@@ -103,8 +110,8 @@ def _call(function: str, path: Path, arguments: tuple[object, ...]) -> Iterator[
 
 
 @dataclass(frozen=True, slots=True)
-class Reader:
-    """A reader of one camera's videos, for one thread."""
+class VideoReader:
+    """A reader that finds the passes in videos and extracts their views. Not thread-safe."""
 
     cache: Cache
     is_phone: bool
@@ -116,8 +123,8 @@ class Reader:
     """Receives the time of each frame that is looked at. It may raise to stop the reading."""
     decoder: Decoder = field(default_factory=Decoder)
 
-    def read(self, parts: Sequence[Video]) -> list[VideoReading]:
-        """Return what each part of one recording shows. A phone's recording has one part.
+    def read(self, parts: Sequence[Video]) -> list[VideoContents]:
+        """Find the passes in each file of one recording. A phone's recording has one file.
 
         Raises:
             InputError: If it shows a tag but does not fit the camera, or it crashes the decoder.
@@ -125,23 +132,23 @@ class Reader:
         calibration = self.calibration and self.calibration.read_bytes()
         key = [each.sha256 for each in parts], calibration, self.tag_size_mm, self.route
         with suppress(msgspec.DecodeError):
-            known = msgspec.json.decode(self.cache.get(key) or b"", type=list[VideoReading])
+            known = msgspec.json.decode(self.cache.get(key) or b"", type=list[VideoContents])
             names = (name for each in known for found in each.passes for name in found.names)
             if all(map(self.cache.has, names)):
                 return known
 
         is_mirrored = self._find_any_tag(parts)
         if is_mirrored is None:
-            readings = [VideoReading() for _ in parts]
+            part_contents = [VideoContents() for _ in parts]
         else:
-            readings = self._read_clip(parts[0]) if self.is_phone else self._play(parts)
-            for video, reading in zip(parts, readings, strict=True):
-                is_idle = not any(each.passes or each.flaws or each.notes for each in readings)
-                if is_idle or not reading.has_tag:
-                    reading.notes += self._explain_no_pass(video, reading, is_mirrored)
-                reading.notes += _explain_damage(video, reading)
-        self.cache.put(key, msgspec.json.encode(readings))
-        return readings
+            part_contents = self._read_clip(parts[0]) if self.is_phone else self._play(parts)
+            for video, contents in zip(parts, part_contents, strict=True):
+                is_idle = not any(each.passes or each.flaws or each.notes for each in part_contents)
+                if is_idle or not contents.has_tag:
+                    contents.notes += self._explain_no_pass(video, contents, is_mirrored)
+                contents.notes += _explain_damage(video, contents)
+        self.cache.put(key, msgspec.json.encode(part_contents))
+        return part_contents
 
     def _find_any_tag(self, parts: Sequence[Video]) -> bool | None:
         """Return whether the first tag that some samples show is mirrored, or None if none does."""
@@ -154,7 +161,7 @@ class Reader:
                     return bool(is_mirrored)
         return None
 
-    def _read_clip(self, video: Video) -> list[VideoReading]:
+    def _read_clip(self, video: Video) -> list[VideoContents]:
         check_phone_frames(video.path, video.info)
         arguments = video.sha256, self.cache.objects, self.tag_size_mm
         for item in self.decoder.run("read_clip", video.path, *arguments):
@@ -162,47 +169,50 @@ class Reader:
                 self.on_progress(video, item)
         return [item]
 
-    def _play(self, parts: Sequence[Video]) -> list[VideoReading]:
+    def _play(self, parts: Sequence[Video]) -> list[VideoContents]:
+        """Find a stereo recording's passes by replaying it through the capture state machine."""
         for video in parts:
             check_stereo_frames(video.path, video.info, self.calibration)
         config = WorkerConfig(self.calibration, Settings(tag_size_mm=self.tag_size_mm))
         with closing(PreviewProcess(config)) as previews:
-            player = _Player(self, previews)
-            readings = list(map(player.play, parts))
-        passed = {found.tag_id for each in readings for found in each.passes}
-        for reading, guides in zip(readings, player.guides, strict=True):
+            player = _StereoPlayback(self, previews)
+            part_contents = list(map(player.play, parts))
+        passed = {found.tag_id for each in part_contents for found in each.passes}
+        for contents, guides in zip(part_contents, player.guides, strict=True):
             for tag_id in sorted(guides.keys() - passed):
-                why = MISSED_BECAUSE[guides[tag_id]]
-                reading.notes.append(f"Tag {tag_id} has no pass, because it {why}.")
-        return readings
+                why = NO_PASS_REASONS[guides[tag_id]]
+                contents.notes.append(f"Tag {tag_id} has no pass, because it {why}.")
+        return part_contents
 
-    def _explain_no_pass(self, video: Video, reading: VideoReading, is_mirrored: bool) -> list[str]:
-        if is_mirrored and not reading.has_tag:  # A tag also shows through its card from behind.
+    def _explain_no_pass(
+        self, video: Video, contents: VideoContents, is_mirrored: bool
+    ) -> list[str]:
+        if is_mirrored and not contents.has_tag:  # A tag also shows through its card from behind.
             return [MIRRORED]
-        if self.is_phone and (length_s := video.info.duration_s or reading.end_s) < MIN_LOOP_S:
+        if self.is_phone and (length_s := video.info.duration_s or contents.end_s) < MIN_LOOP_S:
             return [f"It lasts only {length_s:.1f} seconds. Film a loop in the normal video mode."]
         return [PHONE_MISSED if self.is_phone else STEREO_MISSED]
 
 
-def _explain_damage(video: Video, reading: VideoReading) -> list[str]:
+def _explain_damage(video: Video, contents: VideoContents) -> list[str]:
     duration_s = video.info.duration_s
-    if duration_s is not None and duration_s - reading.end_s > MAX_SHORTFALL_S:
+    if duration_s is not None and duration_s - contents.end_s > MAX_SHORTFALL_S:
         return [
-            f"The video breaks off after {reading.end_s:.0f} of its {duration_s:.0f} seconds. Copy"
+            f"The video breaks off after {contents.end_s:.0f} of its {duration_s:.0f} seconds. Copy"
             " it again and import it again to add the rest."
         ]
-    if duration_s is None or reading.is_damaged:
+    if duration_s is None or contents.is_damaged:
         return [
             "The video was not closed properly or is damaged, and ends after"
-            f" {reading.end_s:.0f} seconds. Check that no cluster is missing."
+            f" {contents.end_s:.0f} seconds. Check that no cluster is missing."
         ]
     return []
 
 
-class _Player:
+class _StereoPlayback:
     """One run of the walk's state machine through the parts of a stereo recording."""
 
-    def __init__(self, reader: Reader, previews: PreviewProcess) -> None:
+    def __init__(self, reader: VideoReader, previews: PreviewProcess) -> None:
         self.guides: list[dict[int, Guide]] = []
         """For each part, the last guide while the camera pointed at each tag."""
         self._reader = reader
@@ -214,29 +224,29 @@ class _Player:
         self._last = PreviewResult()
         self._offset_s = 0.0
 
-    def play(self, video: Video) -> VideoReading:
-        """Return what the next part shows. Its last pass may grow while the next one plays."""
-        reading = VideoReading()
+    def play(self, video: Video) -> VideoContents:
+        """Replay the next file and return its passes. The last may continue in the next file."""
+        contents = VideoContents()
         self.guides.append({})
         previews: dict[float, PreviewResult] = {}
         with RecordedCamera(video.path, video.start_on(None)) as camera:
             while (preview := camera.preview(0)) is not None:
                 seen = self._previews.analyze(preview, None)
-                if self._machine is None or not (previews or _follows(self._last, seen)):
+                if self._machine is None or not (previews or _is_continuous(self._last, seen)):
                     self._machine = self._start_machine()
                 self._last = seen
                 previews[preview.time_s] = seen
                 self._reader.on_progress(video, preview.time_s)
                 cue = self._machine.note_preview(seen, self._offset_s + preview.time_s)
-                if cue and seen.aimed and cue.guide in MISSED_BECAUSE:
+                if cue and seen.aimed and cue.guide in NO_PASS_REASONS:
                     self.guides[-1][seen.aimed.id] = cue.guide
-                self._execute(self._machine, camera, video, reading)
-            reading.is_damaged = camera.is_damaged()
-        reading.has_tag = any(each.tags for each in previews.values())
-        reading.end_s = max(previews, default=0.0)
-        self._offset_s += reading.end_s + 1 / PREVIEWS_PER_S
-        reading.passes[:] = [_add_trail(each, previews) for each in reading.passes]
-        return reading
+                self._execute(self._machine, camera, video, contents)
+            contents.is_damaged = camera.is_damaged()
+        contents.has_tag = any(each.tags for each in previews.values())
+        contents.end_s = max(previews, default=0.0)
+        self._offset_s += contents.end_s + 1 / PREVIEWS_PER_S
+        contents.passes[:] = [_add_trajectory(each, previews) for each in contents.passes]
+        return contents
 
     def _start_machine(self) -> CaptureMachine:
         self._tag_id = None
@@ -247,7 +257,7 @@ class _Player:
         return machine
 
     def _execute(
-        self, machine: CaptureMachine, camera: RecordedCamera, video: Video, reading: VideoReading
+        self, machine: CaptureMachine, camera: RecordedCamera, video: Video, contents: VideoContents
     ) -> None:
         """Carry out the machine's orders, until it asks for the next preview."""
         route = self._reader.route
@@ -259,7 +269,7 @@ class _Player:
                     return
                 case TakePhoto(int(tag_id)):
                     if machine.role is PhotoRole.STARTS_PASS:
-                        self._passes = reading.passes
+                        self._passes = contents.passes
                         self._passes.append(FoundPass(tag_id, (), is_complete=False))
                     frame = camera.capture(0)
                     name = self._reader.cache.save(frame.content, frame.suffix)
@@ -279,7 +289,7 @@ class _Player:
                     machine.note_walk(route, tag_id, FruitletList(), frozenset([tag_id]))
 
 
-def _follows(before: PreviewResult, seen: PreviewResult) -> bool:
+def _is_continuous(before: PreviewResult, seen: PreviewResult) -> bool:
     """Return whether the first preview of a file may be the one after the last of another."""
     tag = before.aimed and seen.find_tag(before.aimed.id)
     if before.aimed is None or tag is None:
@@ -287,11 +297,13 @@ def _follows(before: PreviewResult, seen: PreviewResult) -> bool:
     return measure_angle_deg(compute_bearing(before.aimed), compute_bearing(tag)) <= MAX_STEP_DEG
 
 
-def _add_trail(found: FoundPass, previews: dict[float, PreviewResult]) -> FoundPass:
-    """Return a pass with its tag's trail, which reaches a second beyond its views."""
+def _add_trajectory(found: FoundPass, previews: dict[float, PreviewResult]) -> FoundPass:
+    """Add the tag's image trajectory to a pass, from a second before it to a second after."""
     first_s = found.shots[0].time_s - 1
     last_s = found.shots[-1].time_s + 1
     tags = {
         t: seen.find_tag(found.tag_id) for t, seen in previews.items() if first_s <= t <= last_s
     }
-    return replace(found, trail=tuple(record_trail(t, tag) for t, tag in tags.items() if tag))
+    return replace(
+        found, trail=tuple(make_trajectory_point(t, tag) for t, tag in tags.items() if tag)
+    )
