@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.capturing.passes import Aim, Look, Orbit, ViewSelector
+from fieldcam.capturing.passes import Aim, ExtraView, Orbit, ViewSelector
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.scans import FruitletList, NextStep
@@ -33,7 +33,7 @@ class PhotoRole(Enum):
 
     STARTS_PASS = auto()
     JOINS_PASS = auto()
-    """It is a later view of the last pass, or an extra look after it."""
+    """It is a later view of the last pass, or an extra view after it."""
     STARTS_OVER = auto()
     """It is a deliberate photo, and the first since the operator came back to an unknown scan."""
     SINGLE = auto()
@@ -87,7 +87,7 @@ class CaptureMachine:
         self._orders: list[Order] = []
         """The orders that `pop_orders` has not yielded yet."""
 
-        # A copy of the walk's state, which `note_walk` updates.
+        # A copy of the walk's state, which `on_walk_changed` updates.
         self._route = route
         self._tag_id: int | None = None
         """The current cluster's tag, or None if there is none, as before a new tag is read."""
@@ -125,14 +125,14 @@ class CaptureMachine:
         """The path around the current cluster, while the camera is there."""
         self._pass: ViewSelector | None = None
         """The pass that is under way."""
-        self._look: Look | None = None
-        """The guidance to the scan's extra look, which is a single view after a pass."""
+        self._extra_view: ExtraView | None = None
+        """The guidance to the scan's extra view, which is a single view after a pass."""
         self._has_tried = False
         """Whether this stay at a cluster has had a complete pass or a deliberate photo."""
 
         # Each cluster's history. These accept None, so that `_tag_id` needs no check before use.
         self._passes_by_tag = Counter[int | None]()
-        self._looks_by_tag = Counter[int | None]()
+        self._extra_views_by_tag = Counter[int | None]()
         self._closed: set[int | None] = set()
         """The tags whose scan the operator has finished with a key."""
 
@@ -212,12 +212,14 @@ class CaptureMachine:
     def advice(self) -> ScanAdvice:
         """The live corrections to the current scan's next step, which stored views can't give.
 
-        They say whether the scan has had its one extra look and all results are in, so that it gets
-        no more views, and otherwise how to move from here to that look.
+        They say whether the scan has had its one extra view and all results are in, so that it gets
+        no more views, and otherwise how to move from here to that extra view.
         """
         is_analyzed = self._tag_id not in self._analyzing and self._pass is None
-        has_had_look = self._looks_by_tag[self._tag_id] > 0 and is_analyzed
-        return ScanAdvice(has_had_look, None if self._look is None else self._look.move)
+        has_extra_view = self._extra_views_by_tag[self._tag_id] > 0 and is_analyzed
+        return ScanAdvice(
+            has_extra_view, None if self._extra_view is None else self._extra_view.move
+        )
 
     def pop_orders(self) -> Iterator[Order]:
         """Yield and remove the queued orders, including any that are added while they are run.
@@ -278,7 +280,7 @@ class CaptureMachine:
         self._retaking = None
         # Count at most one pass, which leaves one of `MAX_PASSES`.
         self._passes_by_tag[tag_id] = min(self._passes_by_tag[tag_id], 1)
-        self._looks_by_tag[tag_id] = 0
+        self._extra_views_by_tag[tag_id] = 0
         self.reopened = tag_id
         self._has_just_finished = False
         self._failures = 0
@@ -293,7 +295,7 @@ class CaptureMachine:
 
     # What happens elsewhere.
 
-    def note_walk(
+    def on_walk_changed(
         self, route: WalkRoute, tag_id: int | None, listed: FruitletList, analyzing: frozenset[int]
     ) -> None:
         """Update the machine's copy of the walk's state.
@@ -322,20 +324,20 @@ class CaptureMachine:
         self._tag_id = tag_id
         self._listed = listed
         self._analyzing = analyzing
-        self._plan_look()
+        self._plan_extra_view()
 
-    def note_camera(self, is_ready: bool) -> None:
+    def on_camera_changed(self, is_ready: bool) -> None:
         """Record that the camera was opened (`is_ready`) or is lost, which cancels a press."""
         self._camera = CameraState.READY if is_ready else CameraState.LOST
         if not is_ready:
             self._is_pressed = False
             self._lose_sight()
 
-    def note_outcome(self, is_saved: bool) -> None:
+    def on_photo_finished(self, is_saved: bool) -> None:
         """Record whether the photo in flight was saved, and count it for its cluster.
 
         A saved photo is a view of the pass under way, which it may start or complete, or else an
-        extra look. `MAX_FAILURES` failed photos in a row end the pass.
+        extra view. `MAX_FAILURES` failed photos in a row end the pass.
         """
         photo = self.in_flight
         self.in_flight = None
@@ -351,20 +353,20 @@ class CaptureMachine:
         is_of_circled_cluster = False
         if self._orbit is not None and self._orbit.tag_id == photo.tag_id:
             is_of_circled_cluster = True
-            self._orbit.note_photo()
+            self._orbit.record_photo()
         if self._pass is not None and self.passing == photo.tag_id:
-            self._pass.note_view()
+            self._pass.record_view()
             if self._pass.views == 1:
-                self._looks_by_tag[photo.tag_id] = 0
+                self._extra_views_by_tag[photo.tag_id] = 0
                 self._orders.append(PassStarted(self._pass.orbit.tag_id))
             if self._pass.is_full:
                 self._end_pass()
         elif is_of_circled_cluster:
-            if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra look.
-                self._looks_by_tag[photo.tag_id] += 1
-            self._look = None
+            if self._passes_by_tag[photo.tag_id] > 0:  # Only a photo after a pass is an extra view.
+                self._extra_views_by_tag[photo.tag_id] += 1
+            self._extra_view = None
 
-    def note_preview(
+    def on_preview(
         self, seen: PreviewResult | None, time_s: float = 0.0, flash_ready: bool | None = None
     ) -> Cue | None:
         """Act on the preview that was ordered: follow the camera, and order a photo if one is due.
@@ -385,7 +387,7 @@ class CaptureMachine:
             return None
         self._follow_camera(seen, time_s)
         can_fire = flash_ready is not False and self.camera is CameraState.READY
-        self._plan_look()
+        self._plan_extra_view()
         guide = Guide.NOTHING
         coverage = None
         if self._pass is None and self._has_tag_poses:
@@ -394,8 +396,8 @@ class CaptureMachine:
             self._fire(self._pass.orbit, can_fire and self._pass.is_view_due)
             guide = Guide.CIRCLE if self._pass.views else Guide.HOLD
             coverage = self._pass.orbit.describe()
-        elif self._look is not None:
-            coverage = self._look.orbit.describe(self._look.wanted_deg)
+        elif self._extra_view is not None:
+            coverage = self._extra_view.orbit.describe(self._extra_view.wanted_deg)
         return Cue(seen, guide, coverage)
 
     def _follow_camera(self, seen: PreviewResult, time_s: float) -> None:
@@ -422,7 +424,7 @@ class CaptureMachine:
         """Decide what to do between passes, and return the guidance for the operator.
 
         First follow the camera to the cluster that it points at. Then start a pass if that cluster
-        needs one and the aim is good, or else take its extra look if it needs that. `can_fire` says
+        needs one and the aim is good, or else take its extra view if it needs that. `can_fire` says
         whether the camera and its flash are ready for a photo.
         """
         aimed = self._aim.tag
@@ -437,14 +439,14 @@ class CaptureMachine:
                 self._orbit = orbit
         if orbit is None:
             needs_pass = self._tag_id is not None and self._needs_pass(self._tag_id)
-            return Guide.FIND_TAG if needs_pass or self._needs_look() else Guide.NOTHING
+            return Guide.FIND_TAG if needs_pass or self._needs_extra_view() else Guide.NOTHING
         if self._needs_pass(orbit.tag_id):
             return self._steer_to_pass(orbit, seen, can_fire)
-        if not self._needs_look():
+        if not self._needs_extra_view():
             # A cluster that lacks views here has had `MAX_PASSES`, so the operator must press.
             has_used_up_passes = self._lacks_views(orbit.tag_id)
             return Guide.PRESS if has_used_up_passes else Guide.NOTHING
-        return self._steer_to_look(orbit, can_fire)
+        return self._steer_to_extra_view(orbit, can_fire)
 
     @property
     def _may_fire_unasked(self) -> bool:
@@ -462,32 +464,34 @@ class CaptureMachine:
             self._pass = ViewSelector(orbit)
         return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
 
-    def _steer_to_look(self, orbit: Orbit, can_fire: bool) -> Guide:
-        """Take the scan's extra look if the camera is in position for it; return the guidance."""
-        self._plan_look()
-        if self._look is not None and not self._look.is_due:
+    def _steer_to_extra_view(self, orbit: Orbit, can_fire: bool) -> Guide:
+        """Take the scan's extra view if the camera is in position for it; return the guidance."""
+        self._plan_extra_view()
+        if self._extra_view is not None and not self._extra_view.is_due:
             return Guide.MOVE
-        # A planned look is due by now. Without one, any steady aim will do.
-        is_in_position = self._look is not None or self._aim.is_steady
+        # A planned extra view is due by now. Without one, any steady aim will do.
+        is_in_position = self._extra_view is not None or self._aim.is_steady
         self._fire(orbit, self._may_fire_unasked and can_fire and is_in_position)
         return Guide.HOLD if self._may_fire_unasked else Guide.PRESS
 
-    def _plan_look(self) -> None:
-        """Create, advance or drop `_look`, which guides the camera to the scan's extra view.
+    def _plan_extra_view(self) -> None:
+        """Create, advance or drop `_extra_view`, which guides the camera to the scan's extra view.
 
         It exists while the camera is at the cluster, no pass is under way or needed, and the scan
         asks for a view from another direction. It is replaced if the scan asks for another move.
         """
         orbit = self._orbit
-        look = self._look
+        extra_view = self._extra_view
         asked_move = self._listed.next_step, self._listed.turn_deg
-        is_wanted = self._pass is None and self._listed.next_step.is_move and self._needs_look()
+        is_wanted = (
+            self._pass is None and self._listed.next_step.is_move and self._needs_extra_view()
+        )
         if orbit is None or not is_wanted or self._needs_pass(orbit.tag_id):
-            self._look = None
-        elif look is None or look.orbit is not orbit or look.asked != asked_move:
-            self._look = Look(orbit, *asked_move)
+            self._extra_view = None
+        elif extra_view is None or extra_view.orbit is not orbit or extra_view.asked != asked_move:
+            self._extra_view = ExtraView(orbit, *asked_move)
         else:
-            look.advance()
+            extra_view.advance()
 
     def _approach(self, aimed: TagPose, seen: PreviewResult) -> Guide | None:
         """Make the cluster of the `aimed` tag the current one, if the operator seems to mean it.
@@ -544,16 +548,19 @@ class CaptureMachine:
         has_pass_left = not is_here or self._passes_by_tag[tag_id] < MAX_PASSES
         return self._lacks_views(tag_id) and has_pass_left
 
-    def _needs_look(self) -> bool:
+    def _needs_extra_view(self) -> bool:
         """Return whether the current scan should get one extra view after its pass.
 
         It must have usable views, and ask for another. It gets none if it is off the route,
-        calipered, skipped, finished with a key or still being analyzed, or has had its look.
+        calipered, skipped, finished with a key or still being analyzed, or has had its extra view.
         """
         stop = None if self._tag_id is None else self._route.find_stop(self._tag_id)
         if stop is None or stop.is_calipered or stop.tag_id in self._closed | self._analyzing:
             return False
-        if stop.state in (ScanState.WAITING, ScanState.SKIPPED) or self._looks_by_tag[stop.tag_id]:
+        if (
+            stop.state in (ScanState.WAITING, ScanState.SKIPPED)
+            or self._extra_views_by_tag[stop.tag_id]
+        ):
             return False
         asks_for_view = self._listed.next_step not in (NextStep.DONE, NextStep.CONFIRM)
         return (
@@ -592,7 +599,7 @@ class CaptureMachine:
         self._aim = Aim()
         self._orbit = None
         self._has_tag_poses = False
-        self._look = None
+        self._extra_view = None
 
 
 def _judge_range(tag: TagPose, seen: PreviewResult) -> Guide | None:

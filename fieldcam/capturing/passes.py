@@ -209,8 +209,8 @@ def _find_turn_deg(toward: Floats) -> Floats:
     return math.degrees(math.atan2(aside, -z)) * np.array([y, -x, 0.0]) / aside
 
 
-class Compass:
-    """The camera's direction from a cluster: the sum of its turns, which the tag keeps true."""
+class OrientationFilter:
+    """An estimate of the camera's direction from a cluster, from image motion and tag poses."""
 
     def __init__(self, tag: TagPose | None) -> None:
         """Start at the camera's present direction. `tag` is None if it is unreadable now."""
@@ -293,7 +293,7 @@ class Orbit:
 
     def restart(self) -> None:
         """Forget the views, and measure directions from the camera's present one."""
-        self._compass = Compass(self._tag)
+        self._orientation = OrientationFilter(self._tag)
         self.direction_deg: Direction = (0.0, 0.0)
         self.views_deg: list[Direction] = []
         self._mark_deg = self.direction_deg
@@ -301,7 +301,7 @@ class Orbit:
         self._moved_s = self.time_s
         """When the camera last completed a move of `STOP_DEG`."""
 
-    def note_photo(self) -> None:
+    def record_photo(self) -> None:
         """Record a view from the present direction, and measure later pans from its aim."""
         self.views_deg.append(self.direction_deg)
         self._pan = np.zeros(2)
@@ -314,8 +314,8 @@ class Orbit:
         """
         tag = aim.seen.find_tag(self.tag_id)
         self.time_s = aim.time_s
-        self._compass.advance(aim, tag)
-        self.direction_deg = self._compass.direction_deg
+        self._orientation.advance(aim, tag)
+        self.direction_deg = self._orientation.direction_deg
         self._tag = tag
         self._pan = self._pan + aim.pan
         if (aimed := aim.seen.aimed or tag) is not None:
@@ -399,7 +399,7 @@ class ViewSelector:
         if math.hypot(*here_deg) >= MIN_STEP_DEG:
             self._begun_s = min(self._begun_s, self.orbit.time_s)
 
-    def note_view(self) -> None:
+    def record_view(self) -> None:
         """Record the path length at the view just saved, from which the next one is spaced."""
         self._viewed_deg = self._length_deg
 
@@ -484,7 +484,7 @@ class ViewSelector:
         return has_closed_loop or is_leaving or has_paused
 
 
-class Look:
+class ExtraView:
     """The guidance to the extra view that a scan asks for after its pass.
 
     The scan gives the move from its last view. The camera has moved on since, so the operator is

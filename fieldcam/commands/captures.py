@@ -26,7 +26,7 @@ UNSIZED_REASONS = {
 
 
 def retake(visit: OpenVisit) -> CommandOutcome:
-    """Discard the latest pass with its extra looks, or else the last single photo.
+    """Discard the latest pass with its extra views, or else the last single photo.
 
     A scan that found no fruit is discarded whole. Pressing the key again discards nothing more.
     """

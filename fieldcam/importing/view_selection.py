@@ -237,7 +237,7 @@ class _StereoPlayback:
                 self._last = seen
                 previews[preview.time_s] = seen
                 self._reader.on_progress(video, preview.time_s)
-                cue = self._machine.note_preview(seen, self._offset_s + preview.time_s)
+                cue = self._machine.on_preview(seen, self._offset_s + preview.time_s)
                 if cue and seen.aimed and cue.guide in NO_PASS_REASONS:
                     self.guides[-1][seen.aimed.id] = cue.guide
                 self._execute(self._machine, camera, video, contents)
@@ -251,7 +251,7 @@ class _StereoPlayback:
     def _start_machine(self) -> CaptureMachine:
         self._tag_id = None
         machine = CaptureMachine(self._reader.route)
-        machine.note_camera(is_ready=True)
+        machine.on_camera_changed(is_ready=True)
         machine.set_live(True)
         next(machine.pop_orders())  # It asks for its first preview.
         return machine
@@ -265,7 +265,7 @@ class _StereoPlayback:
             match order:
                 case TakePreview():
                     if machine.subject != self._tag_id:
-                        machine.note_walk(route, self._tag_id, FruitletList(), frozenset())
+                        machine.on_walk_changed(route, self._tag_id, FruitletList(), frozenset())
                     return
                 case TakePhoto(int(tag_id)):
                     if machine.role is PhotoRole.STARTS_PASS:
@@ -276,17 +276,17 @@ class _StereoPlayback:
                     time_s = frame.timestamp_ns / 1e9
                     shot = Shot(name, name, frame.pixel_format, video.sha256, time_s)
                     last = self._passes.pop()
-                    machine.note_outcome(is_saved=True)
+                    machine.on_photo_finished(is_saved=True)
                     # The video may end before the pass does. A photo ends only a full pass.
                     is_complete = not machine.is_pass_incomplete
                     shots = *last.shots, shot
                     self._passes.append(replace(last, shots=shots, is_complete=is_complete))
                 case MoveTo(tag_id):
                     self._tag_id = tag_id
-                    machine.note_walk(route, tag_id, FruitletList(), frozenset())
+                    machine.on_walk_changed(route, tag_id, FruitletList(), frozenset())
                 case PassEnded(tag_id, is_complete=True):
                     # Nobody heard a verdict, so the cluster gets no more until it is left.
-                    machine.note_walk(route, tag_id, FruitletList(), frozenset([tag_id]))
+                    machine.on_walk_changed(route, tag_id, FruitletList(), frozenset([tag_id]))
 
 
 def _is_continuous(before: PreviewResult, seen: PreviewResult) -> bool:

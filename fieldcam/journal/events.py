@@ -439,7 +439,7 @@ class Captured(VisitEvent, frozen=True):
     source: Text | None = None
     """The original path of an imported pair."""
     pass_id: Count | None = None
-    """What a device's views of one pass and its extra looks share. None for a single photo."""
+    """What a device's views of one pass and its extra views share. None for a single photo."""
     frame: VideoFrame | None = None
     """Set for a view of an imported video, except by version 0.5.0."""
     is_followed: bool = False

@@ -193,7 +193,7 @@ class Capture:
 
     @property
     def pass_key(self) -> Hashable:
-        """What the views of one pass and its extra looks share. A single photo has its own."""
+        """What the views of one pass and its extra views share. A single photo has its own."""
         if self.taken.pass_id is None:
             return self.id
         return self.entry.device, self.taken.pass_id  # Two devices may use one pass ID.
@@ -445,7 +445,7 @@ class Scan:
     def list_pass(self, capture: Capture) -> list[Capture]:
         """Return the scan's captures that are from the same pass around the cluster as `capture`.
 
-        This includes the pass's extra looks. A photo that is not part of a pass is returned alone.
+        This includes the pass's extra views. A photo that is not part of a pass is returned alone.
         """
         return [each for each in self.captures if each.pass_key == capture.pass_key]
 

@@ -46,10 +46,10 @@ SYNC_NICENESS = 19
 PROGRESS_INTERVAL_S = 1.0
 CLOSE_TIMEOUT_S = 3.0
 TABLES_DELAY_S = 0.15
-"""The time that the screen has the interpreter to itself, to show what was just stored."""
+"""The delay before a table update, which lets the screen show the new data first."""
 VERIFY_PAUSE_S = 0.1
 VERIFY_DELAY_PAUSES = 50
-"""The first screen and the networks come first."""
+"""The number of pauses before verification starts, so that it does not slow startup."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -256,7 +256,7 @@ class BackgroundTables:
         self._executor.submit(self._run, partial(season.track, tag_id))
 
     def close(self) -> None:
-        """Stop after the current cluster. Whoever closes the store completes the tables."""
+        """Stop after the current cluster. The tables are completed when the store is closed."""
         self._closed.set()
         self._executor.shutdown(cancel_futures=True)
 
@@ -271,7 +271,7 @@ class BackgroundTables:
 
 
 class BackgroundVerifier:
-    """A thread that verifies the database and all files once, because startup has no time."""
+    """A thread that checks the integrity of the database and all stored files after startup."""
 
     def __init__(self, folder: Path, notify: Listener) -> None:
         self._closed = threading.Event()

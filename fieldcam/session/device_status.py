@@ -32,8 +32,8 @@ class Disk:
 
 
 @dataclass(frozen=True, slots=True)
-class Equipment:
-    """The status that is available without decoding any result."""
+class DeviceStatus:
+    """The last camera, the disk space, the recent results and the sync state of a data folder."""
 
     camera: Exposure | None
     """The latest exposure of a camera that reported serial numbers."""
@@ -43,7 +43,7 @@ class Equipment:
     sync: SyncSummary
 
 
-def load_equipment(folder: Path) -> Equipment:
+def load_device_status(folder: Path) -> DeviceStatus:
     """Load the last camera used, the disk space and recent results for a data folder."""
     with open_read_only(folder) as store:
         capture_bytes = estimate_capture_bytes(store)
@@ -60,7 +60,7 @@ def load_equipment(folder: Path) -> Equipment:
             event = entry.events[0]
             if isinstance(event, events.Analyzed) and event.tag_read is not None:
                 results.append(store.objects.path(event.file.name))
-        return Equipment(
+        return DeviceStatus(
             camera,
             Disk(space.free_bytes, space.reserve_bytes, captures_left),
             tuple(results[:MAX_CHECKED_RESULTS]),

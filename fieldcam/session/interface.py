@@ -1,4 +1,4 @@
-"""What a screen can ask of a walk. Every request returns at once, and is answered by messages."""
+"""The interface between the screens and a walk. Requests return at once, and get messages."""
 
 from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol

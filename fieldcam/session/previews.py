@@ -9,12 +9,12 @@ from fieldcam.types.aiming import Guide
 FRAME_S, IDLE_FRAME_S = 0.1, 1.0
 """The time between frames: normally, and when the camera is put down."""
 IDLE_AFTER_S = 120.0
-RESTING_PAN = 0.002
+MAX_IDLE_PAN = 0.002
 """In image widths per frame. No hand holds a camera this still for long."""
 
 
 class PreviewFeed:
-    """The frames of a walk on their way to the screen."""
+    """A rate limiter that forwards a walk's preview frames to the screen."""
 
     def __init__(self, notify: Listener, frame_s: float = FRAME_S) -> None:
         self._notify = notify
@@ -39,7 +39,7 @@ class PreviewFeed:
         now_s = monotonic()
         motion = frame.cue.seen.motion
         # Without a motion, this frame has too little in common with the last one to compare them.
-        may_have_moved = motion is None or math.hypot(*motion.pan) > RESTING_PAN
+        may_have_moved = motion is None or math.hypot(*motion.pan) > MAX_IDLE_PAN
         if may_have_moved:
             self._moved_s = now_s
         is_due = not is_behind or frame.cue.guide is not self._shown_guide

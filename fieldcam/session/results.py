@@ -78,7 +78,7 @@ class AnalysisQueue:
     analysis: AnalysisWorker
     post: Callable[[Callable[[], None]], None]
     notify: Listener
-    is_passing: Callable[[int | None], bool]
+    is_pass_active: Callable[[int | None], bool]
     """Returns whether more views of a tag are about to come."""
     calibration: CameraCalibration | None = None
     """The calibration that captures need, or None if the worker knows the camera."""
@@ -283,7 +283,7 @@ class AnalysisQueue:
         visit = self.visit
         tag_id = message.tag_id
         is_today = visit.now.season.captures[message.capture.key].day == visit.now.day
-        if not is_today or self.is_passing(tag_id):
+        if not is_today or self.is_pass_active(tag_id):
             return message
         if tag_id != visit.now.tag_id:
             visit.store.transact(walk_on, visit, tag_id)

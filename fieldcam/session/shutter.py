@@ -41,7 +41,7 @@ CLOSE_TIMEOUT_S = 5.0
 
 @dataclass(frozen=True, slots=True)
 class ShutterCallbacks:
-    """The receivers of the camera thread's reports. They must only forward them."""
+    """The callbacks for the camera thread's events. They must return at once."""
 
     camera: Callable[[ShutterMessage], None]
     """Receives whatever does not answer a request."""
@@ -54,7 +54,7 @@ class ShutterCallbacks:
 
 
 class Shutter:
-    """The owner of the camera and of the analyzer of its previews."""
+    """The camera thread, which takes previews and photos, and reopens a lost camera."""
 
     def __init__(
         self,

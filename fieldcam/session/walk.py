@@ -70,7 +70,7 @@ from fieldcam.worker.supervisor import DEFAULT_LIMITS
 
 _Params = ParamSpec("_Params")
 MAX_WAITING_VIEWS = 2
-"""With more views to analyze, the live picture gives way."""
+"""With more views awaiting analysis, the preview drops every other frame."""
 
 
 def _same_day() -> None:
@@ -79,6 +79,8 @@ def _same_day() -> None:
 
 @dataclass(frozen=True, slots=True)
 class _AnalyzedPreview:
+    """A preview frame with its detected tags and motion, or None twice without a frame."""
+
     preview: Preview | None
     seen: PreviewResult | None
 
@@ -88,7 +90,7 @@ _Task = Callable[[], None] | _AnalyzedPreview | threading.Event
 
 
 class LiveWalk:
-    """One visit in an open store, which runs from construction until `close`."""
+    """A running capture session, which connects the camera, the store and the analysis worker."""
 
     def __init__(
         self,
@@ -146,7 +148,12 @@ class LiveWalk:
         self._analysis = start_analysis(lambda status: refresh())
         self._calibration = calibration
         self._results = AnalysisQueue(
-            self._visit, self._analysis, self._inbox.put, listener, self._is_passing, calibration
+            self._visit,
+            self._analysis,
+            self._inbox.put,
+            listener,
+            self._is_pass_active,
+            calibration,
         )
         self._inbox.put(partial(self._results.submit_pending, again=False))
 
@@ -306,7 +313,7 @@ class LiveWalk:
         return outcome.message
 
     def _press(self) -> None:
-        """Take a single photo of the cluster that the operator means.
+        """Handle a shutter press, by requesting one photo of the aimed or the current cluster.
 
         Raises:
             CommandRefusedError: If the camera is lost, or the last press has no photo yet. The
@@ -352,7 +359,7 @@ class LiveWalk:
                     self._is_stale = True
                     self._call_reporting_any_error(task)
                 for order in self._machine.pop_orders():
-                    self._call_reporting_any_error(partial(self._carry_out, order))
+                    self._call_reporting_any_error(partial(self._execute_order, order))
                 if self._is_stale and self._inbox.empty():
                     self._call_reporting_storage_error(self._publish)
         except Exception as error:
@@ -362,14 +369,14 @@ class LiveWalk:
         """Pass a preview to the machine, and show its frame if the machine returns a cue."""
         preview = answer.preview
         if preview is None:
-            self._machine.note_preview(None)
+            self._machine.on_preview(None)
             return
-        cue = self._machine.note_preview(answer.seen, preview.time_s, preview.flash_ready)
+        cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
         if cue is not None:
             is_behind = len(self._results.in_progress) > MAX_WAITING_VIEWS
             self._previews.show(messages.Previewed(preview.left, cue), is_behind)
 
-    def _carry_out(self, order: Order) -> None:
+    def _execute_order(self, order: Order) -> None:
         """Execute one order of the capture machine. All but a preview change the walk's state."""
         if isinstance(order, TakePreview):
             self._shutter.request_preview(self._previews.frame_s)
@@ -416,21 +423,21 @@ class LiveWalk:
                 self._tables.prepare(self._visit.now.season, shot.tag_id)
         finally:
             if not is_fired:
-                self._machine.note_outcome(is_saved=False)
+                self._machine.on_photo_finished(is_saved=False)
 
-    def _is_passing(self, tag_id: int | None) -> bool:
+    def _is_pass_active(self, tag_id: int | None) -> bool:
         """Return whether a pass around this tag's cluster is under way."""
         return tag_id is not None and tag_id == self._machine.passing
 
     def _update_machine(self) -> None:
         """Give the capture machine the current route, cluster, fruitlet list and pending tags."""
         now = self._visit.now
-        self._machine.note_walk(
+        self._machine.on_walk_changed(
             now.route, now.tag_id, now.load_list(now.tag_id), self._list_awaited_tags()
         )
 
     def _list_awaited_tags(self) -> frozenset[int]:
-        """Return the tags whose results may make a new pass needless, unlike those of a glance."""
+        """Return the tags whose complete passes or deliberate photos are still being analyzed."""
         now = self._visit.now
         scans = (now.season.get_scan(tag_id, now.day) for tag_id in self._results.tags)
         return frozenset(scan.tag_id for scan in scans if scan.is_analyzing)
@@ -461,7 +468,7 @@ class LiveWalk:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
         machine = self._machine
         listed = state.fruitlets
-        machine.note_walk(state.route, state.tag_id, listed, self._list_awaited_tags())
+        machine.on_walk_changed(state.route, state.tag_id, listed, self._list_awaited_tags())
         published = replace(
             state,
             fruitlets=machine.advice.apply(listed),
@@ -482,7 +489,7 @@ class LiveWalk:
 
     @property
     def _uncalibrated(self) -> str:
-        """Return why captures cannot be analyzed for lack of a calibration, or "" if they can."""
+        """Why captures cannot be analyzed for lack of a calibration, or "" if they can."""
         return "" if self._calibration is None else self._calibration.problem
 
     def _report_sync(self, message: messages.SyncEnded) -> None:
@@ -495,7 +502,7 @@ class LiveWalk:
         assert photo is not None  # The camera thread answers each shot once.
         if isinstance(message, messages.Saved) and self._role is PhotoRole.STARTS_PASS:
             self._first_view = message.capture.key
-        self._machine.note_outcome(isinstance(message, messages.Saved))
+        self._machine.on_photo_finished(isinstance(message, messages.Saved))
         self._handle_camera_message(message)
         if isinstance(message, messages.Saved):
             self._results.submit_view(message.capture.key, photo.tag_id)
@@ -507,10 +514,10 @@ class LiveWalk:
     def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
         """Update the camera's state for a message from the camera thread, and pass that on."""
         if isinstance(message, messages.CameraFailed) and message.lost:
-            self._machine.note_camera(is_ready=False)
+            self._machine.on_camera_changed(is_ready=False)
             self._camera_error = str(message.error)
         elif isinstance(message, messages.CameraReady):
-            self._machine.note_camera(is_ready=True)
+            self._machine.on_camera_changed(is_ready=True)
             # The state has a field of its own for the calibration problem.
             self._camera_notes = tuple(n for n in message.notes if n != self._uncalibrated)
         if not (isinstance(message, messages.CameraFailed) and message.is_repeated):

@@ -22,7 +22,7 @@ from fieldcam.journal.events import (
     TagCorrected,
     Undone,
 )
-from fieldcam.session.device_status import load_equipment
+from fieldcam.session.device_status import load_device_status
 from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.text.history import format_correction
 from fieldcam.types import Action, SavedCapture
@@ -107,13 +107,13 @@ def test_history_shows_where_retagged_capture_went(walk: StoredWalk) -> None:
 
 def test_bytes_per_capture_and_last_camera(walk: StoredWalk) -> None:
     store, folder = walk.store, walk.store.folder.path
-    assert estimate_capture_bytes(store) is None and load_equipment(folder).camera is None
+    assert estimate_capture_bytes(store) is None and load_device_status(folder).camera is None
     saved = walk.take(walk.visit(), 11)
     image_bytes = saved.left.stat().st_size + saved.right.stat().st_size
     assert estimate_capture_bytes(store) == image_bytes
     result = walk.read(saved.key, 11).file
     assert estimate_capture_bytes(store) == image_bytes + result.bytes
-    found = load_equipment(folder)
+    found = load_device_status(folder)
     assert (found.camera, found.results) == (saved.exposure, (store.objects.path(result.name),))
 
 

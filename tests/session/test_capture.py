@@ -45,7 +45,7 @@ class Operator:
         self.heard: list[PassStarted | PassEnded] = []
         self.cue = Cue(PreviewResult())
         self.recharge_s, self.is_saving = 0.0, True
-        self.machine.note_camera(is_ready=True)
+        self.machine.on_camera_changed(is_ready=True)
         self.machine.set_live(True)
         self._tell()
         self.obey()
@@ -58,7 +58,7 @@ class Operator:
                 self.photos.append((order.tag_id, self.hand.yaw_deg, self.hand.time_s))
                 self.directions_deg.append((self.hand.yaw_deg, self.hand.rise_deg))
                 self.analyzing |= {self.tag_id} if self.is_saving else set()
-                self.machine.note_outcome(self.is_saving)
+                self.machine.on_photo_finished(self.is_saving)
             elif isinstance(order, PassStarted | PassEnded):
                 self.heard.append(order)
         self._tell()
@@ -66,7 +66,7 @@ class Operator:
     def play(self, *moves: Frames) -> Guide:
         for seen, time_s in (each for move in moves for each in move):
             flashed_s = self.photos[-1][2] if self.photos else -math.inf
-            cue = self.machine.note_preview(seen, time_s, time_s - flashed_s >= self.recharge_s)
+            cue = self.machine.on_preview(seen, time_s, time_s - flashed_s >= self.recharge_s)
             self.cue = cue or self.cue
             self.obey()
         return self.cue.guide
@@ -107,7 +107,7 @@ class Operator:
 
     def _tell(self) -> None:
         listed = self.lists.get(self.tag_id, FruitletList())
-        self.machine.note_walk(self.route, self.tag_id, listed, frozenset(self.analyzing))
+        self.machine.on_walk_changed(self.route, self.tag_id, listed, frozenset(self.analyzing))
 
 
 @pytest.fixture
@@ -509,9 +509,9 @@ def test_photos_that_keep_failing_are_given_up(operator: Operator) -> None:
 
 
 def test_press_is_dropped_if_the_camera_is_lost_and_previews_resume(operator: Operator) -> None:
-    operator.machine.note_camera(is_ready=False)
+    operator.machine.on_camera_changed(is_ready=False)
     operator.machine.press()
-    operator.machine.note_camera(is_ready=True)
+    operator.machine.on_camera_changed(is_ready=True)
     operator.obey()
     assert (operator.photos, operator.machine.camera) == ([], CameraState.READY)
     operator.scan()
@@ -521,7 +521,7 @@ def test_press_is_dropped_if_the_camera_is_lost_and_previews_resume(operator: Op
 def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
     for _ in range(20):
-        operator.machine.note_preview(None)
+        operator.machine.on_preview(None)
         operator.obey()
     assert (operator.heard[-1], operator.machine.subject) == (PassEnded(TAG, 1, False), None)
 
