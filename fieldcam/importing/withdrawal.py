@@ -138,7 +138,7 @@ def _undo_orphaned_statements(
         about_fruit = (
             e.statement for e in stated if isinstance(e.statement.event, events.FruitletEvent)
         )
-        for key in dict.fromkeys(e.entry.id for e in about_fruit if e.entry.knew(first.entry)):
+        for key in dict.fromkeys(e.entry.id for e in about_fruit if e.entry.has_seen(first.entry)):
             store.append(events.Undone(key))
 
 

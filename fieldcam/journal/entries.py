@@ -1,4 +1,4 @@
-"""An entry: the events of one command, with who wrote them, when, and in what knowledge.
+"""A journal entry: the events of one command, with their author, time and vector clock.
 
 An entry is stored, synced and undone as a whole. Its ID is the hash of its JSON, so the ID is also
 its checksum, and an entry that arrives twice is the same entry.
@@ -84,11 +84,13 @@ class Header(msgspec.Struct, frozen=True, eq=False, omit_defaults=True, kw_only=
 
 
 class _Encoded(Header, frozen=True, kw_only=True):
+    """An entry whose events are still raw JSON."""
+
     events: Annotated[tuple[msgspec.Raw, ...], Meta(min_length=1)]
 
 
 class Entry(Header, frozen=True, kw_only=True, dict=True):
-    """A decoded entry. Its first event says what the command was."""
+    """One journal record: a header and the events that one command wrote atomically."""
 
     id: EntryId
     events: tuple[Event, ...]
@@ -123,7 +125,7 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         """Whether an operator wrote the entry, and not the import or reprocess command."""
         return self.operator not in (IMPORT_OPERATOR, REPROCESS_OPERATOR)
 
-    def knew(self, other: "Entry") -> bool:
+    def has_seen(self, other: "Entry") -> bool:
         """Return whether this entry's device already had `other` when it wrote this entry.
 
         A device has all of its own earlier entries. For another device, `seen` gives the last
@@ -135,17 +137,19 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
 
     def is_concurrent(self, other: "Entry") -> bool:
         """Return whether two entries were each written without knowledge of the other."""
-        return not (self.id == other.id or self.knew(other) or other.knew(self))
+        return not (self.id == other.id or self.has_seen(other) or other.has_seen(self))
 
 
 class Statement(msgspec.Struct, Generic[EventT], frozen=True, eq=False):
-    """An event with the entry that holds it."""
+    """An event together with its journal entry, which gives its author and its order."""
 
     event: EventT
     entry: Entry
 
 
 class _Kind(msgspec.Struct):
+    """Only the `kind` field of an event, for recognizing the events of later versions."""
+
     kind: str
 
 

@@ -91,7 +91,7 @@ class UndoScope(Enum):
 
 
 class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", tag=True):
-    """Something that happened, or that somebody stated. This base is about the whole folder."""
+    """The base class of all journal events. Its direct subclasses concern the data folder."""
 
     undo: ClassVar[tuple[UndoScope, str] | None] = None
     """Where the event can be undone, and what the message then calls it."""
@@ -108,9 +108,9 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
 
     @property
     def fact(self) -> str:
-        """A name for the question that the event answers about its subject, such as "the route".
+        """The key under which later events on the same subject replace this one.
 
-        Of several events with the same subject and fact, only the latest counts. "" means that
+        Of several events with the same subject and fact, only the latest wins. "" means that
         events of this kind never replace each other, as with notes.
         """
         return ""
@@ -129,7 +129,7 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
 
 
 class Undone(Event, frozen=True):
-    """Another entry no longer counts."""
+    """An earlier entry was undone."""
 
     entry: Id
 
@@ -246,7 +246,7 @@ class BlockRenamed(BlockChange, frozen=True):
 
 
 class BlockMerged(BlockChange, frozen=True):
-    """A block is part of another."""
+    """A block was merged into another block, or split from it."""
 
     undo = UndoScope.BLOCKS, "the merge or split"
     into: Id | None
@@ -280,7 +280,7 @@ class BlockEvent(Event, frozen=True):
 
 
 class TreeListed(BlockEvent, frozen=True):
-    """A tree is sampled, or is no longer."""
+    """A tree was added to the block's sampled trees, or removed from them."""
 
     undo = UndoScope.SETUP, "the trees"
     label: Line
@@ -290,12 +290,12 @@ class TreeListed(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """One name per tree, so that its latest addition or removal counts."""
+        """One name per tree, so that its latest addition or removal wins."""
         return f"tree {self.label}"
 
 
 class TagAssigned(BlockEvent, frozen=True):
-    """A tag hangs on a tree, or is no longer used. A usable photo also adds a tag."""
+    """A tag was assigned to a tree, or removed from the block. A usable photo also adds a tag."""
 
     undo = UndoScope.SETUP, "the route position"
     tag_id: Count
@@ -304,7 +304,7 @@ class TagAssigned(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """One name per tag, so that its latest assignment or removal counts."""
+        """One name per tag, so that its latest assignment or removal wins."""
         return f"the tree of tag {self.tag_id}"
 
     def describe(self) -> str:
@@ -334,7 +334,7 @@ class SettingChanged(BlockEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """One name per setting of the block or of a tree, so that its latest value counts."""
+        """One name per setting of the block or of a tree, so that its latest value wins."""
         if self.tree:
             return f"the setting {self.name} of tree {self.tree}"
         return f"the setting {self.name}"
@@ -395,7 +395,7 @@ class VisitRedated(VisitEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """A constant name, so that a visit's latest date correction counts."""
+        """A constant name, so that a visit's latest date correction wins."""
         return "the date of a visit"
 
     def describe(self) -> str:
@@ -439,7 +439,7 @@ class Captured(VisitEvent, frozen=True):
     source: Text | None = None
     """The original path of an imported pair."""
     pass_id: Count | None = None
-    """What a device's views of one pass and its extra views share. None for a single photo."""
+    """The ID of its pass on this device, which extra views share. None for a single photo."""
     frame: VideoFrame | None = None
     """Set for a view of an imported video, except by version 0.5.0."""
     is_followed: bool = False
@@ -525,7 +525,7 @@ class PassExcluded(PassEvent, frozen=True):
 
 
 class ScanEvent(VisitEvent, frozen=True):
-    """An event about a scan. It counts whichever of the scan's photos are rejected."""
+    """An event about a scan. It stays active even if the scan's photos are rejected."""
 
     tag_id: Count
 
@@ -545,7 +545,7 @@ class Skipped(ScanEvent, frozen=True):
 
 
 class Restarted(ScanEvent, frozen=True):
-    """The cluster is measured from the start. No earlier statement about the scan counts."""
+    """The operator restarted a cluster's scan, which discards all earlier statements about it."""
 
     undo = UndoScope.WALK, "starting again"
 
@@ -557,7 +557,7 @@ class CalipersFinished(ScanEvent, frozen=True):
     """All of the cluster's fruitlets were measured with calipers.
 
     The sheet finishes a scan that is still open. Beside a finished one, it is a check of the
-    camera, and its sizes count only where the camera has none.
+    camera, and its sizes are used only where the camera has none.
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
@@ -609,7 +609,7 @@ class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
 
 
 class Added(FruitletEvent, frozen=True, kw_only=True):
-    """The cluster has one more fruitlet than its views have shown."""
+    """The operator added a fruitlet that no view has shown to the cluster's list."""
 
     undo = UndoScope.FRUITLETS, "the added fruitlet"
     diameter_mm: Millimeters | None = None
@@ -626,7 +626,7 @@ class Added(FruitletEvent, frozen=True, kw_only=True):
 
 
 class Retracted(FruitletEvent, frozen=True, kw_only=True):
-    """No earlier statement about this number counts, because it was no fruitlet of its own."""
+    """The operator removed a fruitlet from the list, which voids earlier statements about it."""
 
     undo = UndoScope.FRUITLETS, "removing the fruitlet"
 
@@ -727,7 +727,7 @@ class Analyzed(CaptureEvent, frozen=True):
     is_followed: bool = False
     """As in `Captured`. Version 0.5.0 stored it only here."""
     is_comparison: bool = False
-    """Whether the result counts only once it is chosen."""
+    """Whether the result is used only once it is chosen."""
     replaces: FileName | None = None
     """The capture's earlier result if that was unreadable. Nobody needs that file any longer."""
     correction: FileName | None = None
@@ -760,7 +760,7 @@ class ResultChosen(CaptureEvent, frozen=True):
 
 
 class Recalibrated(CaptureEvent, frozen=True):
-    """The capture's calibration was corrected. Only sizes that were made with this one count."""
+    """The capture's calibration was corrected, which invalidates sizes from the old one."""
 
     undo = UndoScope.REPROCESS, "the calibration correction"
     calibration: StoredFile
@@ -771,7 +771,7 @@ class Recalibrated(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """A constant name, so that a capture's latest calibration correction counts."""
+        """A constant name, so that a capture's latest calibration correction wins."""
         return "the calibration of a photo"
 
     @property
@@ -783,7 +783,7 @@ class Recalibrated(CaptureEvent, frozen=True):
 
 
 class Decided(CaptureEvent, frozen=True):
-    """The capture counts in a finished scan, or was rejected."""
+    """The capture was accepted for its scan, or rejected."""
 
     undo = UndoScope.WALK, "the decision"
     action: Action
@@ -795,7 +795,7 @@ class Decided(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """A constant name, so that the latest decision on a capture counts."""
+        """A constant name, so that the latest decision on a capture wins."""
         return "the decision on a photo"
 
     def describe(self) -> str:
@@ -816,7 +816,7 @@ class TagCorrected(CaptureEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """A constant name, so that a capture's latest tag correction counts."""
+        """A constant name, so that a capture's latest tag correction wins."""
         return "the tag of a photo"
 
     def describe(self) -> str:
@@ -855,7 +855,7 @@ class Outlined(CaptureEvent, frozen=True):
 
 
 class Remeasured(CaptureEvent, frozen=True):
-    """An outlined fruit was measured with another calibration, and counts while that one does."""
+    """A manually outlined fruit was measured again with another calibration."""
 
     outline: Id
     """The entry that holds the `Outlined` event."""
@@ -874,13 +874,13 @@ class DetectionEvent(CaptureEvent, frozen=True):
 
 
 class TargetChosen(DetectionEvent, frozen=True):
-    """The tag names the cluster that this fruit is in."""
+    """The operator chose the cluster of the fruit at a pixel as the tagged cluster."""
 
     undo = UndoScope.WALK, "the target choice"
 
     @property
     def fact(self) -> str:
-        """A name without the pixel, so that a capture's latest target choice counts."""
+        """A name without the pixel, so that a capture's latest target choice wins."""
         return "the target cluster of a photo"
 
     def describe(self) -> str:
@@ -888,7 +888,7 @@ class TargetChosen(DetectionEvent, frozen=True):
 
 
 class Struck(DetectionEvent, frozen=True):
-    """This is not a fruitlet."""
+    """The operator marked a detection as a false positive."""
 
     undo = UndoScope.FRUITLETS, "the strike"
     number: Number
@@ -899,7 +899,7 @@ class Struck(DetectionEvent, frozen=True):
 
 
 class Numbered(DetectionEvent, frozen=True):
-    """This is the fruitlet with a number. Equal numbers are how detections are matched.
+    """A detection was assigned a fruitlet number, which links it to those of other views.
 
     The tracker's numbers are stored when a scan is finished, or when the operator first refers to
     one. From then on, only the operator changes them.
@@ -916,7 +916,7 @@ class Numbered(DetectionEvent, frozen=True):
 
     @property
     def fact(self) -> str:
-        """One name per pixel for the operator's numbers, so that the latest one counts.
+        """One name per pixel for the operator's numbers, so that the latest one wins.
 
         The tracker's numbers give "", so they replace no event and cause no conflict.
         """

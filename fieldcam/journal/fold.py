@@ -1,13 +1,13 @@
-"""The fold from entries to a season. All rules about which events count are here.
+"""The fold from entries to a season. It holds all rules about which events are active.
 
-1. An entry that was undone does not count.
-2. Of the events that state one fact about one subject, the latest counts.
+1. An entry that was undone is inactive.
+2. Of the events that state one fact about one subject, the latest wins.
 3. Things are identified by their natural keys, so two crews' work adds up: a block by its details,
    a tree by its label, a visit by its day, and a scan by its day and tag.
 4. If two crews state one fact differently, and neither knew of the other, that is a conflict. The
-   later statement counts until somebody states the fact again.
+   later statement wins until somebody states the fact again.
 5. An event whose visit or capture has not arrived waits, and is counted.
-6. A withdrawn capture does not count, nor does a statement or a visit that rests only on such.
+6. A withdrawn capture is inactive, and so is a statement or a visit that rests only on such.
 7. A person's decision on a capture stands. The app's is made again when the result changes.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
@@ -58,7 +58,7 @@ _by_order = attrgetter("entry.order")
 
 
 def fold(entries: Iterable[Entry], block: EntryId) -> Season:
-    """Compute a block's season.
+    """Replay journal entries to compute the current state of a block's season.
 
     Args:
         entries: At least the entries about the folder, and those of the block and of all blocks
@@ -72,23 +72,23 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     catalog = fold_catalog(entries)
     if (merged_block := catalog.get_block(block)) is None:
         raise KeyError(block)
-    live = _drop_undone(entry for entry in entries if entry.block in merged_block.members)
+    active_entries = _drop_undone(entry for entry in entries if entry.block in merged_block.members)
     # Each step pops the statements that it uses from `pending`. Any that remain at the end are
     # about a visit or capture that has not been synced yet.
-    pending = _group_by_subject(live)
-    setup = _settle(tuple(pending.pop(events.BlockEvent, ())))
+    pending = _group_by_subject(active_entries)
+    setup = _resolve_statements(tuple(pending.pop(events.BlockEvent, ())))
 
     starts = setup.select(events.VisitStarted)
-    visit_facts, days = _settle_visits(starts, pending)
+    visit_facts, days = _resolve_visits(starts, pending)
 
-    captures, withdrawn = _fold_captures(live, pending, days)
-    void_entries = _find_void_entries(live, captures, withdrawn)
+    captures, withdrawn = _fold_captures(active_entries, pending, days)
+    void_entries = _find_void_entries(active_entries, captures, withdrawn)
     clusters = _fold_clusters(captures.values(), pending, days, void_entries)
 
-    # Drop the entries and the visits that no longer count because captures were withdrawn.
+    # Drop the entries and the visits that are no longer active because captures were withdrawn.
     if void_entries:
-        live = [entry for entry in live if entry.id not in void_entries]
-    emptied_visits = _find_emptied_visits(withdrawn.values(), live, catalog)
+        active_entries = [entry for entry in active_entries if entry.id not in void_entries]
+    emptied_visits = _find_emptied_visits(withdrawn.values(), active_entries, catalog)
     starts = [each for each in starts if each.entry.id not in emptied_visits]
     days = {key: day for key, day in days.items() if key not in emptied_visits}
     visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
@@ -123,9 +123,9 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         withdrawn=withdrawn,
         left_out=tuple(event.footage for event in setup.all(events.PassExcluded) if event.footage),
         clusters=clusters,
-        entries=tuple(live),
+        entries=tuple(active_entries),
         conflicts=tuple(conflicts),
-        unknown=sum(entry.unknown for entry in (*catalog.entries, *live)),
+        unknown=sum(entry.unknown for entry in (*catalog.entries, *active_entries)),
         waiting=sum(len(statements) for statements in pending.values()),
     )
 
@@ -152,12 +152,12 @@ def _group_by_subject(entries: Iterable[Entry]) -> dict[Hashable, list[Statement
 
 
 @lru_cache(maxsize=256)
-def _settle(statements: Statements) -> Facts:
-    """Decide which statements about one subject count, and find the conflicts among them.
+def _resolve_statements(statements: Statements) -> Facts:
+    """Select the active statements about one subject, and find the conflicts among them.
 
-    `statements` are oldest first. For each `Event.fact`, the latest statement counts, together with
+    `statements` are oldest first. For each `Event.fact`, the latest statement wins, together with
     concurrent ones that have the same description. A concurrent one that differs makes a conflict.
-    A statement without a fact always counts.
+    A statement without a fact is always active.
     """
     # A statement replaces those that its author knew of, so only concurrent ones remain.
     latest: dict[str, list[Statement[Event]]] = defaultdict(list)
@@ -173,8 +173,8 @@ def _settle(statements: Statements) -> Facts:
         kept.update(agreeing)
         if agreeing != claims:
             conflicts.append(Conflict(fact, tuple(claims)))
-    counting = (each for each in statements if each in kept or not each.event.fact)
-    return Facts(tuple(counting), tuple(conflicts))
+    active = (each for each in statements if each in kept or not each.event.fact)
+    return Facts(tuple(active), tuple(conflicts))
 
 
 def _iter_visit_conflicts(visit: Visit) -> Iterator[Conflict]:
@@ -200,7 +200,7 @@ def _fold_captures(
         days: The date of each known visit, by ID.
 
     Returns:
-        The captures that count and the withdrawn ones, each by ID.
+        The captures that are active and the withdrawn ones, each by ID.
     """
     captures = {}
     withdrawn = {}
@@ -218,7 +218,7 @@ def _fold_captures(
 @lru_cache(maxsize=CACHED_CAPTURES)
 def _fold_capture(statements: Statements, day: date) -> Capture:
     """Build a capture from the statements about it, given the `day` of its visit."""
-    facts = _settle.__wrapped__(statements)  # This function's own cache is enough.
+    facts = _resolve_statements.__wrapped__(statements)  # This function's own cache is enough.
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
@@ -227,7 +227,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     if events.Exclusion.RETAKEN in exclusions:
         action = Action.RETAKE
     elif decisions := facts.select(events.Decided):
-        action, follows_verdict = _decide(decisions[-1], statements, result)
+        action, follows_verdict = _resolve_action(decisions[-1], statements, result)
 
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
@@ -250,7 +250,7 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     )
 
 
-def _decide(
+def _resolve_action(
     decision: Statement[events.Decided], statements: Statements, result: events.Analyzed | None
 ) -> tuple[Action, bool]:
     """Return the action on a capture, and whether that follows its verdict.
@@ -263,12 +263,12 @@ def _decide(
     entry = decision.entry
     action = decision.event.action
     is_accepted = action is Action.ACCEPT
-    earlier = (each for each in statements if each.entry is entry or entry.knew(each.entry))
+    earlier = (each for each in statements if each.entry is entry or entry.has_seen(each.entry))
     known = Facts(tuple(each for each in earlier if isinstance(each.event, RESULT_EVENTS)))
     judged = _choose_result(known, known.last(events.Recalibrated))
     follows_verdict = decision.event.follows_verdict
     if follows_verdict is None and is_accepted:
-        # The app accepts only sound views. A far tag can make a view unsound without any flaw.
+        # The app accepts only usable views. A far tag can make a view unusable without any flaw.
         is_unchanged_retake = judged == result and result and result.status is Status.RETAKE
         follows_verdict = judged is not None and not (judged.is_flawed or is_unchanged_retake)
     elif follows_verdict is None:
@@ -291,7 +291,7 @@ def _choose_result(
 
     Only results that were made with the current calibration qualify. That is the one in
     `recalibrated`, or the original one if that is None. A result that was made for comparison
-    counts only once it is chosen.
+    is used only once it is chosen.
     """
     correction_name = recalibrated.calibration.name if recalibrated else None
     analyses = facts.all(events.Analyzed)
@@ -338,7 +338,7 @@ def _find_void_entries(
     captures: Mapping[EntryId, Capture],
     withdrawn: Mapping[EntryId, Capture],
 ) -> set[EntryId]:
-    """Return the IDs of the entries that no longer count because a capture was withdrawn.
+    """Return the IDs of the entries that are void because their capture was withdrawn.
 
     These are the withdrawn captures themselves, the commands about them, and statements about a
     fruit in one of them. Such a fruit's number may go to another fruit, so a statement about it
@@ -359,12 +359,14 @@ def _find_void_entries(
                 void.add(entry.id)
         elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:
             capture_id, _ = first.seen_at
-            if capture_id in withdrawn and not _knew_number(entry, first, captures.values()):
+            if capture_id in withdrawn and not _has_seen_number(entry, first, captures.values()):
                 void.add(entry.id)
     return void
 
 
-def _knew_number(entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]) -> bool:
+def _has_seen_number(
+    entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]
+) -> bool:
     """Return whether the fruitlet number in `stated` was already stored on one of `captures`.
 
     `entry` holds the event `stated`. The number must have been stored by that entry, or by one that
@@ -375,7 +377,7 @@ def _knew_number(entry: Entry, stated: events.FruitletEvent, captures: Iterable[
             is_same_fruitlet = (
                 stored.event.tag_id == stated.tag_id and stored.event.number == stated.number
             )
-            if is_same_fruitlet and (stored.entry is entry or entry.knew(stored.entry)):
+            if is_same_fruitlet and (stored.entry is entry or entry.has_seen(stored.entry)):
                 return True
     return False
 
@@ -406,7 +408,7 @@ def _fold_clusters(
     """Build each tag's cluster, with a scan for each day that has a capture or a statement.
 
     Args:
-        captures: The captures that count. Those without a tag are ignored.
+        captures: The captures that are active. Those without a tag are ignored.
         pending: The statements by subject. Those about scans of known visits are removed from it.
         days: The date of each known visit, by ID.
         void: The entries to ignore, as from `_find_void_entries`.
@@ -420,9 +422,9 @@ def _fold_clusters(
     for subject in list(pending):
         event = pending[subject][0].event
         if isinstance(event, events.ScanEvent) and event.visit in days:
-            counting = [each for each in pending.pop(subject) if each.entry.id not in void]
-            if counting:
-                statements_of[event.tag_id, days[event.visit]] += counting
+            active = [each for each in pending.pop(subject) if each.entry.id not in void]
+            if active:
+                statements_of[event.tag_id, days[event.visit]] += active
 
     scans: dict[int, list[Scan]] = defaultdict(list)
     for tag_id, day in sorted({*captures_of, *statements_of}):
@@ -450,16 +452,16 @@ def _fold_scan(
     restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
     current = []
     for statement in statements:
-        if not any(restart.knew(statement.entry) for restart in restarts):
+        if not any(restart.has_seen(statement.entry) for restart in restarts):
             current.append(_renumber_caliper_size(statement, captures))
-    facts = _settle.__wrapped__(tuple(current))  # This function's own cache is enough.
+    facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
     scan = Scan(tag_id, day, captures, facts)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
         statement
         for statement in facts.statements
-        if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.knew(statement.entry))
+        if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.has_seen(statement.entry))
     )
     return replace(scan, facts=replace(facts, statements=remaining))
 
@@ -482,27 +484,27 @@ def _renumber_caliper_size(
             continue
         for stored in capture.facts.all(events.Numbered):
             if math.dist(stored.at_px, at_px) < SAME_FRUIT_PX:
-                number = stored.number  # The latest one counts.
+                number = stored.number  # The latest one wins.
     return Statement(msgspec.structs.replace(size, number=number), statement.entry)
 
 
 @lru_cache(maxsize=CACHED_CAPTURES // 16)
 def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
-    """Join a tag's scans, which are in date order, with the stored numbers that count."""
+    """Build a cluster from a tag's scans in date order, with its active fruitlet numbers."""
     numbered = _choose_numbers(scans)
     numbers = tuple(each.event for each in numbered)
-    separated = _separate_added(scans, numbered)
+    separated = _resolve_number_conflicts(scans, numbered)
     remaining = [_drop_retracted(scan) for scan in separated]
     by_day = {scan.day: scan for scan in _add_last_numbers(remaining, numbers)}
     return Cluster(scans[0].tag_id, by_day, numbers)
 
 
 def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
-    """Return the stored numbers that count in a tag's scans, oldest first.
+    """Return the active number assignments in a tag's scans, oldest first.
 
     Two crews who number a cluster without knowing of each other mean different fruitlets by one
     number. An entry's numbers are therefore dropped if the other crew's take precedence, and those
-    detections are tracked again. A number that an operator confirmed always counts.
+    detections are tracked again. A number that an operator confirmed is always active.
     """
     stored: list[Statement[events.Numbered]] = []
     for scan in scans:
@@ -515,14 +517,14 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
         operator_entries += [each.entry for each in scan.facts.select(events.FruitletEvent)]
 
     chosen = _choose_numbering_entries([each.entry for each in stored], operator_entries)
-    counting = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
-    return sorted(counting, key=_by_order)
+    active = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
+    return sorted(active, key=_by_order)
 
 
 def _choose_numbering_entries(
     numbering_entries: Iterable[Entry], operator_entries: Sequence[Entry]
 ) -> list[Entry]:
-    """Return the entries whose numbers count, of which no two were made concurrently.
+    """Return the entries whose numbers are active, of which no two were made concurrently.
 
     Args:
         numbering_entries: The entries that stored numbers for a cluster, in the order of their
@@ -533,7 +535,7 @@ def _choose_numbering_entries(
     chosen: list[Entry] = []
     for entry in dict.fromkeys(numbering_entries):
         # Numbers that an operator's statement relies on take precedence over those that none does.
-        is_relied_on = any(other is entry or other.knew(entry) for other in operator_entries)
+        is_relied_on = any(other is entry or other.has_seen(entry) for other in operator_entries)
         if not is_relied_on and any(entry.is_concurrent(other) for other in operator_entries):
             continue
         # Otherwise, the numbers of the earlier scan or capture do.
@@ -560,7 +562,7 @@ def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered])
             yield scan
         if scan.state.is_finished and scan.views:
             view_ids = {view.id for view in scan.views}
-            # Of several numbers for one detection, the last counts.
+            # Of several numbers for one detection, the last wins.
             by_detection = {
                 (each.capture, each.at_px): each.number
                 for each in numbers
@@ -569,7 +571,7 @@ def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered])
             last_numbers = frozenset(by_detection.values())
 
 
-def _separate_added(
+def _resolve_number_conflicts(
     scans: tuple[Scan, ...], numbered: Sequence[Statement[events.Numbered]]
 ) -> tuple[Scan, ...]:
     """Renumber each fruitlet that was added by hand under a number that another crew had used.
@@ -579,28 +581,28 @@ def _separate_added(
 
     Args:
         scans: One cluster's scans, which are returned with the renumbered statements.
-        numbered: The cluster's stored numbers that count.
+        numbered: The cluster's stored numbers that are active.
     """
     added_on = {each: scan.day for scan in scans for each in scan.facts.select(events.Added)}
     claims: list[_Claim] = [*numbered, *added_on]
     new_number = 0  # The last one that was given out here. Numbers start at 1.
     for added in sorted(added_on, key=_by_order):
-        rival = _find_rival(added, numbered, added_on)
-        if rival is None:
+        conflicting = _find_number_conflict(added, numbered, added_on)
+        if conflicting is None:
             continue
-        # `rival` is the other crew's entry with the same number. A claim whose author knew of both
-        # was made after the crews had synced, so it must not affect the new number.
+        # `conflicting` is the other crew's entry with the same number. A claim whose author knew of
+        # both was made after the crews had synced, so it must not affect the new number.
         given_out = [
             claim.event.number
             for claim in claims
-            if not (claim.entry.knew(added.entry) and claim.entry.knew(rival))
+            if not (claim.entry.has_seen(added.entry) and claim.entry.has_seen(conflicting))
         ]
         new_number = max(new_number, *given_out) + 1
-        scans = tuple(_renumber_added(scan, added, rival, new_number) for scan in scans)
+        scans = tuple(_renumber_added(scan, added, conflicting, new_number) for scan in scans)
     return scans
 
 
-def _find_rival(
+def _find_number_conflict(
     added: Statement[events.Added],
     numbered: Sequence[Statement[events.Numbered]],
     added_on: Mapping[Statement[events.Added], date],
@@ -609,7 +611,7 @@ def _find_rival(
 
     Args:
         added: The statement that added the fruitlet by hand.
-        numbered: The cluster's stored numbers that count.
+        numbered: The cluster's stored numbers that are active.
         added_on: The day of each fruitlet that was added to the cluster by hand.
     """
     claims: list[_Claim] = [*numbered]
@@ -625,12 +627,13 @@ def _find_rival(
 
 
 def _renumber_added(
-    scan: Scan, added: Statement[events.Added], rival: Entry, new_number: int
+    scan: Scan, added: Statement[events.Added], conflicting: Entry, new_number: int
 ) -> Scan:
     """Return a scan in which the statements about an `added` fruitlet have its `new_number`.
 
-    `rival` is the entry in which another crew gave out the same number. A statement with the old
-    number means the added fruitlet only if its author knew of the addition but not of `rival`.
+    `conflicting` is the entry in which another crew gave out the same number. A statement with the
+    old number means the added fruitlet only if its author knew of the addition but not of
+    `conflicting`.
     """
     statements = []
     for statement in scan.facts.statements:
@@ -639,8 +642,8 @@ def _renumber_added(
         has_old_number = (
             isinstance(event, events.FruitletEvent) and event.number == added.event.number
         )
-        knew_added = entry is added.entry or entry.knew(added.entry)
-        if has_old_number and knew_added and not entry.knew(rival):
+        has_seen_addition = entry is added.entry or entry.has_seen(added.entry)
+        if has_old_number and has_seen_addition and not entry.has_seen(conflicting):
             statements.append(Statement(msgspec.structs.replace(event, number=new_number), entry))
         else:
             statements.append(statement)
@@ -652,7 +655,7 @@ def _drop_retracted(scan: Scan) -> Scan:
     retracted: set[Statement[Event]] = set()
     for removal in scan.facts.select(events.Retracted):
         for each in scan.facts.select(events.FruitletEvent):
-            if each.event.number == removal.event.number and removal.entry.knew(each.entry):
+            if each.event.number == removal.event.number and removal.entry.has_seen(each.entry):
                 retracted.add(each)
     if not retracted:
         return scan
@@ -660,7 +663,7 @@ def _drop_retracted(scan: Scan) -> Scan:
     return replace(scan, facts=replace(scan.facts, statements=statements))
 
 
-def _settle_visits(
+def _resolve_visits(
     starts: Iterable[Statement[events.VisitStarted]],
     pending: dict[Hashable, list[Statement[Event]]],
 ) -> tuple[dict[EntryId, Facts], dict[EntryId, date]]:
@@ -674,7 +677,7 @@ def _settle_visits(
     days = {}
     for start in starts:
         visit_id = start.entry.id
-        visit_facts[visit_id] = _settle(tuple(pending.pop(visit_id, ())))
+        visit_facts[visit_id] = _resolve_statements(tuple(pending.pop(visit_id, ())))
         redated = visit_facts[visit_id].last(events.VisitRedated)
         days[visit_id] = redated.day if redated else start.event.day
     return visit_facts, days
@@ -796,7 +799,7 @@ def _fold_route(
     planned = sorted(plan.event.tag_ids for plan in plans)
     route = list(dict.fromkeys(chain.from_iterable(planned)))
     for tag_id, (_, added_by) in tags.items():
-        if tag_id in route or any(plan.entry.knew(added_by) for plan in plans):
+        if tag_id in route or any(plan.entry.has_seen(added_by) for plan in plans):
             continue  # The planner knew of this tag, and either included it or left it out.
         position = len(route)
         for index, other in enumerate(route):
@@ -853,25 +856,28 @@ def fold_catalog(entries: Iterable[Entry]) -> Catalog:
 
     Entries that belong to a block are ignored.
     """
-    live = _drop_undone(entry for entry in entries if entry.block is None)
-    return _fold_catalog(tuple(live))
+    active_entries = _drop_undone(entry for entry in entries if entry.block is None)
+    return _fold_catalog(tuple(active_entries))
 
 
 @lru_cache(maxsize=4)
-def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
+def _fold_catalog(active_entries: tuple[Entry, ...]) -> Catalog:
     """Build the catalog from the entries about the folder that were not undone.
 
     Each created block gets its latest name and details. Blocks that count as one are then merged,
     and the merged block gets the conflicts of all its members.
     """
-    by_subject = _group_by_subject(live)
-    facts = _settle(tuple(by_subject.get(None, ())))  # The subject None is the folder itself.
+    by_subject = _group_by_subject(active_entries)
+    # The subject None is the folder itself.
+    facts = _resolve_statements(tuple(by_subject.get(None, ())))
     blocks = {}
     changes: dict[EntryId, Facts] = {}
     merges: dict[EntryId, EntryId | None] = {}
     for created in facts.select(events.BlockCreated):
         block_id = created.entry.id
-        changes[block_id] = _settle(tuple(by_subject.get((events.BlockChange, block_id), ())))
+        changes[block_id] = _resolve_statements(
+            tuple(by_subject.get((events.BlockChange, block_id), ()))
+        )
         named = changes[block_id].last(events.BlockRenamed) or created.event
         details = changes[block_id].last(events.BlockDescribed) or created.event
         blocks[block_id] = Block(
@@ -892,7 +898,7 @@ def _fold_catalog(live: tuple[Entry, ...]) -> Catalog:
     return Catalog(
         blocks=tuple(replace(block, label=_label_block(block, merged)) for block in merged),
         facts=facts,
-        entries=live,
+        entries=active_entries,
         conflicts=conflicts,
         split=frozenset(block_id for block_id, into in merges.items() if into is None),
     )

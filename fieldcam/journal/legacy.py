@@ -1,7 +1,7 @@
 """The conversion of older versions' events, so that the fold knows only the current ones.
 
 Two changes need none. Before version 0.8.0, a pass had no end, but finishing a scan accepted its
-views, and an accepted view still counts. A count also stored its list's length, which is ignored.
+views, and an accepted view is still used. A count also stored its list's length, which is ignored.
 """
 
 from msgspec.structs import replace

@@ -1,4 +1,4 @@
-"""From a cluster's scans to its fruitlet lists: which views, sizes and corrections count.
+"""The conversion of a cluster's stored scans and corrections to its fruitlet lists.
 
 This is pure code. The caller loads the views, because their results are files. Tracking imports
 SciPy, so that happens only when a list is computed.
@@ -30,7 +30,7 @@ from fieldcam.types.warps import PixelWarp
 FIRST_OUTLINE_ID = 1000
 """The ID of the first fruit that the operator outlined. A result has far fewer detections."""
 
-Place = tuple[EntryId, events.Pixel]
+PixelRef = tuple[EntryId, events.Pixel]
 """A capture and a pixel, by which an event names a fruit."""
 ViewCorrection = events.Outlined | events.Struck | events.TargetChosen
 
@@ -66,7 +66,7 @@ def compute_lists(
         cluster: The cluster.
         views: The loaded `list_needed_captures` of those scans by ID, without unreadable ones.
         method: How to match fruitlets.
-        size_rule: Which of a day's sizes counts; by default, the method's own rule.
+        size_rule: Which of a day's sizes to use; by default, the method's own rule.
         after: The day for which the `upcoming` list is made. The default is after all scans.
     """
     if not (scans := select_scans(cluster)):
@@ -253,11 +253,11 @@ def build_scan_input(
     refs = {}
     unmatched = set()
     for event in scan.facts.all(events.FruitletEvent):
-        if (place := _find_discarded_place(scan, event)) is None:
+        if (pixel_ref := _find_discarded_pixel(scan, event)) is None:
             refs[event] = _find_ref(views, event.seen_at)
             continue
         # The fruit of a discarded pass keeps its number, unless it already has another.
-        refs[event] = ref = _follow_place(scan, views, place)
+        refs[event] = ref = _match_discarded_pixel(scan, views, pixel_ref)
         same_number = [each for each in numbers.values() if each.value == event.number]
         if ref is not None and not same_number:
             numbers.setdefault(ref, StoredNumber(event.number))
@@ -284,7 +284,7 @@ def build_scan_input(
         )
         # If the size was typed while views were on the screen and no numbers are stored, its number
         # refers to a fruitlet that the tracker lists anyway.
-        had_views = any(_knew_result(statement.entry, view) for view in scan.views)
+        had_views = any(_has_seen_result(statement.entry, view) for view in scan.views)
         if refs[event] is None and (has_stored_numbers or not had_views):
             added.add(event.number)
     return ScanInput(
@@ -308,42 +308,44 @@ def list_needed_captures(scan: Scan) -> list[Capture]:
     """Return a scan's views, and the discarded passes in which the operator named a fruit."""
     needed = list(scan.views)
     for event in scan.facts.all(events.FruitletEvent):
-        if (place := _find_discarded_place(scan, event)) is not None:
-            needed += _list_discarded_pass(scan, place)
+        if (pixel_ref := _find_discarded_pixel(scan, event)) is not None:
+            needed += _list_discarded_pass(scan, pixel_ref)
     return list(dict.fromkeys(needed))
 
 
-def _find_discarded_place(scan: Scan, event: events.FruitletEvent) -> Place | None:
+def _find_discarded_pixel(scan: Scan, event: events.FruitletEvent) -> PixelRef | None:
     """Return where a statement's fruit is, if that is in a photo that the scan has discarded."""
-    place = event.seen_at
-    if place is None and isinstance(event, events.Calipered):
+    pixel_ref = event.seen_at
+    if pixel_ref is None and isinstance(event, events.Calipered):
         # An entry on a caliper sheet names no photo, but confirms its number in the photos.
         for capture in scan.captures:
             for each in capture.facts.all(events.Numbered):
                 if each.is_confirmed and each.number == event.number:
-                    place = capture.id, each.at_px
-    if place is None or not scan.views:
+                    pixel_ref = capture.id, each.at_px
+    if pixel_ref is None or not scan.views:
         return None
-    capture_id, _ = place
+    capture_id, _ = pixel_ref
     is_discarded = any(e.id == capture_id and e not in scan.views for e in scan.captures)
-    return place if is_discarded else None
+    return pixel_ref if is_discarded else None
 
 
-def _list_discarded_pass(scan: Scan, place: Place) -> list[Capture]:
-    capture_id, _ = place
+def _list_discarded_pass(scan: Scan, pixel_ref: PixelRef) -> list[Capture]:
+    capture_id, _ = pixel_ref
     (capture,) = (each for each in scan.captures if each.id == capture_id)
     return [each for each in scan.list_pass(capture) if each.result and each not in scan.views]
 
 
-def _follow_place(scan: Scan, views: Mapping[EntryId, View], place: Place) -> DetectionRef | None:
-    """Return a detection in a scan's views of the fruit at a discarded place, if it is certain."""
+def _match_discarded_pixel(
+    scan: Scan, views: Mapping[EntryId, View], pixel_ref: PixelRef
+) -> DetectionRef | None:
+    """Find the current detection of a fruit from a discarded photo, if the match is certain."""
     from fieldcam.tracking.retakes import match_discarded_pass
 
-    if (ref := _find_ref(views, place)) is None:
+    if (ref := _find_ref(views, pixel_ref)) is None:
         return None
     discarded, kept = (
         tuple(views[each.id] for each in captures if each.id in views)
-        for captures in (_list_discarded_pass(scan, place), scan.views)
+        for captures in (_list_discarded_pass(scan, pixel_ref), scan.views)
     )
     return match_discarded_pass(discarded, kept).get(ref)
 
@@ -374,7 +376,7 @@ def _overrides_camera(scan: Scan, size: events.FruitletEvent) -> bool:
 def _list_other_fruit(
     scan: Scan, views: Mapping[EntryId, View], size: Statement[events.FruitletEvent]
 ) -> frozenset[DetectionRef]:
-    """Return the detections that were listed when a size was entered, or was said to be of none."""
+    """Return the detections that the operator knew not to be a caliper size's fruitlet."""
     entries = [size.entry]
     for each in scan.facts.select(events.Unphotographed):
         if each.event.number == size.event.number:
@@ -382,25 +384,25 @@ def _list_other_fruit(
     refs = []
     for view in scan.views:
         for stored in view.facts.select(events.Numbered):
-            if any(entry is stored.entry or entry.knew(stored.entry) for entry in entries):
+            if any(entry is stored.entry or entry.has_seen(stored.entry) for entry in entries):
                 refs.append(_find_ref(views, (view.id, stored.event.at_px)))
     return frozenset(filter(None, refs))
 
 
-def _knew_result(entry: Entry, view: Capture) -> bool:
+def _has_seen_result(entry: Entry, view: Capture) -> bool:
     """Return whether an entry's author had an analysis result of a view."""
-    return any(entry.knew(each.entry) for each in view.facts.select(events.Analyzed))
+    return any(entry.has_seen(each.entry) for each in view.facts.select(events.Analyzed))
 
 
-def _find_ref(views: Mapping[EntryId, View], place: Place | None) -> DetectionRef | None:
-    """Return the detection at a place.
+def _find_ref(views: Mapping[EntryId, View], pixel_ref: PixelRef | None) -> DetectionRef | None:
+    """Return the detection at a pixel of a capture.
 
-    Returns None if there is no place, if the capture is not among `views`, or if its current result
+    Returns None if there is no pixel, if the capture is not among `views`, or if its current result
     has no detection there.
     """
-    if place is None:
+    if pixel_ref is None:
         return None
-    capture_id, at_px = place
+    capture_id, at_px = pixel_ref
     if (view := views.get(capture_id)) is None:
         return None
     found = find_detection(view.result.fruitlets, view.warp.apply(at_px))

@@ -1,6 +1,6 @@
-"""What the journal says, as `fold.py` computes it: the list of blocks, and one block's season.
+"""The state that `fold.py` computes from the journal: the blocks, and one block's season.
 
-These are immutable values. Whatever is in them counts, because undone and replaced events are gone.
+These are immutable values. They hold only active events, without undone or replaced ones.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
@@ -45,7 +45,7 @@ _EventT = TypeVar("_EventT", bound=Event)
 
 @dataclass(frozen=True, slots=True)
 class Conflict:
-    """Statements of one fact by crews who did not know of each other. The last one counts."""
+    """Concurrent statements by different crews that disagree on one fact. The last one wins."""
 
     subject: str
     """Such as `the decision on a photo, tag 17, 2026-05-21`."""
@@ -54,7 +54,7 @@ class Conflict:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Facts:
-    """The statements about one subject that count, oldest first."""
+    """The active statements about one subject, such as a scan or a capture, oldest first."""
 
     statements: tuple[Statement[Event], ...] = ()
     conflicts: tuple[Conflict, ...] = ()
@@ -96,7 +96,7 @@ class Block:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Catalog:
-    """What is known about a data folder without reading any block."""
+    """The index of a data folder: its blocks, devices, operators and accuracy checks."""
 
     blocks: tuple[Block, ...]
     """In order of their names."""
@@ -183,7 +183,7 @@ class Capture:
 
     @property
     def is_kept(self) -> bool:
-        """Whether a person accepted it, so that it counts whatever its verdict."""
+        """Whether a person accepted it, so that it is used whatever its verdict."""
         return self.action is Action.ACCEPT and not self.follows_verdict
 
     @property
@@ -193,14 +193,14 @@ class Capture:
 
     @property
     def pass_key(self) -> Hashable:
-        """What the views of one pass and its extra views share. A single photo has its own."""
+        """The key for grouping captures by pass. A single photo has its own."""
         if self.taken.pass_id is None:
             return self.id
         return self.entry.device, self.taken.pass_id  # Two devices may use one pass ID.
 
     @property
     def analysis_key(self) -> Hashable:
-        """What the captures share that get one result together, as those of a phone's pass do."""
+        """The key for grouping the captures that are analyzed together, as a phone's pass is."""
         return self.pass_key if self.taken.is_phone else self.id
 
     @property
@@ -233,7 +233,7 @@ class Capture:
 
     @property
     def results(self) -> list[Analyzed]:
-        """The results that were made with the calibration that counts, oldest first."""
+        """The results that were made with its current calibration, oldest first."""
         made = self.facts.all(Analyzed)
         return [each for each in made if each.correction == self.correction_name]
 
@@ -261,7 +261,7 @@ class Capture:
         """
         if entry.device == self.entry.device and self.taken.requested_at is not None:
             return self.taken.requested_at < entry.logical_time
-        return entry.knew(self.entry)
+        return entry.has_seen(self.entry)
 
     @property
     def is_flawed(self) -> bool:
@@ -299,7 +299,7 @@ def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
 
 @dataclass(frozen=True, eq=False)
 class Scan:
-    """One cluster on one visit, with the work of all crews."""
+    """All captures and operator statements for one cluster on one visit, from all crews."""
 
     tag_id: int
     day: date
@@ -338,7 +338,7 @@ class Scan:
 
     @cached_property
     def conclusive(self) -> list[Capture]:
-        """The kept captures that can measure the cluster, unlike those of an interrupted pass.
+        """The kept captures, without those of interrupted passes.
 
         They are those of a pass that is complete, has a deliberate photo or was finished by a
         person, and all single photos and imported pairs. The app accepts no others by itself.
@@ -353,7 +353,7 @@ class Scan:
 
     @property
     def is_ready(self) -> bool:
-        """Whether it has all that an outcome needs, which does not take a key to finish it.
+        """Whether the scan is finished, or is open but awaits no result and no decision.
 
         Open photos still need a decision if they would replace a caliper sheet, or if they were
         imported with a warning that nobody has seen.
@@ -366,12 +366,12 @@ class Scan:
 
     @cached_property
     def called_bare(self) -> Entry | None:
-        """The entry of the latest count if that is 0, unless the scan was skipped since."""
+        """The entry in which a person counted no fruit, unless a later count or skip lifts it."""
         counts = self.facts.select(events.Counted)
         if not counts or counts[-1].event.fruitlets != 0:
             return None
         entry = counts[-1].entry
-        is_skipped = any(skip.entry.knew(entry) for skip in self.facts.select(events.Skipped))
+        is_skipped = any(skip.entry.has_seen(entry) for skip in self.facts.select(events.Skipped))
         return None if is_skipped else entry
 
     def _is_all_answered(self) -> bool:
@@ -379,7 +379,7 @@ class Scan:
 
         Version 0.5.0 recorded no end for such a scan, so it is recognized by having a `Missing`
         answer for each fruitlet that was last photographed. Answers on a caliper sheet have no
-        `seen_at`, and do not count here.
+        `seen_at`, and are ignored here.
         """
         if self.kept or self.facts.last(events.Skipped) or not self.last_numbers:
             return False
@@ -418,7 +418,7 @@ class Scan:
             if each.decision is None:
                 is_skipped = any(each.precedes(skip) for skip in skips)
             else:
-                is_skipped = any(skip.knew(each.decision) for skip in skips)
+                is_skipped = any(skip.has_seen(each.decision) for skip in skips)
             if not is_skipped and each.id not in self.retaken:
                 kept.append(each)
         if self.called_bare is not None:
@@ -426,7 +426,7 @@ class Scan:
         if any(each.action is Action.ACCEPT and each.result for each in kept):
             return kept
         for sheet in self.facts.select(events.CalipersFinished):
-            later = (capture for capture in kept if capture.entry.knew(sheet.entry))
+            later = (capture for capture in kept if capture.entry.has_seen(sheet.entry))
             kept = [capture for capture in later if not capture.precedes(sheet.entry)]
         return kept
 
@@ -471,7 +471,7 @@ class Scan:
         """
         skips = self.facts.select(events.Skipped)
         for sheet in self.facts.select(events.CalipersFinished):
-            was_skipped_since = any(skip.entry.knew(sheet.entry) for skip in skips)
+            was_skipped_since = any(skip.entry.has_seen(sheet.entry) for skip in skips)
             if not was_skipped_since:
                 return True
         return False
@@ -514,6 +514,7 @@ class Scan:
         return count is not None and bool(count.fruitlets)
 
     def _count_sheet(self) -> int:
+        """Count the fruitlets that the caliper entries show to be on the tree."""
         is_present = {}
         for each in self.facts.all(events.FruitletEvent):
             if isinstance(each, events.Calipered | events.Added):
@@ -531,7 +532,7 @@ class Cluster:
     scans: Mapping[date, Scan]
     """In date order."""
     numbers: tuple[Numbered, ...] = ()
-    """Oldest first. Of several for one detection, the last counts, and the others are retired."""
+    """Oldest first. Of several for one detection, the last wins, and the others are retired."""
 
     @property
     def captures(self) -> list[Capture]:
@@ -650,7 +651,7 @@ class Correction:
 
 @dataclass(frozen=True, slots=True)
 class StatedTagSize:
-    """The size of a block's tags, as an import that counts or the Setup screen gave it."""
+    """The side length of a block's tags, as given for an import or on the Setup screen."""
 
     entry: Entry
     size_mm: float
@@ -660,7 +661,7 @@ class StatedTagSize:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Season:
-    """Everything that the journal says about one block."""
+    """The current state of one block: its trees, route, settings, visits, captures and scans."""
 
     block: Block
     catalog: Catalog
@@ -737,7 +738,7 @@ class Season:
         """Return the tags whose fruitlets should be counted by eye on a day, to check the camera.
 
         They are drawn from the clusters that an earlier visit measured. The draw depends only on
-        their tags, so it favors no doubtful cluster, and is the same on every laptop and visit.
+        their tags, so it favors no uncertain cluster, and is the same on every laptop and visit.
         """
         # The second day of a first visit is no later visit.
         long_ago = (each for each in self.visits.values() if (day - each.day).days >= MIN_DAYS)
