@@ -134,7 +134,9 @@ def reprocess(
             )
             _correct(store, plan, config, setup, problems, as_json)
             return
-        pending = [each for each in _list_candidates(store, block, config) if each.made is None]
+        pending = [
+            each for each in _list_candidates(store, block, config) if each.new_result is None
+        ]
         outcomes = _analyze(store, pending, _open_pool(store, setup, workers, scheduler))
         done = _finish_run(store, _list_candidates(store, block, config), outcomes, use)
         if as_json:
@@ -176,13 +178,17 @@ def _finish_run(
     """Summarize a run, and make its results the active ones if `use` is true."""
     from fieldcam.dataset.reprocess import activate_results, compute_totals
 
-    both = [(e.season, e.capture.result, e.made) for e in captures if e.capture.result and e.made]
+    both = [
+        (e.season, e.capture.result, e.new_result)
+        for e in captures
+        if e.capture.result and e.new_result
+    ]
     problems = tuple(each for each in outcomes if each.problem)
     return _RunSummary(
         captures=len(captures),
         analyzed=len(outcomes) - len(problems),
         problems=problems,
-        differing=sum(each.made not in (None, each.capture.result) for each in captures),
+        differing=sum(each.new_result not in (None, each.capture.result) for each in captures),
         before=compute_totals((season, before) for season, before, _ in both),
         after=compute_totals((season, after) for season, _, after in both),
         activation=activate_results(store, captures) if use else None,
@@ -220,7 +226,7 @@ def _analyze_visit(
     from fieldcam.dataset.recalibration import try_calibration
 
     def list_pending() -> list[Candidate]:
-        return [each for each in plan.list_candidates(store, config) if each.made is None]
+        return [each for each in plan.list_candidates(store, config) if each.new_result is None]
 
     if not (pending := list_pending()):
         return []

@@ -19,7 +19,7 @@ from fieldcam.types import DataKind
 
 @dataclass(frozen=True, slots=True)
 class BacklogOutcome:
-    """The outcome for one capture."""
+    """The success or failure of analyzing one capture that had no result."""
 
     tag_id: int | None
     problem: str = ""

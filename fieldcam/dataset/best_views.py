@@ -24,7 +24,7 @@ from fieldcam.types.scans import FruitletList, ListedFruitlet
 
 @dataclass(frozen=True, slots=True)
 class FruitletView:
-    """A fruitlet in one photo."""
+    """The image files, outline and scale that are needed to show a fruitlet's close-up."""
 
     files: SavedCapture
     outline: Ellipse
@@ -37,7 +37,7 @@ class FruitletView:
 
 @dataclass(frozen=True, slots=True)
 class FruitletVisit:
-    """A fruitlet on one visit."""
+    """A fruitlet's list row and best view on one visit."""
 
     day: date
     row: ListedFruitlet
@@ -55,7 +55,7 @@ class FruitletPair:
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class VisitComparison:
     """A cluster on one visit, compared fruitlet by fruitlet with its earlier visits."""
 
     tag_id: int
@@ -93,7 +93,7 @@ def rank_view(detection: Detection) -> tuple[bool, float]:
 
 def load_comparison(
     season: StoredSeason, tag_id: int, day: date, listed: FruitletList
-) -> Comparison:
+) -> VisitComparison:
     """Find the best views of the fruitlets in `listed`, which is a cluster's list on `day`.
 
     This reads results but no images. It may track the cluster, so the UI thread must not call it.
@@ -120,13 +120,13 @@ def load_comparison(
                 view = FruitletView(photo.files, row.expected, px_per_mm, photo)
         before = _find_last_seen(row.number, earlier, load_photo)
         pairs.append(FruitletPair(before, FruitletVisit(day, row, view)))
-    return Comparison(tag_id, day, listed, tuple(pairs))
+    return VisitComparison(tag_id, day, listed, tuple(pairs))
 
 
-def show_views(
+def find_best_views(
     tag_id: int, day: date, listed: FruitletList, views: Mapping[View, SavedCapture]
-) -> Comparison:
-    """Find the best views of the fruitlets that some views list by themselves, without a season."""
+) -> VisitComparison:
+    """Find each fruitlet's best view among views that need not be stored, for display."""
     shown = {DetectionRef(v.id, each.id): (v, each) for v in views for each in v.fruitlets}
     pairs = []
     for row in listed.fruitlets:
@@ -134,7 +134,7 @@ def show_views(
         px_per_mm = _measure_scale(view.result, view.target if best.range_mm is None else [best])
         seen = FruitletView(views[view], get_outline(best), px_per_mm)
         pairs.append(FruitletPair(None, FruitletVisit(day, row, seen)))
-    return Comparison(tag_id, day, listed, tuple(pairs))
+    return VisitComparison(tag_id, day, listed, tuple(pairs))
 
 
 _PhotoLoader = Callable[[EntryId], DisplayedCapture | None]

@@ -39,7 +39,7 @@ CAPTURE_COLUMNS, CORRECTION_COLUMNS = (
 
 
 def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
-    """Join the SQL tables' rows: one for each detection, and for whatever has none.
+    """Yield an export row for each detection, and for each capture or fruitlet without one.
 
     A capture whose result is unreadable has one row, like a capture without a result.
     """

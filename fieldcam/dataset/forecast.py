@@ -55,7 +55,7 @@ def forecast_block(
         between: A day of each of the two visits, or None for the default.
         assumptions: The user's answers to what the measurements leave open.
         method: How to match fruitlets. Only the default's lists are cached.
-        size_rule: Which of a day's sizes counts; by default, the method's own rule.
+        size_rule: Which of a day's sizes to use; by default, the method's own rule.
         with_strips: Whether to render each cluster's strip, which reads its photos.
         progress: Shows the progress of tracking, which takes nearly all the time.
 
@@ -68,8 +68,8 @@ def forecast_block(
     clusters = load_clusters(season, method, size_rule, progress)
     record = build_record(season, clusters)
     today = None if season.is_simulated else date.today()
-    every = list(map(season.get_settings, season.trees)) or [season.get_settings()]
-    plan = CropPlan.from_trees(every, season.get_settings())
+    tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
+    plan = CropPlan.from_trees(tree_settings, season.get_settings())
     report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
     questions = _check_questions(
         clusters, report.forecast.start.first, report.forecast.end.days[-1]
@@ -78,7 +78,7 @@ def forecast_block(
     report = replace(report, problems=problems)
     plans = {
         tree: CropPlan.from_trees([own], own)
-        for tree, own in zip(season.trees, every, strict=False)
+        for tree, own in zip(season.trees, tree_settings, strict=False)
     }
     known = {tree: each for tree, each in plans.items() if each is not None}
     trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
@@ -170,7 +170,7 @@ def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount
 def check_records(
     season: StoredSeason, clusters: Mapping[int, ClusterLists]
 ) -> Iterator[ForecastWarning]:
-    """Warn about what the journal lacks or disputes, and about unreadable results."""
+    """Yield warnings about missing, corrupted or conflicting records and results."""
     unreadable = [
         season.captures[key].name for each in clusters.values() for key in each.unreadable
     ]
@@ -190,15 +190,17 @@ def check_records(
 def _check_questions(
     clusters: Mapping[int, ClusterLists], start: date, end: date
 ) -> Iterator[ForecastWarning]:
-    """Warn about questions in each cluster's last list, and about doubts that cost it its rates."""
-    asking = []
+    """Yield a warning about the clusters with an unanswered question or an ambiguous scan."""
+    unanswered_tags = []
     for tag_id, lists in clusters.items():
         earlier = [listed for day, listed in lists.by_day.items() if day <= end]
-        doubted_days = [day for day, listed in lists.all_by_day.items() if listed.ambiguity]
-        is_doubted = any(day >= start and not _has_outcome_near(lists, day) for day in doubted_days)
-        if is_doubted or (earlier and earlier[-1].has_question):
-            asking.append(tag_id)
-    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, asking)
+        ambiguous_days = [day for day, listed in lists.all_by_day.items() if listed.ambiguity]
+        is_ambiguous = any(
+            day >= start and not _has_outcome_near(lists, day) for day in ambiguous_days
+        )
+        if is_ambiguous or (earlier and earlier[-1].has_question):
+            unanswered_tags.append(tag_id)
+    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, unanswered_tags)
 
 
 def _iter_notes(season: StoredSeason) -> Iterator[str]:

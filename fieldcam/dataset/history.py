@@ -10,7 +10,7 @@ from datetime import date
 
 from fieldcam.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import Comparison, load_comparison
+from fieldcam.dataset.best_views import VisitComparison, load_comparison
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Correction, Scan, Season
@@ -29,7 +29,7 @@ from fieldcam.types.scans import FruitletList
 
 @dataclass(frozen=True, slots=True)
 class BlockDay:
-    """One visit of a block."""
+    """The summary statistics of one visit of a block."""
 
     day: date
     sizes_mm: tuple[float, ...]
@@ -48,11 +48,11 @@ class BlockDay:
     tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
     """For the tag of each finished scan, its fruitlets with a size and those on the tree."""
     is_adequate: Mapping[int, bool] = field(default_factory=dict)
-    """As from `judge_clusters`."""
+    """As from `check_size_coverage`."""
 
 
-def judge_clusters(season: StoredSeason, day: date) -> dict[int, bool]:
-    """Return by tag whether a visit has enough sizes of each cluster that it has finished.
+def check_size_coverage(season: StoredSeason, day: date) -> dict[int, bool]:
+    """Return by tag whether at least half of a finished cluster's fruitlets have a size.
 
     A cluster lacks them if fewer than half of its fruitlets have a size. A phone's user learns that
     only in the evening, so their scans of the days next to `day` count too.
@@ -92,7 +92,7 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
                 if season.load_list(scan.tag_id, day).has_question
             ),
             tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
-            is_adequate=judge_clusters(season, day),
+            is_adequate=check_size_coverage(season, day),
         )
         if visit.captures or lists:
             found.append(summary)
@@ -121,7 +121,7 @@ class ClusterHistory:
     """The fullest photo of the visit before that day."""
     paired_mm: tuple[tuple[float, float], ...] = ()
     """The camera's and the calipers' diameter of each of the block's fruitlets that has both."""
-    comparison: Comparison | None = None
+    comparison: VisitComparison | None = None
     """The best views of that day's fruitlets, or None if the day has no view and no size."""
     count: ClusterCount | None = None
     """The count of its fruitlets on that day."""
@@ -135,7 +135,7 @@ class ClusterHistory:
 
     @property
     def pages(self) -> list[EntryId | date]:
-        """What there is to browse: each capture's ID, and the day of each visit without one."""
+        """The items to page through: each capture's ID, and the day of each visit without one."""
         pages: list[EntryId | date] = []
         for scan, _ in self.days:
             pages += [each.id for each in scan.captures] or [scan.day]
@@ -203,6 +203,7 @@ def _choose_photo(
 
 
 def _get_photo(correction: Correction) -> EntryId | None:
+    """Return the ID of the capture that a correction concerns as a whole, or else None."""
     return (
         None
         if isinstance(correction.statement.event, events.DetectionEvent)

@@ -16,7 +16,7 @@ MAX_BLOCKS = 6
 
 @dataclass(frozen=True, slots=True)
 class BlockProgress:
-    """The progress of one block."""
+    """A block's last visit, last spray and current advice, for the start screen."""
 
     name: str
     last_visit: date | None = None

@@ -1,7 +1,7 @@
 """Correcting the calibration of a visit's captures afterward, and undoing that.
 
 A correction has two phases. First, the new results and outlines are stored under the new
-calibration's name, where they do not count. That phase can be interrupted and continued. Then one
+calibration's name, where they are inactive. That phase can be interrupted and continued. Then one
 entry switches all captures at once. The UI process must not import this module, because it loads
 OpenCV.
 """
@@ -80,7 +80,7 @@ Measure = Callable[[SavedCapture, AnalysisResult, PointPx | SpanPx], Detection |
 
 @dataclass(frozen=True, slots=True)
 class Recalibration:
-    """A calibration, and the captures of a visit that it is for."""
+    """A plan to replace the calibration of a visit's captures."""
 
     season: StoredSeason
     day: date
@@ -90,7 +90,7 @@ class Recalibration:
     """The captures of another camera or image size, which keep their calibration."""
 
     def list_candidates(self, store: Store, config: AnalysisConfig) -> list[Candidate]:
-        """Return each capture as it will be, with its result under the calibration, if any."""
+        """Return each capture with the new calibration applied, and its result under it, if any."""
         season = store.load_season(self.season.block.id)
         found = []
         for capture in (season.captures[each.id] for each in self.captures):
@@ -103,7 +103,7 @@ class Recalibration:
 
 @dataclass(frozen=True, slots=True)
 class CalibrationChange:
-    """What a correction, or undoing one, has changed."""
+    """The captures and scans that a calibration correction, or its undo, has changed."""
 
     captures: int
     """The number of captures that have another calibration now."""
@@ -126,7 +126,7 @@ def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path
     content = read_untrusted(file, CALIBRATION)
     serials = read_serials(file)
     calibrated_px: dict[tuple[int, int], tuple[int, int]] = {}
-    misfits = {}
+    mismatches = {}
     for capture in visit.captures:
         exposure = capture.taken.exposure
         own = exposure.left_serial, exposure.right_serial
@@ -134,20 +134,20 @@ def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path
         if size_px is not None and size_px not in calibrated_px and not capture.taken.is_phone:
             calibrated_px[size_px] = load_camera(file, size_px).size_px
         if capture.taken.is_phone:
-            misfits[capture] = "is for a stereo camera, but the photos are from a phone"
+            mismatches[capture] = "is for a stereo camera, but the photos are from a phone"
         elif size_px is not None and size_px != calibrated_px[size_px]:
             wanted, found = ("{} x {}".format(*each) for each in (calibrated_px[size_px], size_px))
-            misfits[capture] = f"is for images of {wanted} pixels, but the photos have {found}"
+            mismatches[capture] = f"is for images of {wanted} pixels, but the photos have {found}"
         elif serials is not None and all(own) and own != serials:
             wanted, found = (" and ".join(dict.fromkeys(each)) for each in (serials, own))
-            misfits[capture] = f"is for the camera {wanted}, but the photos are from {found}"
-    fitting = tuple(each for each in visit.captures if each not in misfits)
-    if misfits and not any(_find_image_size(season, each) for each in fitting):
+            mismatches[capture] = f"is for the camera {wanted}, but the photos are from {found}"
+    fitting = tuple(each for each in visit.captures if each not in mismatches)
+    if mismatches and not any(_find_image_size(season, each) for each in fitting):
         raise CalibrationError(
-            f"{file} {next(iter(misfits.values()))}.",
+            f"{file} {next(iter(mismatches.values()))}.",
             "Use a calibration of the camera that took them. Nothing was changed.",
         )
-    return Recalibration(season, day, store.save_calibration(content), fitting, tuple(misfits))
+    return Recalibration(season, day, store.save_calibration(content), fitting, tuple(mismatches))
 
 
 def _get_visit(season: StoredSeason, day: date) -> Visit:
@@ -177,7 +177,7 @@ def _load_result(season: StoredSeason, result: events.Analyzed | None) -> Analys
 
 
 def try_calibration(store: Store, pool: Pool, pending: Sequence[Candidate]) -> None:
-    """Analyze a few captures from all over a visit, and store the results only if they have depth.
+    """Test a new calibration on a few captures, and raise if it gives them no depth.
 
     Raises:
         CalibrationError: If the two images of most of them do not match under the calibration.
@@ -227,14 +227,14 @@ def apply_recalibration(
         AnalysisError: If no capture has such a result. Nothing is switched.
     """
     candidates = plan.list_candidates(store, config)
-    if not any(each.made for each in candidates):
+    if not any(each.new_result for each in candidates):
         raise AnalysisError(
             "No photo could be analyzed, so the calibration was not corrected.",
             "Run `fieldcam verify`, and then the same command again.",
         )
     season = candidates[0].season
     before = season.captures
-    after = [_foresee_capture(season, each) for each in candidates]
+    after = [_preview_capture(season, each) for each in candidates]
     unmeasured = tuple(
         each for each in after if not _measure_outlines(store, season, each, measure)
     )
@@ -259,24 +259,24 @@ def apply_recalibration(
     return CalibrationChange(len(changed), unmeasured, unmatched, finished)
 
 
-def _foresee_capture(season: StoredSeason, candidate: Candidate) -> Capture:
+def _preview_capture(season: StoredSeason, candidate: Candidate) -> Capture:
     """Return a capture as it will be once its calibration is corrected. Nothing is stored.
 
     The plan's `Recalibrated` event lacks the result and the warp, which only the analysis gives.
     """
     stored = season.captures[candidate.capture.id]
-    foreseen = replace(candidate.capture, result=candidate.made)
-    planned = foreseen.correction
+    previewed = replace(candidate.capture, result=candidate.new_result)
+    planned = previewed.correction
     if planned is None or planned == stored.correction:
-        return foreseen  # It has that calibration already.
-    result_name = candidate.made.file.name if candidate.made else None
-    warp = _fit_warp(season, stored, foreseen)
+        return previewed  # It has that calibration already.
+    result_name = candidate.new_result.file.name if candidate.new_result else None
+    warp = _fit_warp(season, stored, previewed)
     complete = msgspec.structs.replace(planned, result=result_name, warp=warp)
-    return replace(foreseen, correction=complete)
+    return replace(previewed, correction=complete)
 
 
 def _fit_warp(season: StoredSeason, before: Capture, after: Capture) -> PixelWarp:
-    """Follow a grid from a capture's original pixels, through its raw image, to its new ones."""
+    """Fit the map from a capture's original rectified pixels to its recalibrated ones."""
     old_result = _load_result(season, before.result)
     new_result = _load_result(season, after.result)
     size_px = _find_image_size(season, before)
@@ -298,8 +298,8 @@ def _fit_warp(season: StoredSeason, before: Capture, after: Capture) -> PixelWar
         predicted_px = new.from_raw_px(old.to_raw_px(np.array([old_result.tag.center_px])))
         moved_px += new_result.tag.center_px - predicted_px
     # A lens model diverges far outside the image that it was fitted to.
-    is_sane = (np.abs(moved_px - grid) < size_px).all(axis=1)
-    return PixelWarp.fit(np.array(grid)[is_sane], moved_px[is_sane], size_px)
+    is_valid = (np.abs(moved_px - grid) < size_px).all(axis=1)
+    return PixelWarp.fit(np.array(grid)[is_valid], moved_px[is_valid], size_px)
 
 
 def _find_camera(
@@ -391,7 +391,7 @@ def _measure_outline(
 
 
 def _is_cleared(before: Capture, after: Capture) -> bool:
-    """Return whether only its calibration kept a capture from the verdict ACCEPT."""
+    """Return whether recalibrating a capture has changed its verdict to ACCEPT."""
     if after.result is None or after.result.status is not Status.ACCEPT:
         return False
     return before.result is None or not CALIBRATION_REASONS.isdisjoint(before.result.reasons)

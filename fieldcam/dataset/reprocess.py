@@ -39,7 +39,7 @@ class AnalysisConfig:
     settings: Settings
     software_version: str = __version__
 
-    def has_made(self, result: events.Analyzed) -> bool:
+    def has_produced(self, result: events.Analyzed) -> bool:
         """Return whether a result is of this configuration."""
         own = self.software_version, self.settings.method, self.settings.stereo, {**self.models}
         return (result.software_version, result.method, result.stereo, result.models) == own
@@ -51,14 +51,14 @@ class Candidate:
 
     season: StoredSeason
     capture: Capture
-    made: events.Analyzed | None
+    new_result: events.Analyzed | None
     """None if it has no such result yet."""
 
 
 def list_candidates(
     seasons: Iterable[StoredSeason], config: AnalysisConfig | None
 ) -> list[Candidate]:
-    """Return each capture with its newest result of a configuration or, for None, of its walk."""
+    """Return each capture with its newest result of `config`, or its original one for None."""
     return [
         Candidate(season, capture, find_result(capture, config))
         for season in seasons
@@ -74,7 +74,7 @@ def find_result(capture: Capture, config: AnalysisConfig | None) -> events.Analy
     corrected = capture.correction.result if capture.correction else None
     for each in reversed(capture.results):
         is_original = not each.is_comparison or each.file.name == corrected
-        if config.has_made(each) if config else is_original:
+        if config.has_produced(each) if config else is_original:
             return each
     return None
 
@@ -150,15 +150,15 @@ def _collect_finished(
                 correction=capture.correction_name,
             )
             for each in group:
-                made = store.load_capture(each.capture.id).results[-1]
-                yield ReprocessOutcome(replace(each, made=made))
+                new_result = store.load_capture(each.capture.id).results[-1]
+                yield ReprocessOutcome(replace(each, new_result=new_result))
     if lost is not None:
         raise lost
 
 
 @dataclass(frozen=True, slots=True)
 class Activation:
-    """The changes made by activating other results."""
+    """The outcome of switching captures to their reprocessed results."""
 
     captures: int = 0
     unmatched: tuple[Capture, ...] = ()
@@ -166,7 +166,7 @@ class Activation:
 
 
 def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activation:
-    """Make each capture's `made` result its current one, all in one transaction.
+    """Make each capture's `new_result` result its current one, all in one transaction.
 
     Raises:
         CorruptResultError: If one of those results is unreadable. Nothing is changed.
@@ -174,11 +174,11 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
     chosen: dict[str, list[events.ResultChosen]] = {}
     unmatched = []
     for each in candidates:
-        if each.made is None or each.made == each.capture.result:
+        if each.new_result is None or each.new_result == each.capture.result:
             continue
-        if has_lost_fruit(each.season, each.capture, each.made):
+        if has_lost_fruit(each.season, each.capture, each.new_result):
             unmatched.append(each.capture)
-        event = events.ResultChosen(each.capture.id, each.made.file.name)
+        event = events.ResultChosen(each.capture.id, each.new_result.file.name)
         chosen.setdefault(each.capture.entry.block or "", []).append(event)
     store.transact(lambda: [store.append(*own) for own in chosen.values()])
     return Activation(sum(map(len, chosen.values())), tuple(unmatched))

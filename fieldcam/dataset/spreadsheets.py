@@ -31,7 +31,7 @@ LIST_NAME = "spreadsheets.json"
 
 
 class Spreadsheet(msgspec.Struct, frozen=True):
-    """One block of a caliper table, with what the advice needs besides the sizes."""
+    """A caliper spreadsheet's path, with the user's saved settings and answers about it."""
 
     path: str
     group: str | None = None
@@ -55,7 +55,7 @@ class Spreadsheet(msgspec.Struct, frozen=True):
     """The `LeftOut.contents` that don't matter. Only other unread content is asked about."""
 
     def load_roles(self) -> dict[str, str]:
-        """Return the roles that still hold for the file as it is now."""
+        """Return the roles that the user gave the file's parts, unless an edit has voided them."""
         is_same = self._read_version() == self.roles_version
         return {k: role for k, role in self.roles.items() if is_same or not is_positional(k)}
 

@@ -1,4 +1,4 @@
-"""A cluster's strip, for the screens and the report: what each fruitlet's card shows and says.
+"""A cluster's strip: a picture with a card of close-ups and sizes for each fruitlet.
 
 `best_views.py` chooses the views, and `report.strip` draws the cards.
 """
@@ -10,10 +10,10 @@ from functools import lru_cache
 from math import ceil
 
 from fieldcam.dataset.best_views import (
-    Comparison,
     FruitletPair,
     FruitletView,
     FruitletVisit,
+    VisitComparison,
     load_comparison,
 )
 from fieldcam.dataset.decoder import load_raw_image, load_rectified_region
@@ -60,13 +60,13 @@ PAPER_CARD_PX, PAPER_LINE_PX, PAPER_COLUMNS = (300, 190), 22, 3
 
 
 def draw_comparison(
-    comparison: Comparison,
+    comparison: VisitComparison,
     size: Size,
     line_px: int,
     colors: Mapping[str, str],
     chosen: int | None = None,
 ) -> tuple[ImageU8, dict[int, Rect]]:
-    """Read the photos of at least one fruitlet, and return what `draw_strip` does.
+    """Draw a cluster's strip, and return the RGB image and each fruitlet's rectangle in it.
 
     `colors` has the keys of `PAPER_COLORS`, and `chosen` is the number of the fruitlet to frame.
     """
@@ -76,7 +76,9 @@ def draw_comparison(
     return draw_strip(cards, _compute_field_mm(comparison), size, line_px, _to_palette(colors))
 
 
-def draw_close_up(comparison: Comparison, visit: FruitletVisit | None, side_px: int) -> ImageU8:
+def draw_close_up(
+    comparison: VisitComparison, visit: FruitletVisit | None, side_px: int
+) -> ImageU8:
     """Draw one tile of a strip as (side_px, side_px, 3) uint8 RGB. It is blank without a visit."""
     field_mm = _compute_field_mm(comparison)
     tile = Tile() if visit is None else _build_tile(visit, comparison, field_mm)
@@ -121,7 +123,7 @@ def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
 
 def _build_card(
     pair: FruitletPair,
-    comparison: Comparison,
+    comparison: VisitComparison,
     tiles: Mapping[FruitletVisit, Tile],
     colors: Mapping[str, str],
 ) -> Card:
@@ -145,7 +147,7 @@ def _build_card(
     return Card(row.number, fill, tuple(shown), sizes, remark, colors[color])
 
 
-def load_tiles(comparison: Comparison) -> dict[FruitletVisit, Tile]:
+def load_tiles(comparison: VisitComparison) -> dict[FruitletVisit, Tile]:
     """Cut each fruitlet out of its photos. This is slow the first time, and then cached.
 
     A tile whose photo cannot be read says so, and shows only the size.
@@ -156,7 +158,7 @@ def load_tiles(comparison: Comparison) -> dict[FruitletVisit, Tile]:
     return {each: _build_tile(each, comparison, field_mm) for each in visits}
 
 
-def _build_tile(visit: FruitletVisit, comparison: Comparison, field_mm: float) -> Tile:
+def _build_tile(visit: FruitletVisit, comparison: VisitComparison, field_mm: float) -> Tile:
     row = visit.row
     view = visit.view
     is_today = visit.day == comparison.day
@@ -193,7 +195,7 @@ def _format_sizes(pair: FruitletPair) -> str:
     return f"{now_mm:.1f}" if before_mm is None else f"{before_mm:.1f} > {now_mm:.1f}"
 
 
-def _compute_field_mm(comparison: Comparison) -> float:
+def _compute_field_mm(comparison: VisitComparison) -> float:
     """Return the side of all tiles, which the longest fruitlet of either visit decides."""
     lengths_mm = [each.row.diameter_mm for each in comparison.visits if each.row.diameter_mm]
     for each in comparison.visits:

@@ -9,7 +9,7 @@ from functools import cached_property
 from pathlib import Path, PureWindowsPath
 
 from fieldcam.capturing.analysis import MAX_ATTEMPTS, AnalysisService
-from fieldcam.dataset.best_views import Comparison, show_views
+from fieldcam.dataset.best_views import VisitComparison, find_best_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.requests import HoldReason
@@ -140,7 +140,7 @@ class NewPass:
         return {View.from_part(e.key, FittedView(whole, k)): e for k, e in enumerate(self.files)}
 
     @cached_property
-    def strip(self) -> Comparison:
+    def strip(self) -> VisitComparison:
         """The pass's fruitlet list, with the best view of each fruitlet for display."""
         return _build_strip(self)
 
@@ -202,7 +202,7 @@ class StoredPass:
         return views
 
     @cached_property
-    def strip(self) -> Comparison:
+    def strip(self) -> VisitComparison:
         """The pass's fruitlet list, with the best view of each fruitlet for display."""
         return _build_strip(self)
 
@@ -215,10 +215,10 @@ def find_flaw(checked: NewPass | StoredPass) -> Reason | None:
     return verdicts[-1].reasons[0] if verdicts and verdicts[-1].status is Status.RETAKE else None
 
 
-def _build_strip(shown: NewPass | StoredPass) -> Comparison:
+def _build_strip(shown: NewPass | StoredPass) -> VisitComparison:
     """List a pass's fruitlets, and choose the best view of each for display."""
     views = shown.load_views()
-    return show_views(
+    return find_best_views(
         shown.tag_id, shown.day, _list_without_history(views, shown.day).conclude(), views
     )
 

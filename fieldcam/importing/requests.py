@@ -9,7 +9,7 @@ from pathlib import Path
 
 from fieldcam._util.text import format_count
 from fieldcam.commands.state import DisplayedCapture
-from fieldcam.dataset.best_views import Comparison
+from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.tracking.tracks import View
 from fieldcam.types import Reason, SavedCapture, ScanState
 from fieldcam.types.scans import FruitletList
@@ -100,7 +100,7 @@ class ImportConflict:
     name: str
     key: str
     """The ID that the pass has in any import of the same file."""
-    strip: Comparison
+    strip: VisitComparison
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,7 +128,7 @@ class ImportRow:
     name: str
     """The name of its file."""
     block: str
-    strip: Comparison
+    strip: VisitComparison
     """Its tag, its day, its fruitlets and their pictures."""
     outcome: Outcome
     note: str = ""
@@ -137,7 +137,7 @@ class ImportRow:
     """A stored view, if its scan found no fruit and a person must say whether it is bare."""
 
 
-def format_sizes(strip: Comparison) -> str:
+def format_sizes(strip: VisitComparison) -> str:
     """Return a pass's diameters in mm, with a question mark for a fruitlet that has none."""
     rows = (each for each in strip.listed.fruitlets if each.refs)
     return " ".join(f"{each.diameter_mm:.1f}" if each.diameter_mm else "?" for each in rows)

@@ -26,7 +26,7 @@ from fieldcam.commands.blocks import (
 )
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import load_comparison
-from fieldcam.dataset.history import judge_clusters
+from fieldcam.dataset.history import check_size_coverage
 from fieldcam.errors import AnalysisError, InputError, VideoError, WorkerStoppedError
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import check_dates
@@ -721,7 +721,9 @@ class _ImportJob:
         days = sorted({day for day, _ in (*scans, *self._flaws)})
         held = {each.strip.tag_id for each in rows if each.outcome is Outcome.HELD}
         for day in days:
-            is_adequate = judge_clusters(store.load_season(season.block.id), day) if season else {}
+            is_adequate = (
+                check_size_coverage(store.load_season(season.block.id), day) if season else {}
+            )
             tags = {tag_id for on, tag_id in (*scans, *self._flaws) if on == day}
             # The days of one visit are asked about together, under the last one.
             is_last = not any(0 < (each - day).days < MIN_DAYS for each in days)

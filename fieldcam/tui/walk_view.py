@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import Comparison
+from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.walk import Band, build_band, has_question
@@ -31,7 +31,7 @@ class WalkView:
     is_paused: bool = False
     last: DisplayedCapture | None = None
     """The photo of the cluster's last visit."""
-    comparison: Comparison | None = None
+    comparison: VisitComparison | None = None
     """The best views of the current scan, if they are loaded."""
 
     @property
@@ -55,7 +55,7 @@ class WalkView:
         return self.band.is_result and not self.state.fruitlets.is_empty
 
     @property
-    def strip(self) -> Comparison | None:
+    def strip(self) -> VisitComparison | None:
         """The best views, if they should take the place of the live picture."""
         return self.comparison if self.needs_comparison and not self.is_aiming else None
 

@@ -44,7 +44,7 @@ def list_all(store: Store, config: AnalysisConfig | None = NEW) -> list[Candidat
 
 
 def reprocess_all(store: Store, read: Read = smaller) -> list[ReprocessOutcome]:
-    missing = [each for each in list_all(store) if each.made is None]
+    missing = [each for each in list_all(store) if each.new_result is None]
     with ThreadPoolExecutor(2) as executor:
         return list(reprocess_captures(store, threads(executor, read), missing))
 
@@ -179,7 +179,9 @@ def test_block_with_mixed_configurations_gives_warning(store: Store) -> None:
 def test_results_are_compared_in_aggregate(store: Store) -> None:
     reprocess_all(store)
     totals = [
-        compute_totals((each.season, each.made) for each in list_all(store, config) if each.made)
+        compute_totals(
+            (each.season, each.new_result) for each in list_all(store, config) if each.new_result
+        )
         for config in (None, NEW)
     ]
     assert [(each.verdicts[Status.ACCEPT], len(each.sizes_mm)) for each in totals] == [

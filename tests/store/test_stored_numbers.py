@@ -68,7 +68,7 @@ def test_reprocessing_changes_sizes_but_no_number(walk: StoredWalk, shift_px: in
         )
         again = encoded(replace(result, fruitlets=fruitlets))
         made = walk.store.save_result(candidate.capture.id, again, 1.0, is_comparison=True)
-        candidates.append(replace(candidate, made=made))
+        candidates.append(replace(candidate, new_result=made))
     assert activate_results(walk.store, candidates).unmatched == ()
     assert get_numbers_by_id(visit) == {4 - old: number for old, number in BY_RISING.items()}
     assert (list_answers(visit), list_linked_mm(visit)) == ({5: Answer.HIDDEN}, [8.1])

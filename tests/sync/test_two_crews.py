@@ -87,7 +87,7 @@ def reprocess(machine: Laptop) -> None:
     if not (machine.path / calibrated.name).exists():
         (machine.path / calibrated.name).symlink_to(calibrated)
     with machine.opened() as store, ThreadPoolExecutor(1) as executor:
-        missing = [c for c in list_candidates(store.iter_seasons(), NEW) if c.made is None]
+        missing = [c for c in list_candidates(store.iter_seasons(), NEW) if c.new_result is None]
         list(reprocess_captures(store, threads(executor, smaller), missing))
         activate_results(store, list_candidates(store.iter_seasons(), NEW))
 

@@ -15,7 +15,7 @@ from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, wit
 from textual.widgets import Footer
 
 from fieldcam.commands.state import WalkState
-from fieldcam.dataset.best_views import Comparison, load_comparison, rank_view
+from fieldcam.dataset.best_views import VisitComparison, load_comparison, rank_view
 from fieldcam.dataset.decoder import load_rectified_region
 from fieldcam.dataset.strips import load_tiles
 from fieldcam.journal.events import Calipered, CalipersFinished, Missing
@@ -54,11 +54,11 @@ def asking(cluster: Revisited) -> WalkState:
     return with_step(cluster.state, NextStep.CONFIRM)
 
 
-def compare(state: WalkState) -> Comparison:
+def compare(state: WalkState) -> VisitComparison:
     return load_comparison(state.season, TAG, state.day, state.fruitlets)
 
 
-def list_notes(comparison: Comparison, number: int) -> list[str]:
+def list_notes(comparison: VisitComparison, number: int) -> list[str]:
     tiles = load_tiles(comparison)
     return [tiles[each].note for each in comparison.visits if each.row.number == number]
 

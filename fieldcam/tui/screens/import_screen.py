@@ -17,7 +17,7 @@ from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import as_fieldcam_error
 from fieldcam._util.text import format_count, format_time_left
-from fieldcam.dataset.best_views import Comparison
+from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.importing.requests import (
     HoldCode,
     ImportReport,
@@ -225,7 +225,7 @@ class ImportScreen(FullScreen):
         self.query_one("#lines", PlainText).update(drop_options(text))
         self.refresh_bindings()
 
-    def _draw(self, name: str, title: str, strip: Comparison | None) -> None:
+    def _draw(self, name: str, title: str, strip: VisitComparison | None) -> None:
         sketch = StripSketch(strip) if strip and strip.pairs else None
         self.query_one(f"#{name}", Picture).draw(sketch, "No fruitlets to show.")
         set_titles(self.query_one(f"#{name}-panel"), title, sketch.title if sketch else "")

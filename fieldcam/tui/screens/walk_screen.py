@@ -13,7 +13,7 @@ from textual.containers import Horizontal
 from fieldcam.commands import captures, counts, fruitlets, navigation, scans
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import Comparison, load_comparison
+from fieldcam.dataset.best_views import VisitComparison, load_comparison
 from fieldcam.dataset.history import load_last_photo
 from fieldcam.dataset.strips import load_tiles
 from fieldcam.session.interface import Walk
@@ -134,7 +134,7 @@ class WalkScreen(RoutePage):
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
-        self._comparison: Comparison | None = None
+        self._comparison: VisitComparison | None = None
         """The best views that were loaded last, possibly of an earlier state."""
         self._compared: object = None
         """What the last request for best views depended on."""
@@ -244,7 +244,7 @@ class WalkScreen(RoutePage):
         self._redraw()
 
     @property
-    def comparison(self) -> Comparison | None:
+    def comparison(self) -> VisitComparison | None:
         """The best views of the current scan, or None if they are not loaded."""
         found = self._comparison
         state = self.state
@@ -260,7 +260,7 @@ class WalkScreen(RoutePage):
         if tag_id is None or not state.fruitlets.used or wanted == self._compared:
             return
 
-        def load() -> Comparison:
+        def load() -> VisitComparison:
             comparison = load_comparison(state.season, tag_id, state.day, state.fruitlets)
             load_tiles(comparison)  # If the picture read the photos, live frames would wait.
             return comparison
@@ -268,7 +268,7 @@ class WalkScreen(RoutePage):
         self._compared = wanted
         self.load_in_background(load, self._set_comparison, group=STRIP_GROUP)
 
-    def _set_comparison(self, comparison: Comparison) -> None:
+    def _set_comparison(self, comparison: VisitComparison) -> None:
         self._comparison = comparison
         self._redraw()
 

@@ -16,7 +16,7 @@ from textual.screen import Screen
 from fieldcam.commands import counts, fruitlets
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.dataset.best_views import Comparison
+from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.dataset.strips import draw_close_up, format_remark
 from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
@@ -297,7 +297,7 @@ class PagePresenter:
             remark = f"{row.rate_mm_per_day:+.2f} mm/day"
         return PageRow(row.number, f"{size} mm", remark, token, pictures)
 
-    def _list_close_ups(self, strip: Comparison, number: int) -> tuple[PagePicture, ...]:
+    def _list_close_ups(self, strip: VisitComparison, number: int) -> tuple[PagePicture, ...]:
         """Return a fruitlet on the last visit and today, or nothing if the strip lacks it yet."""
         pair = next((pair for pair in strip.pairs if pair.now.row.number == number), None)
         if pair is None:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fieldcam.dataset.best_views import Comparison
+from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.dataset.strips import draw_comparison
 from fieldcam.report.canvas import Rect, Size
 from fieldcam.report.growth_warnings import format_day
@@ -15,7 +15,7 @@ from fieldcam.types import ImageU8
 class StripSketch:
     """A cluster's fruitlets, each beside itself on the visit before."""
 
-    comparison: Comparison
+    comparison: VisitComparison
     chosen: int | None = None
     """The number of the fruitlet to frame."""
     fallback: PhotoSketch | None = None
