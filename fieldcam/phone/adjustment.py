@@ -69,7 +69,7 @@ class PassGeometry:
     def guess(cls, views: Sequence[OutlinedView]) -> Self:
         """Initialize the poses from the views' orientations and tags. One view must have a tag."""
         rotations = Rotation.from_rotvec(
-            [each.attitude_deg for each in views], degrees=True
+            [view.attitude_deg for view in views], degrees=True
         ).as_matrix()
         tagged = [k for k, view in enumerate(views) if view.tag is not None]
         tags_mm = np.array([view.tag.translation_mm for view in views if view.tag is not None])
@@ -154,9 +154,11 @@ class _BundleProblem:
         self.view_of = np.array([ref.view for ref in refs])
         self.fruit_of = np.repeat(range(len(tracks)), [len(track) for track in tracks])
         center_px = geometry.camera.cx_px, geometry.camera.cy_px
-        self.centers_px = np.array([each.center_px for each in outlines]) - center_px
-        self.widths_px = np.array([each.measure_width_px(geometry.camera) for each in outlines])
-        self.width_sds = np.array([each.width_sd for each in outlines])
+        self.centers_px = np.array([outline.center_px for outline in outlines]) - center_px
+        self.widths_px = np.array(
+            [outline.measure_width_px(geometry.camera) for outline in outlines]
+        )
+        self.width_sds = np.array([outline.width_sd for outline in outlines])
         spheres = self._triangulate()
         sways = geometry.estimate_sway_mm(spheres[:, :3]) / np.exp(spheres[:, 3])
         relative_sds = np.hypot(0.7 * self.width_sds, sways[self.fruit_of])
@@ -266,7 +268,7 @@ class _BundleProblem:
             (parameters.log_zoom + self.log_zoom) / FOCAL_SD,
             parameters.drift_mm / DRIFT_SD_MM,
         )
-        return np.hstack([each.reshape(len(x), -1) for each in parts])
+        return np.hstack([part.reshape(len(x), -1) for part in parts])
 
     def compute_jacobian(self, x: F64) -> F64:
         """Return the (R, P) derivatives of the residuals, by finite differences.
@@ -311,18 +313,18 @@ def adjust_bundle(
     """
     problem = _BundleProblem(views, geometry, tracks, tag_size_mm)
     solution, precision = _minimize(problem)
-    found = problem.unpack(solution)
+    parameters = problem.unpack(solution)
     variances = problem.unpack(np.diag(np.linalg.inv(precision)))
-    rotations, translations_mm = problem.compute_poses(found)
-    focal_px = geometry.camera.focal_px * float(np.exp(found.log_zoom[0]))
+    rotations, translations_mm = problem.compute_poses(parameters)
+    focal_px = geometry.camera.focal_px * float(np.exp(parameters.log_zoom[0]))
     camera = replace(geometry.camera, focal_px=focal_px)
-    swing_sd = _estimate_swing_sd(found.swings, variances.swings, geometry.swing_sd)
+    swing_sd = _estimate_swing_sd(parameters.swings, variances.swings, geometry.swing_sd)
 
     robust_residuals = problem.compute_residuals(solution)[: problem.centers_px.size].reshape(-1, 2)
     residuals_sd = OUTLIER_SD * np.sqrt(np.expm1((robust_residuals / OUTLIER_SD) ** 2).sum(axis=1))
     of_outlines = 1 / np.bincount(problem.fruit_of, problem.width_sds**-2)
     scale_sds = np.sqrt((variances.spheres[:, 3] - of_outlines).clip(min=0)).tolist()
-    centers_mm = found.spheres[:, :3]
+    centers_mm = parameters.spheres[:, :3]
     fruit = [
         FittedSphere(track, centers_mm[k], scale_sds[k], residuals_sd[problem.fruit_of == k])
         for k, track in enumerate(tracks)

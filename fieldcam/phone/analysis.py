@@ -96,16 +96,20 @@ def analyze_pass(
         views = [replace(view, outlines=()) for view in views]
 
     camera = fitted.geometry.camera if fitted else guess_camera(views[0].size_px)
-    fruit = tuple(measure_fruit(views, fitted.geometry, e) for e in fitted.fruit) if fitted else ()
-    fruit_of = {ref: each for each in fruit for ref in each.track}
+    fruit = (
+        tuple(measure_fruit(views, fitted.geometry, sphere) for sphere in fitted.fruit)
+        if fitted
+        else ()
+    )
+    fruit_of = {ref: pass_fruit for pass_fruit in fruit for ref in pass_fruit.track}
     described = []
     for index, view in enumerate(views):
         tag = view.tag and estimate_tag_pose(
             view.tag, np.array(view.tag.corners_px), camera, tag_size_mm
         )
         outlines = tuple(
-            _describe_outline(k, each, fruit_of.get(OutlineRef(index, k)))
-            for k, each in enumerate(view.outlines)
+            _describe_outline(k, outline, fruit_of.get(OutlineRef(index, k)))
+            for k, outline in enumerate(view.outlines)
         )
         pose = fitted.geometry.get_pose(index) if fitted else None
         described.append(PassView(tag, outlines, pose))
@@ -163,7 +167,9 @@ def find_pass_flaw(views: Sequence[OutlinedView], fitted: Adjustment | None) -> 
         return ReasonCode.BLURRED
     # A cluster may have lost all its fruit. Good outlines that fit nothing are another matter, but
     # those that are unfit for a size may be of anything.
-    views_with_fruit = sum(any(e.rough.diameter_mm for e in view.outlines) for view in views)
+    views_with_fruit = sum(
+        any(outline.rough.diameter_mm for outline in view.outlines) for view in views
+    )
     if fitted is None:
         is_empty = 2 * views_with_fruit < len(views)
         return ReasonCode.NO_FRUITLETS if is_empty else ReasonCode.BAD_FIT
@@ -172,11 +178,11 @@ def find_pass_flaw(views: Sequence[OutlinedView], fitted: Adjustment | None) -> 
     tags = [view.tag for view in views if view.tag is not None]
     if abs(estimate_stretch(tags, fitted.geometry.camera)) > MAX_STRETCH:
         return ReasonCode.STRETCHED
-    if min(each.scale_sd for each in fitted.fruit) > MAX_SCALE_SD:
+    if min(sphere.scale_sd for sphere in fitted.fruit) > MAX_SCALE_SD:
         _, swing_mm = fitted.geometry.swing_sd
         return ReasonCode.CARD_SWUNG if swing_mm > CALM_SWING_MM else ReasonCode.TOO_LITTLE_MOVEMENT
     if (
-        np.median(np.concatenate([each.residuals_sd for each in fitted.fruit]))
+        np.median(np.concatenate([sphere.residuals_sd for sphere in fitted.fruit]))
         > MAX_PASS_RESIDUAL_SD
     ):
         return ReasonCode.BAD_FIT
@@ -258,11 +264,11 @@ def _mark_clusters(stages: Stages, views: Sequence[OutlinedView], result: PassRe
     """Return a result whose outlines are grouped into clusters, as those of a stereo view are."""
     marked = []
     for view, stored, shown in zip(views, result.views, result.view_results, strict=True):
-        instances = [each.instance for each in view.outlines]
+        instances = [outline.instance for outline in view.outlines]
         clustered = stages.cluster(shown.tag, instances, shown.fruitlets)
         outlines = tuple(
-            replace(each, cluster=found.cluster, in_target=found.in_target)
-            for each, found in zip(stored.outlines, clustered, strict=True)
+            replace(detection, cluster=fruitlet.cluster, in_target=fruitlet.in_target)
+            for detection, fruitlet in zip(stored.outlines, clustered, strict=True)
         )
         marked.append(replace(stored, outlines=outlines))
     return replace(result, views=tuple(marked))

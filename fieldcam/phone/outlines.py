@@ -93,8 +93,8 @@ def find_tag(
     camera = guess_camera((image.shape[1], image.shape[0]))
     center = Region.around([(camera.cx_px, camera.cy_px)], TAG_REACH * max(camera.size_px))
     tags = stages.read_tags(gray, hint=TagHint(tag_id, center))
-    own = [each for each in tags if tag_id in (None, each.id)]
-    tag = choose_tag(own, tag_id, camera.size_px)
+    matching = [tag for tag in tags if tag_id in (None, tag.id)]
+    tag = choose_tag(matching, tag_id, camera.size_px)
     corners_px = None if tag is None else refit_corners(gray, tag)
     if tag is None or corners_px is None:
         return None, False
@@ -123,8 +123,8 @@ def outline_fruit(
     if tag is not None:
         x, y = tag.center_px + ABOVE_TAG_MM * px_per_mm * tag.up[:2]
         above = Region.around([(x, y)], TAG_REACH_MM * px_per_mm)
-        corners = [(each.x0, each.y0) for each in (region, above)]
-        corners += [(each.x1, each.y1) for each in (region, above)]
+        corners = [(box.x0, box.y0) for box in (region, above)]
+        corners += [(box.x1, box.y1) for box in (region, above)]
         region = Region.around(corners, 0)
     region = region.intersect(whole)
     instances = stages.segmenter.segment(image, region, px_per_mm).instances

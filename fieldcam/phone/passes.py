@@ -95,20 +95,22 @@ def find_passes(
     a tiny copy of each preview, which show where one tag has a second loop.
     """
     segments: list[tuple[int, range]] = []
-    unclaimed = [each.aimed.id if each.aimed else None for each in seen]
+    unclaimed = [preview.aimed.id if preview.aimed else None for preview in seen]
     claimed: set[int] = set()
     while True:  # A short segment may lose its previews to a long one, and so gets another round.
         candidates = _list_segments(times_s, _smooth_tag_sequence(times_s, unclaimed))
-        found = [(tag_id, segment) for tag_id, segment in candidates if claimed.isdisjoint(segment)]
-        if not found:
+        accepted = [
+            (tag_id, segment) for tag_id, segment in candidates if claimed.isdisjoint(segment)
+        ]
+        if not accepted:
             break
-        segments += found
-        tag_ids = {tag_id for tag_id, _ in found}
-        claimed.update(index for _, segment in found for index in segment)
+        segments += accepted
+        tag_ids = {tag_id for tag_id, _ in accepted}
+        claimed.update(index for _, segment in accepted for index in segment)
         for index, tag_id in enumerate(unclaimed):
             if tag_id in tag_ids or index in claimed:
                 unclaimed[index] = None
-    segments.sort(key=lambda each: each[1].start)
+    segments.sort(key=lambda tagged: tagged[1].start)
     if thumbnails is not None:
         segments = [
             (k, loop)
@@ -138,12 +140,12 @@ def _split_loops(
     cuts = [k for k in starts if correlations[k] <= MAX_CUT_CORRELATION]
     # A fast move within a loop also changes the picture, but less than a cut does.
     for cut in sorted(cuts, key=correlations.__getitem__):
-        earlier = {k: each for k, each in bearings.items() if k < cut}
-        later = {k: each for k, each in bearings.items() if k >= cut}
+        earlier = {k: bearing for k, bearing in bearings.items() if k < cut}
+        later = {k: bearing for k, bearing in bearings.items() if k >= cut}
         cosines = np.array(list(later.values())) @ np.array(list(earlier.values())).T
         if np.median(cosines.max(axis=1)) > math.cos(math.radians(MIN_SPREAD_DEG)):
             parts = range(segment.start, max(earlier) + 1), range(min(later), segment.stop)
-            return [each for part in parts for each in _split_loops(tag_id, part, seen, thumbnails)]
+            return [loop for part in parts for loop in _split_loops(tag_id, part, seen, thumbnails)]
     return [segment]
 
 
@@ -176,10 +178,10 @@ def _list_central_tags(seen: Sequence[PreviewResult], segment: range) -> set[int
     """Return the tags that are aimed at, or often near the image center, in a video segment."""
     aimed = Counter[int]()
     central = Counter[int]()
-    for each in (seen[index] for index in segment):
-        if each.aimed is not None:
-            aimed[each.aimed.id] += 1
-        central.update({tag.id for tag in each.tags if each.measure_offset_mm(tag) <= AIM_MM})
+    for preview in (seen[index] for index in segment):
+        if preview.aimed is not None:
+            aimed[preview.aimed.id] += 1
+        central.update({tag.id for tag in preview.tags if preview.measure_offset_mm(tag) <= AIM_MM})
     return {
         tag_id
         for tag_id, count in central.items()
@@ -208,7 +210,7 @@ def _list_segments(
 def _choose_views(tag_id: int, segment: range, previews: Sequence[PreviewResult]) -> ViewSelection:
     """Select a segment's keyframes from distinct directions, or give the reason for having none."""
     seen = [previews[index] for index in segment]
-    tags = [each.find_tag(tag_id) for each in seen]
+    tags = [preview.find_tag(tag_id) for preview in seen]
     camera = seen[0].calibration
     assert camera is not None  # A tag was aimed at.
     read = {k: camera.px_per_mm(tag.range_mm) for k, tag in enumerate(tags) if tag and tag.range_mm}
@@ -218,7 +220,7 @@ def _choose_views(tag_id: int, segment: range, previews: Sequence[PreviewResult]
         return ViewSelection(tag_id, {}, ReasonCode.TOO_FAR)
     usual = np.sort(px_per_mm[is_near])[is_near.sum() // 2]
     is_in_scale = is_near & (np.abs(np.log(px_per_mm / usual)) <= math.log(SAME_SCALE))
-    weights = np.array([_score_frame(each, tag_id) for each in seen])
+    weights = np.array([_score_frame(preview, tag_id) for preview in seen])
     attitudes = estimate_attitudes(tags)
     bearings = attitudes.inv().apply((0, 0, 1))
     chosen = _sample_farthest_views(bearings, weights * is_in_scale)

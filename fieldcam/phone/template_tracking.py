@@ -76,18 +76,18 @@ def _find_links(
     views: Sequence[OutlinedView], loop: Sequence[ImageU8]
 ) -> dict[OutlineRef, OutlineRef]:
     """Map each outline to its successor, if forward and backward tracking agree."""
-    typical_px = np.median([each.width_px for view in views for each in view.outlines])
+    typical_px = np.median([outline.width_px for view in views for outline in view.outlines])
     full_px = views[0].size_px
     scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
     size_px = round(scale * full_px[0]), round(scale * full_px[1])
-    frames = [cv2.resize(each, size_px, interpolation=cv2.INTER_AREA) for each in loop]
+    frames = [cv2.resize(frame, size_px, interpolation=cv2.INTER_AREA) for frame in loop]
 
     outlined: list[dict[OutlineRef, _Patch]] = [{} for _ in frames]
     for index, view in enumerate(views):
-        for k, each in enumerate(view.outlines):
-            center_px = (np.array(each.center_px) + 0.5) * scale - 0.5
+        for k, outline in enumerate(view.outlines):
+            center_px = (np.array(outline.center_px) + 0.5) * scale - 0.5
             outlined[view.loop_frame][OutlineRef(index, k)] = _Patch(
-                center_px, scale * each.width_px
+                center_px, scale * outline.width_px
             )
     forward = _track_patches(frames, outlined)
     backward = _track_patches(frames[::-1], outlined[::-1])
@@ -107,8 +107,8 @@ def _track_patches(
     for before, after, outlines in zip(frames, frames[1:], outlined[1:], strict=False):
         moved = {}
         for ref, patch in moving.items():
-            if (found := _find_patch(before, after, patch, shift_px)) is not None:
-                moved[ref] = found
+            if (tracked := _find_patch(before, after, patch, shift_px)) is not None:
+                moved[ref] = tracked
         shifts_px = [patch.center_px - moving[ref].center_px for ref, patch in moved.items()]
         shift_px = np.median(shifts_px, axis=0) if moved else np.zeros(2)
 

@@ -135,7 +135,7 @@ class _Hypotheses:
 
     def select(self, chosen: Ints) -> Self:
         """Return copies of the hypotheses at some indices, which may repeat."""
-        arrays = [getattr(self, each.name) for each in fields(self)]
+        arrays = [getattr(self, field.name) for field in fields(self)]
         return type(self)(*(array[chosen] for array in arrays))
 
 

@@ -71,7 +71,7 @@ def _center_embeddings(fruitlets: Sequence[Embeddings], cluster: Sequence[Embedd
     A fruitlet without features gets zeros. If fewer than two of `cluster` have features, the
     differences would say nothing, and an empty (N, 0) array is returned.
     """
-    known = [np.asarray(sum(each)) / len(each) for each in cluster if each]
+    known = [np.asarray(sum(embeddings)) / len(embeddings) for embeddings in cluster if embeddings]
     if len(known) < 2:
         return np.zeros((len(fruitlets), 0))
     mean = np.mean(known, axis=0)

@@ -99,20 +99,20 @@ def match_visit(
     """
     landmarks = reconstruction.landmarks
     before = PointSet(
-        np.array([each.center_mm for each in predicted]),
-        np.array([each.covariance_mm2 for each in predicted]) + BENT_SD_MM**2 * np.eye(3),
+        np.array([fruitlet.center_mm for fruitlet in predicted]),
+        np.array([fruitlet.covariance_mm2 for fruitlet in predicted]) + BENT_SD_MM**2 * np.eye(3),
         tag,
     )
     now = PointSet(
-        np.reshape([each.center_mm for each in landmarks], (-1, 3)),
-        np.reshape([each.covariance_mm2 for each in landmarks], (-1, 3, 3)),
+        np.reshape([landmark.center_mm for landmark in landmarks], (-1, 3)),
+        np.reshape([landmark.covariance_mm2 for landmark in landmarks], (-1, 3, 3)),
         reconstruction.tag,
     )
     densities = np.array([_get_density_per_mm3(landmark, reconstruction) for landmark in landmarks])
     prior_odds = np.outer(_compute_redetection_odds(predicted, reconstruction), 1 / densities)
     log_odds = _compute_growth_log_odds(predicted, landmarks) + np.log(prior_odds)
     log_odds += compare_visits(
-        [each.embeddings for each in predicted],
+        [fruitlet.embeddings for fruitlet in predicted],
         [landmark.embeddings for landmark in landmarks],
         [landmark.embeddings for landmark in reconstruction.target],
     )
@@ -140,7 +140,7 @@ def _compute_redetection_odds(
     seen_again = (1 - FALL_PER_VISIT) * (1 - missed_by_all)
     # The floor lets a fruitlet that seemed to have fallen be found again.
     probability = np.array(
-        [seen_again * max(1 - each.fall_probability, 1e-3) for each in predicted]
+        [seen_again * max(1 - fruitlet.fall_probability, 1e-3) for fruitlet in predicted]
     )
     return np.asarray(probability / (1 - probability))
 
@@ -156,16 +156,18 @@ def _compute_same_cluster_probability(
         reconstruction: Today's reconstruction. One without any fruit in the cluster is no evidence
             either way.
     """
-    was_present = np.array([each.was_present for each in predicted])
+    was_present = np.array([fruitlet.was_present for fruitlet in predicted])
     is_found = matching.probabilities.sum(axis=1) * was_present
     if not reconstruction.target and is_found.sum() < 0.5:
         return 1.0
     # Fruitlets fall together, so the odds for each one give way to one unknown rate for all.
     seen_again_odds = _compute_redetection_odds(predicted, reconstruction)
     log_odds = matching.log_evidence - is_found @ np.log(seen_again_odds)
-    found = is_found.sum()
+    matched_count = is_found.sum()
     stay, fall = SURVIVAL_BETA
-    log_odds += betaln(stay + found, fall + was_present.sum() - found) - betaln(stay, fall)
+    log_odds += betaln(stay + matched_count, fall + was_present.sum() - matched_count) - betaln(
+        stay, fall
+    )
     # An unrelated cluster would have had its fruitlets close together too, in any order.
     members = sum(reconstruction.membership.values())
     log_odds -= members * math.log(CHANCE_PER_MM3 / NEW_PER_MM3) + gammaln(members + 1)
@@ -193,10 +195,10 @@ def _compute_growth_log_odds(
     The density of that growth, under a mixture of stalled and growing fruitlets, is compared with
     that of an unrelated size, 1 / `SIZE_SPREAD_MM`. A missing size gives 0, which is no evidence.
     """
-    before_mm, before_sd = list_sizes_mm([each.size for each in predicted])
+    before_mm, before_sd = list_sizes_mm([fruitlet.size for fruitlet in predicted])
     now_mm, now_sd = list_sizes_mm([landmark.sighting for landmark in landmarks])
     grown_mm = now_mm - before_mm[:, None]
-    days = np.array([[each.days] for each in predicted])
+    days = np.array([[fruitlet.days] for fruitlet in predicted])
     density = np.zeros(grown_mm.shape)
     for weight, mean, sd in GROWTH_MM_PER_DAY:
         variance = np.add.outer(before_sd**2, now_sd**2) + (sd * days) ** 2

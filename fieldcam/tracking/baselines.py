@@ -54,7 +54,7 @@ def track_by_baseline(
     """
     new_numbers = count(1)
     anchors: dict[Detection, int] = {}  # The numbers in the latest visit's fullest view.
-    found: dict[int, dict[date, list[tuple[View, Detection]]]] = {}
+    by_number: dict[int, dict[date, list[tuple[View, Detection]]]] = {}
     for visit in visits:
         views = [view for view in visit.views if _list_located(view)]
         if not views:
@@ -66,11 +66,11 @@ def track_by_baseline(
             numbered[view] = _number_fruitlets(view, anchors, method, new_numbers)
         for view, numbers in numbered.items():
             for fruitlet, number in numbers.items():
-                by_day = found.setdefault(number, {})
+                by_day = by_number.setdefault(number, {})
                 by_day.setdefault(visit.day, []).append((view, fruitlet))
     return tuple(
         Track(number, {day: _combine(detections, rule) for day, detections in by_day.items()})
-        for number, by_day in found.items()
+        for number, by_day in by_number.items()
     )
 
 
@@ -92,14 +92,14 @@ def _number_fruitlets(
 
 def _list_located(view: View) -> list[Detection]:
     """Return a view's target fruitlets that have a 3D position, the largest first."""
-    placed = (each for each in view.target if each.centroid_mm is not None)
-    return sorted(placed, key=lambda each: -(each.diameter_mm or 0.0))
+    placed = (fruitlet for fruitlet in view.target if fruitlet.centroid_mm is not None)
+    return sorted(placed, key=lambda detection: -(detection.diameter_mm or 0.0))
 
 
-def _combine(found: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
+def _combine(detections: Sequence[tuple[View, Detection]], rule: SizeRule) -> TrackedVisit:
     """Combine a fruitlet's detections in one visit's views into its entry for that visit."""
-    refs = tuple(DetectionRef(view.id, fruitlet.id) for view, fruitlet in found)
-    return TrackedVisit(combine_views((fruitlet for _, fruitlet in found), rule), refs)
+    refs = tuple(DetectionRef(view.id, fruitlet.id) for view, fruitlet in detections)
+    return TrackedVisit(combine_views((fruitlet for _, fruitlet in detections), rule), refs)
 
 
 def match_by_paper(
@@ -112,12 +112,12 @@ def match_by_paper(
     """
     if not first or not second:
         return []
-    first_clouds = [np.asarray(each.cloud_mm, np.float64) for each in first]
-    second_clouds = [np.asarray(each.cloud_mm, np.float64) for each in second]
+    first_clouds = [np.asarray(detection.cloud_mm, np.float64) for detection in first]
+    second_clouds = [np.asarray(detection.cloud_mm, np.float64) for detection in second]
     if any(len(cloud) == 0 for cloud in (*first_clouds, *second_clouds)):
         # If any fruitlet has no point cloud, all are represented by their centroids.
-        first_clouds = [np.asarray([each.centroid_mm]) for each in first]
-        second_clouds = [np.asarray([each.centroid_mm]) for each in second]
+        first_clouds = [np.asarray([detection.centroid_mm]) for detection in first]
+        second_clouds = [np.asarray([detection.centroid_mm]) for detection in second]
     source = np.concatenate(first_clouds)
     target = np.concatenate(second_clouds)
     source_mean = source.mean(axis=0)
@@ -178,5 +178,7 @@ def match_by_size_order(
 
 def _rank_by_size(fruitlets: Sequence[Detection]) -> list[int]:
     """Return the indices of the fruitlets that have a size, the largest first."""
-    sizes_mm = {k: each.diameter_mm for k, each in enumerate(fruitlets) if each.diameter_mm}
+    sizes_mm = {
+        k: detection.diameter_mm for k, detection in enumerate(fruitlets) if detection.diameter_mm
+    }
     return sorted(sizes_mm, key=lambda k: -sizes_mm[k])

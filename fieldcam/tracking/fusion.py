@@ -128,12 +128,16 @@ def _fuse_one_cluster(views: tuple[View, ...]) -> Reconstruction:
     reconstruction = _fuse(views)
     left_out = [view for view in views if view not in dict(reconstruction.poses)]
     if len(left_out) > len(reconstruction.poses):  # The middle view may be of another cluster.
-        reconstruction = max(reconstruction, _fuse(left_out), key=lambda each: len(each.poses))
+        reconstruction = max(
+            reconstruction, _fuse(left_out), key=lambda reconstruction: len(reconstruction.poses)
+        )
 
     poses = dict(reconstruction.poses)
     landmarks = []
     for landmark in reconstruction.landmarks:
-        as_taken = sorted(landmark.observations, key=lambda each: views.index(each.view))
+        as_taken = sorted(
+            landmark.observations, key=lambda observation: views.index(observation.view)
+        )
         landmarks.append(replace(landmark, observations=tuple(as_taken)))
     # An outlier view shows the tag but was left out. A few among many views are tolerated.
     outlier_views = [view for view in views if view not in poses and view.result.tag]
@@ -181,8 +185,10 @@ def _reconstruct_passes(views: Sequence[View]) -> list[Reconstruction]:
     reconstructions = []
     for poses in sorted(passes.values(), key=len, reverse=True):
         tracks: dict[Hashable, list[Observation]] = {}
-        for each in (each for view in poses for each in build_observations(view)):
-            tracks.setdefault(each.measurement, []).append(each)
+        for observation in (
+            observation for view in poses for observation in build_observations(view)
+        ):
+            tracks.setdefault(observation.measurement, []).append(observation)
         landmarks = tuple(make_landmark(track, poses) for track in tracks.values())
         reconstructions.append(Reconstruction(tuple(poses.items()), landmarks))
     return reconstructions
@@ -205,10 +211,10 @@ def match_reconstructions(one: Reconstruction, other: Reconstruction) -> PassMat
     known, seen = (
         [
             landmark
-            for landmark in each.landmarks
+            for landmark in reconstruction.landmarks
             if len(landmark.observations) > 1 or landmark.support >= 1
         ]
-        for each in (one, other)
+        for reconstruction in (one, other)
     )
     if not (known and seen):
         return PassMatch(IDENTITY, {}, is_same=False)
@@ -244,7 +250,7 @@ def _add_pass(reconstruction: Reconstruction, other: Reconstruction) -> Reconstr
         matched = match.matches.get(landmark, landmark)
         tracks[matched] = tracks.get(matched, ()) + landmark.observations
     return Reconstruction(
-        tuple(poses.items()), tuple(make_landmark(each, poses) for each in tracks.values())
+        tuple(poses.items()), tuple(make_landmark(track, poses) for track in tracks.values())
     )
 
 
@@ -284,7 +290,7 @@ def _sort_from_center(views: Sequence[View]) -> list[View]:
         distance = math.inf  # This puts a view without a tag pose after the others.
         if view in directions:
             distance = sum(math.dist(directions[view], other) for other in directions.values())
-        centers_px = sorted(each.center_px for each in view.fruitlets)
+        centers_px = sorted(fruitlet.center_px for fruitlet in view.fruitlets)
         is_empty = not centers_px
         return is_empty, round(distance, 6), -len(centers_px), centers_px
 
@@ -309,7 +315,7 @@ def _add_view(reconstruction: Reconstruction, view: View) -> Reconstruction:
             return reconstruction
         poses = dict(reconstruction.poses)
         poses[view] = _align_tags(reconstruction.tag, view.result.tag)
-        landmarks = tuple(make_landmark([each], poses) for each in observations)
+        landmarks = tuple(make_landmark([observation], poses) for observation in observations)
         return Reconstruction(tuple(poses.items()), landmarks)
     matching = _match_view(reconstruction, view)
     is_accepted = _is_fit_sufficient(reconstruction, view, matching, is_identified)
@@ -342,7 +348,9 @@ def _remove_view(reconstruction: Reconstruction, view: View) -> Reconstruction:
     poses = {other: pose for other, pose in reconstruction.poses if other is not view}
     landmarks = []
     for landmark in reconstruction.landmarks:
-        rest = [each for each in landmark.observations if each.view is not view]
+        rest = [
+            observation for observation in landmark.observations if observation.view is not view
+        ]
         if len(rest) == len(landmark.observations):
             landmarks.append(landmark)  # Reusing the object keeps its cached properties.
         elif rest:
@@ -362,7 +370,7 @@ def _is_fit_sufficient(
         is_identified: Whether the view's tag or target identifies the cluster. The fit then only
             has to be no worse than chance, and is not tested if there are too few fruitlets.
     """
-    clear_observations = sum(each.support >= 1 for each in build_observations(view))
+    clear_observations = sum(observation.support >= 1 for observation in build_observations(view))
     clear_landmarks = sum(landmark.support >= 1 for landmark in reconstruction.landmarks)
     comparable_count = min(clear_observations, clear_landmarks)
     # Each additional fruitlet doubles the chance of a fit by coincidence.
@@ -398,18 +406,21 @@ def _match_view(reconstruction: Reconstruction, view: View) -> Matching:
     landmarks = reconstruction.landmarks
     observations = build_observations(view)
     view_points = PointSet(
-        np.reshape([each.center_mm for each in observations], (-1, 3)),
-        np.reshape([each.covariance_mm2 for each in observations], (-1, 3, 3)),
+        np.reshape([observation.center_mm for observation in observations], (-1, 3)),
+        np.reshape([observation.covariance_mm2 for observation in observations], (-1, 3, 3)),
         view.result.tag,
         _find_cluster_center(view),
     )
-    log_odds = _compute_size_log_odds(landmarks, [each.fruitlet for each in observations])
+    log_odds = _compute_size_log_odds(
+        landmarks, [observation.fruitlet for observation in observations]
+    )
     # A landmark that few views showed is hard to see or is no fruit, so it attracts matches less.
     support = np.array([landmark.support for landmark in landmarks])
     seen_again = REDETECTION_RATE * 2 * support / (support + len(reconstruction.poses))
     log_odds += np.log(seen_again / (1 - seen_again) / NEW_PER_MM3)[:, None]
     log_odds += compare_views(
-        [landmark.embeddings for landmark in landmarks], [each.embeddings for each in observations]
+        [landmark.embeddings for landmark in landmarks],
+        [observation.embeddings for observation in observations],
     )
     return match_points(
         _list_points(reconstruction, landmarks), view_points, log_odds, BETWEEN_VIEWS
@@ -438,7 +449,9 @@ def _find_cluster_center(view: View) -> F64 | None:
     It is the mean position of the detections in the view's target cluster, if there are any.
     """
     observations = build_observations(view)
-    if target_mm := [each.center_mm for each in observations if each.fruitlet.in_target]:
+    if target_mm := [
+        observation.center_mm for observation in observations if observation.fruitlet.in_target
+    ]:
         return np.asarray(np.mean(target_mm, axis=0))
     if not observations:
         return None
@@ -446,9 +459,10 @@ def _find_cluster_center(view: View) -> F64 | None:
     camera = view.result.calibration
     image_center_px = np.array(camera.size_px) / 2
     central = sorted(
-        observations, key=lambda each: math.dist(each.fruitlet.center_px, image_center_px)
+        observations,
+        key=lambda observation: math.dist(observation.fruitlet.center_px, image_center_px),
     )[:3]
-    range_mm = np.array(np.median([each.center_mm[2] for each in central]))
+    range_mm = np.array(np.median([observation.center_mm[2] for observation in central]))
     return np.asarray(camera.back_project(image_center_px, range_mm), np.float64)
 
 
@@ -461,13 +475,13 @@ def _merge_duplicates(reconstruction: Reconstruction) -> tuple[Landmark, ...]:
     """
     poses = dict(reconstruction.poses)
     kept: list[Landmark] = []
-    for landmark in sorted(reconstruction.landmarks, key=lambda each: -each.support):
-        views = {each.view for each in landmark.observations}
+    for landmark in sorted(reconstruction.landmarks, key=lambda landmark: -landmark.support):
+        views = {observation.view for observation in landmark.observations}
         gaps_sd = {}
         for stronger in kept:
-            if views.isdisjoint(each.view for each in stronger.observations):
+            if views.isdisjoint(observation.view for observation in stronger.observations):
                 gaps_sd[stronger] = _compute_mahalanobis_distance(landmark, stronger, poses)
-        nearest = min(gaps_sd, key=lambda each: gaps_sd[each], default=None)
+        nearest = min(gaps_sd, key=lambda landmark: gaps_sd[landmark], default=None)
         if nearest is None or gaps_sd[nearest] > MAX_DUPLICATE_SD or landmark.is_manual:
             kept.append(landmark)
             continue
@@ -475,8 +489,11 @@ def _merge_duplicates(reconstruction: Reconstruction) -> tuple[Landmark, ...]:
         if math.dist(landmark.center_mm, nearest.center_mm) > 2 * DEPTH_ERROR_SD_MM:
             # The depth is far off, so the size is wrong by the same factor and is dropped.
             joining = tuple(
-                replace(each, fruitlet=replace(each.fruitlet, diameter_mm=None, sd_mm=None))
-                for each in joining
+                replace(
+                    observation,
+                    fruitlet=replace(observation.fruitlet, diameter_mm=None, sd_mm=None),
+                )
+                for observation in joining
             )
         kept[kept.index(nearest)] = replace(nearest, observations=nearest.observations + joining)
     return tuple(kept)

@@ -103,7 +103,7 @@ class Landmark:
     @cached_property
     def refs(self) -> tuple[DetectionRef, ...]:
         """The references to its detections."""
-        return tuple(each.ref for each in self.observations)
+        return tuple(observation.ref for observation in self.observations)
 
     @cached_property
     def sighting(self) -> Sighting:
@@ -113,7 +113,7 @@ class Landmark:
     @property
     def measurements(self) -> list[SizeEstimate]:
         """Its independent sizes: one from each stereo view, and one from each phone's pass."""
-        return list(dict.fromkeys(each.measurement for each in self.observations))
+        return list(dict.fromkeys(observation.measurement for observation in self.observations))
 
     @property
     def diameter_mm(self) -> float:
@@ -123,17 +123,19 @@ class Landmark:
     @cached_property
     def embeddings(self) -> Embeddings:
         """The detector's (C,) appearance features from each view that has them."""
-        return tuple(embedding for each in self.observations for embedding in each.embeddings)
+        return tuple(
+            embedding for observation in self.observations for embedding in observation.embeddings
+        )
 
     @cached_property
     def support(self) -> float:
         """The evidence that it is a fruitlet: 1 per clear detection, and less per faint one."""
-        return sum(each.support for each in self.observations)
+        return sum(observation.support for observation in self.observations)
 
     @property
     def is_manual(self) -> bool:
         """Whether the operator pointed at it."""
-        return any(Flag.MANUAL in each.fruitlet.flags for each in self.observations)
+        return any(Flag.MANUAL in observation.fruitlet.flags for observation in self.observations)
 
 
 @dataclass(frozen=True, eq=False)
@@ -196,7 +198,7 @@ class Reconstruction:
         """
         log_odds = []
         for landmark in self.landmarks:
-            showing = {each.view for each in landmark.observations}
+            showing = {observation.view for observation in landmark.observations}
             other_poses = ((view, pose) for view, pose in self.poses if view not in showing)
             size_mm = landmark.diameter_mm
             # The clearance exceeds the radius, so that the object does not occlude itself.
@@ -220,7 +222,7 @@ class Reconstruction:
         target_refs: set[DetectionRef] = set()
         for view, _ in reversed(self.poses):
             if view.cluster is not None:
-                target_refs = {DetectionRef(view.id, each.id) for each in view.target}
+                target_refs = {DetectionRef(view.id, fruitlet.id) for fruitlet in view.target}
                 break
         known_members = [
             landmark for landmark in self.landmarks if target_refs.intersection(landmark.refs)
@@ -238,16 +240,16 @@ class Reconstruction:
         if not landmarks:
             return {}, []
         is_known_member = [landmark in known_members for landmark in landmarks]
-        found = estimate_membership(
+        membership = estimate_membership(
             centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
             diameter_mm=median(landmark.diameter_mm for landmark in landmarks),
             prior=self._build_target_prior(),
             log_odds=np.where(is_known_member, MANUAL_LOG_ODDS, 0.0),
             false_positive_log_odds=self._false_positive_log_odds,
         )
-        probabilities = dict(zip(landmarks, found.probabilities.tolist(), strict=True))
+        probabilities = dict(zip(landmarks, membership.probabilities.tolist(), strict=True))
         members = []
-        for landmark, is_member in zip(landmarks, found.is_member, strict=True):
+        for landmark, is_member in zip(landmarks, membership.is_member, strict=True):
             # A fruit that the operator pointed at is a member, but says nothing about the others.
             if landmark.is_manual:
                 probabilities[landmark] = 1.0
@@ -270,7 +272,9 @@ class Reconstruction:
 
 def make_landmark(observations: Sequence[Observation], poses: Mapping[View, Pose]) -> Landmark:
     """Fuse observations into a landmark at the precision-weighted mean of their centers."""
-    placed = [_transform_observation(each, poses[each.view]) for each in observations]
+    placed = [
+        _transform_observation(observation, poses[observation.view]) for observation in observations
+    ]
     covariance = np.linalg.inv(np.sum([precision for _, precision in placed], axis=0))
     weighted = np.sum([precision @ center_mm for center_mm, precision in placed], axis=0)
     return Landmark(tuple(observations), covariance @ weighted, covariance)
@@ -300,11 +304,16 @@ def remove_struck(
     landmarks = []
     for landmark in reconstruction.landmarks:
         rest = [
-            each for each in landmark.observations if each.fruitlet.id not in each.view.struck_out
+            observation
+            for observation in landmark.observations
+            if observation.fruitlet.id not in observation.view.struck_out
         ]
         if len(rest) == len(landmark.observations):
             landmarks.append(landmark)
-        elif any(each.ref in stored or Flag.MANUAL in each.fruitlet.flags for each in rest):
+        elif any(
+            observation.ref in stored or Flag.MANUAL in observation.fruitlet.flags
+            for observation in rest
+        ):
             landmarks.append(make_landmark(rest, dict(reconstruction.poses)))
     if landmarks == list(reconstruction.landmarks):
         return reconstruction  # Reusing the object keeps its cached properties.
@@ -328,10 +337,14 @@ def apply_numbers(
     for landmark in reconstruction.landmarks:
         counts = Counter(stored[ref] for ref in landmark.refs if ref in stored)
         if counts:
-            claims[landmark] = max(counts, key=lambda e: (e.is_by_hand, e.is_confirmed, counts[e]))
+            claims[landmark] = max(
+                counts, key=lambda number: (number.is_by_hand, number.is_confirmed, counts[number])
+            )
     # Confirmed numbers are given out first, and then those of the landmarks with the most
     # detections.
-    by_priority = sorted(claims, key=lambda each: (not claims[each].is_confirmed, -len(each.refs)))
+    by_priority = sorted(
+        claims, key=lambda landmark: (not claims[landmark].is_confirmed, -len(landmark.refs))
+    )
 
     landmarks = list(reconstruction.landmarks)
     # The first landmark to claim a number owns it. Later ones are joined to it, or get no number.
@@ -366,31 +379,33 @@ def build_observations(view: View) -> tuple[Observation, ...]:
     camera = view.result.calibration
     tag = view.result.tag
     target = view.target or view.fruitlets
-    ranges_mm = [each.range_mm for each in target if each.range_mm]
+    ranges_mm = [fruitlet.range_mm for fruitlet in target if fruitlet.range_mm]
     fallback_range_mm = None
     if ranges_mm:
         fallback_range_mm = float(np.median(ranges_mm))
     elif tag is not None:
         fallback_range_mm = tag.range_mm
-    found = []
-    for each in view.result.fruitlets:
-        if (range_mm := each.range_mm or fallback_range_mm) is None:
+    observations = []
+    for fruitlet in view.result.fruitlets:
+        if (range_mm := fruitlet.range_mm or fallback_range_mm) is None:
             continue
-        radius_mm = (each.diameter_mm or TYPICAL_DIAMETER_MM) / 2
+        radius_mm = (fruitlet.diameter_mm or TYPICAL_DIAMETER_MM) / 2
         # The range is that of the visible surface, and the center lies behind it.
         depth_mm = np.array(range_mm + SURFACE_FRACTION * radius_mm)
-        center_mm = camera.back_project(np.array(each.center_px), depth_mm)
+        center_mm = camera.back_project(np.array(fruitlet.center_px), depth_mm)
         # The center has one standard deviation along the line of sight, and another across it.
-        if not each.range_mm:
+        if not fruitlet.range_mm:
             across_mm, along_mm = NO_DEPTH_SD_MM
-        elif each.diameter_mm:
+        elif fruitlet.diameter_mm:
             across_mm, along_mm = SIZED_SD_MM
         else:
             across_mm, along_mm = UNSIZED_SD_MM
         onto_ray = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
         covariance = along_mm**2 * onto_ray + across_mm**2 * (np.eye(3) - onto_ray)
-        found.append(Observation(view, each, np.asarray(center_mm, np.float64), covariance))
-    return tuple(found)
+        observations.append(
+            Observation(view, fruitlet, np.asarray(center_mm, np.float64), covariance)
+        )
+    return tuple(observations)
 
 
 def list_sizes_mm(sizes: Sequence[SizeEstimate]) -> tuple[F64, F64]:
@@ -398,6 +413,6 @@ def list_sizes_mm(sizes: Sequence[SizeEstimate]) -> tuple[F64, F64]:
 
     An unknown diameter is NaN. A small or unknown standard deviation becomes `MIN_SIZE_SD_MM`.
     """
-    diameters_mm = np.array([each.diameter_mm or math.nan for each in sizes], np.float64)
-    sds_mm = np.array([max(each.sd_mm or 0, MIN_SIZE_SD_MM) for each in sizes], np.float64)
+    diameters_mm = np.array([size.diameter_mm or math.nan for size in sizes], np.float64)
+    sds_mm = np.array([max(size.sd_mm or 0, MIN_SIZE_SD_MM) for size in sizes], np.float64)
     return diameters_mm, sds_mm

@@ -22,7 +22,7 @@ def match_discarded_pass(
 
     A detection is left out if its match is uncertain, or if the views may show another cluster.
     """
-    before, now = (remove_struck(fuse_views(each), ()) for each in (discarded, views))
+    before, now = (remove_struck(fuse_views(pass_views), ()) for pass_views in (discarded, views))
     if not before.target or not now.landmarks:
         return {}
     predicted = [

@@ -244,7 +244,9 @@ def _measure_growth(track: Track, scan: ScanInput) -> tuple[float | None, float 
         sizes whose rate is invalid.
     """
     sightings = {day: visit.sighting for day, visit in track.visits.items()}
-    sized_days = [day for day, each in sightings.items() if day < scan.day and each.diameter_mm]
+    sized_days = [
+        day for day, sighting in sightings.items() if day < scan.day and sighting.diameter_mm
+    ]
     if not sized_days:
         return None, None, False
     last_mm = sightings[sized_days[-1]].diameter_mm
@@ -395,7 +397,9 @@ def _has_unexplained_faint_detection(reconstruction: Reconstruction, center_mm: 
             from_center_mm, *from_landmarks_mm = apart_px / camera.px_per_mm(
                 float(in_view_mm[0, 2])
             )
-            is_away_from_landmarks = all(each > TYPICAL_DIAMETER_MM for each in from_landmarks_mm)
+            is_away_from_landmarks = all(
+                distance_mm > TYPICAL_DIAMETER_MM for distance_mm in from_landmarks_mm
+            )
             if from_center_mm < REACH_MM and is_away_from_landmarks:
                 return True
     return False
@@ -407,7 +411,7 @@ def _find_center_mm(reconstruction: Reconstruction, positions: Sequence[Position
     It is the center of the bounding box of the fruitlets' `positions`, or else the tag's position.
     """
     if positions:
-        centers_mm = np.array([each.center_mm for each in positions])
+        centers_mm = np.array([position.center_mm for position in positions])
         return np.asarray((centers_mm.min(axis=0) + centers_mm.max(axis=0)) / 2)
     if reconstruction.tag is not None and reconstruction.tag.translation_mm is not None:
         return np.array(reconstruction.tag.translation_mm)
@@ -455,13 +459,15 @@ def _choose_move(
     scores_deg = {}
     for step, (right, up) in MOVES.items():
         direction = np.array((right, -up, 0.0)) @ to_last  # A camera's y axis points down.
-        openness = [compare_side_visibility(each, reconstruction, direction) for each in wanted]
+        openness = [
+            compare_side_visibility(position, reconstruction, direction) for position in wanted
+        ]
         open_side_bonus_deg = SEPARATE_DEG * float(np.mean(openness)) if openness else 0.0
         for turn_deg in TURNS_DEG:
             turn_rad = math.radians(turn_deg)
             bearing = math.cos(turn_rad) * bearings[last] + math.sin(turn_rad) * direction
             bearing /= np.linalg.norm(bearing)
-            gap_deg = min(measure_angle_deg(bearing, each) for each in bearings.values())
+            gap_deg = min(measure_angle_deg(bearing, other) for other in bearings.values())
             # The reconstruction's frame is that of the average camera, which looks along z.
             off_axis_deg = np.degrees(np.arctan2(bearing[:2], -bearing[2]))
             beyond_reach_deg = np.linalg.norm(np.maximum(np.abs(off_axis_deg) - REACH_DEG, 0))

@@ -589,10 +589,10 @@ class _Tracker:
             for track in self.tracks
             if not (track.position or track.fall_probability or track.number in landmark_numbers)
         }
-        unplaced_sizes = [each for each in sizes if each.number in unplaced]
+        unplaced_sizes = [size for size in sizes if size.number in unplaced]
         unnumbered = [landmark for landmark in new if landmark not in self.numbers]
         by_size = _pair_with_sheet(
-            unnumbered, [each for each in unplaced_sizes if not each.overrides_camera]
+            unnumbered, [size for size in unplaced_sizes if not size.overrides_camera]
         )
         known_numbers = {track.number for track in self.tracks}
         unclaimed = [
@@ -601,12 +601,12 @@ class _Tracker:
             if landmark not in by_size and not self._is_by_hand(landmark)
             if landmark not in self.numbers or self.numbers[landmark].value not in known_numbers
         ]
-        unpaired = [each for each in unplaced_sizes if each.number not in by_size.values()]
+        unpaired = [size for size in unplaced_sizes if size.number not in by_size.values()]
         lookalikes = _pair_by_size(unclaimed, unpaired, SAME_SIZE_FRACTION)
         for landmark, hand_number in lookalikes.items():
             visits = unplaced[hand_number].visits
             visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=landmark.refs[0])
-        sized_today = {each.number for each in sizes}
+        sized_today = {size.number for size in sizes}
         unsized = [track for number, track in unplaced.items() if number not in sized_today]
         by_rank = _sort_largest_first(unsized, day)
 
@@ -694,7 +694,7 @@ class _Tracker:
         if landmark.is_manual and first.fruitlet.cluster is None:
             # A fruit that only the operator found comes after those of all views.
             return len(views), False, self.reconstruction.landmarks.index(landmark)
-        is_outside_target = all(each.id != first.fruitlet.id for each in first.view.target)
+        is_outside_target = all(fruitlet.id != first.fruitlet.id for fruitlet in first.view.target)
         size_mm = first.fruitlet.diameter_mm or 0.0
         return views.index(first.view), is_outside_target, -size_mm
 
@@ -719,7 +719,7 @@ def _pair_with_sheet(
     sized = [landmark for landmark in landmarks if landmark.sighting.diameter_mm is not None]
     pairs = _pair_by_size(sized, sheet, math.inf)
     other_landmarks = [landmark for landmark in landmarks if landmark not in pairs]
-    other_numbers = [each.number for each in sheet if each.number not in pairs.values()]
+    other_numbers = [size.number for size in sheet if size.number not in pairs.values()]
     if len(other_landmarks) == len(other_numbers) == 1:
         pairs[other_landmarks[0]] = other_numbers[0]
     return pairs
@@ -745,7 +745,7 @@ def _pair_by_size(
         if difference <= max_difference:
             candidates.append((difference, landmark, size.number))
     pairs: dict[Landmark, int] = {}
-    for _, landmark, number in sorted(candidates, key=lambda each: each[0]):
+    for _, landmark, number in sorted(candidates, key=lambda candidate: candidate[0]):
         if landmark not in pairs and number not in pairs.values():
             pairs[landmark] = number
     return pairs

@@ -73,13 +73,13 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
     inverse-variance weighted mean without outliers. The mean's standard deviation allows for the
     error that the views share, and grows if they disagree by more than their own errors explain.
     """
-    sized = [each for each in views if each.diameter_mm is not None]
+    sized = [size for size in views if size.diameter_mm is not None]
     if not sized:
         return Sighting(Presence.SEEN)
     if rule is SizeRule.LARGER or len(sized) == 1:
         largest = max(sized, key=attrgetter("diameter_mm"))
         return Sighting(Presence.SIZED, largest.diameter_mm, sd_mm=largest.sd_mm)
-    sizes, sds = np.array([(each.diameter_mm, each.sd_mm or math.nan) for each in sized]).T
+    sizes, sds = np.array([(size.diameter_mm, size.sd_mm or math.nan) for size in sized]).T
     if np.isnan(sds).any():  # The paper's method states no standard deviation.
         return Sighting(Presence.SIZED, float(sizes.mean()))
     is_inlier = _find_inliers(sizes, sds)
@@ -159,7 +159,9 @@ class View:
     @property
     def fruitlets(self) -> list[Detection]:
         """All detections except those that were struck out."""
-        return [each for each in self.result.fruitlets if each.id not in self.struck_out]
+        return [
+            fruitlet for fruitlet in self.result.fruitlets if fruitlet.id not in self.struck_out
+        ]
 
     @property
     def target(self) -> list[Detection]:
@@ -168,7 +170,7 @@ class View:
         If the operator chose the cluster, they are its detections and any outlined by hand.
         """
         if self.cluster is None:
-            return [each for each in self.fruitlets if each.in_target]
+            return [fruitlet for fruitlet in self.fruitlets if fruitlet.in_target]
         return [f for f in self.fruitlets if f.cluster == self.cluster or Flag.MANUAL in f.flags]
 
 
@@ -299,16 +301,16 @@ def build_block_record(
     empty_scans = set()
     for tag_id, all_lists in clusters.items():
         lists = {
-            day: listed
-            for day, listed in all_lists.items()
-            if listed.outcome is not ScanOutcome.UNKNOWN
+            day: fruitlet_list
+            for day, fruitlet_list in all_lists.items()
+            if fruitlet_list.outcome is not ScanOutcome.UNKNOWN
         }
-        for day, listed in all_lists.items():
-            if listed.is_empty and not _is_explained(day, lists):
+        for day, fruitlet_list in all_lists.items():
+            if fruitlet_list.is_empty and not _is_explained(day, lists):
                 empty_scans.add((tag_id, day))
-        for day, listed in lists.items():
-            unaided[tag_id, day] = listed.unaided
-            sources[listed.source] += listed.outcome is ScanOutcome.MEASURED
+        for day, fruitlet_list in lists.items():
+            unaided[tag_id, day] = fruitlet_list.unaided
+            sources[fruitlet_list.source] += fruitlet_list.outcome is ScanOutcome.MEASURED
             visited.setdefault(day, set()).add(tag_id)
         for number, sightings in sorted(_collect_sightings(lists).items()):
             fruitlets.append(FruitletRecord(tag_id, str(number), sightings))
@@ -331,9 +333,9 @@ def _is_explained(day: date, known: Mapping[date, FruitletList]) -> bool:
     Another scan of the same visit or of a later one normally does. If that only finds the cluster
     bare, an empty first scan still decides whether the cluster is part of the sample.
     """
-    for known_on, listed in known.items():
+    for known_on, fruitlet_list in known.items():
         is_same_visit = abs((known_on - day).days) < MIN_DAYS
-        is_settled_later = known_on > day and (listed.present > 0 or min(known) < day)
+        is_settled_later = known_on > day and (fruitlet_list.present > 0 or min(known) < day)
         if is_same_visit or is_settled_later:
             return True
     return False
@@ -348,16 +350,16 @@ def _collect_sightings(lists: Mapping[date, FruitletList]) -> dict[int, dict[dat
     if not lists:
         return {}
     sightings: dict[int, dict[date, Sighting]] = {}
-    for day, listed in lists.items():
-        for row in listed.fruitlets:
-            sighting = replace(row.sighting, source=row.source or listed.source)
+    for day, fruitlet_list in lists.items():
+        for row in fruitlet_list.fruitlets:
+            sighting = replace(row.sighting, source=row.source or fruitlet_list.source)
             sightings.setdefault(row.number, {})[day] = sighting
     last_rows = lists[max(lists)].fruitlets
     # A fruitlet that was found again may have been lost again, so the earliest come first.
     for lost in sorted(last_rows, key=lambda row: min(sightings[row.number])):
         if lost.found_as is not None:
-            found = sightings[lost.found_as]
-            found_on = min(found)
-            found[found_on] = replace(found[found_on], confidence=0.0)
-            sightings[lost.found_as] = sightings.pop(lost.number) | found
+            new_sightings = sightings[lost.found_as]
+            found_on = min(new_sightings)
+            new_sightings[found_on] = replace(new_sightings[found_on], confidence=0.0)
+            sightings[lost.found_as] = sightings.pop(lost.number) | new_sightings
     return sightings

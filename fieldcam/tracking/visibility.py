@@ -86,5 +86,7 @@ def _sample_disparity(window: DisparityWindow, positions_px: Floats) -> F64:
     column = in_window_px[..., 0]
     row = in_window_px[..., 1]
     inside = (column >= 0) & (column < region.width) & (row >= 0) & (row < region.height)
-    found = window.disparity_px[row.clip(0, region.height - 1), column.clip(0, region.width - 1)]
-    return np.where(inside, found, np.inf)
+    disparities_px = window.disparity_px[
+        row.clip(0, region.height - 1), column.clip(0, region.width - 1)
+    ]
+    return np.where(inside, disparities_px, np.inf)
