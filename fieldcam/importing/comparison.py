@@ -36,10 +36,12 @@ def find_contradiction(
     one: NewPass | StoredPass, other: NewPass | StoredPass
 ) -> Contradiction | None:
     """Return why two passes cannot be parts of one scan, or None if they can, in either order."""
-    if not all(each.strip.listed.count(Presence.SIZED) for each in (one, other)):
+    if not all(compared_pass.strip.listed.count(Presence.SIZED) for compared_pass in (one, other)):
         return None
     ordered = sorted((one, other), key=attrgetter("key"))
-    match = match_reconstructions(*(fuse_views(list(each.load_views())) for each in ordered))
+    match = match_reconstructions(
+        *(fuse_views(list(compared_pass.load_views())) for compared_pass in ordered)
+    )
     changes_mm = []
     for first, second in ((a.sighting, b.sighting) for a, b in match.matches.items()):
         if first.diameter_mm and second.diameter_mm:
@@ -51,7 +53,9 @@ def find_contradiction(
     if changes_mm and np.count_nonzero(changes_mm) >= min(2, len(changes_mm)):
         return Contradiction(max(changes_mm))
     # A pass of one or two views often fits its own cluster badly, so it proves nothing.
-    has_few_views = any(len(each.strip.listed.used) < FIRST_VISIT_VIEWS for each in ordered)
+    has_few_views = any(
+        len(compared_pass.strip.listed.used) < FIRST_VISIT_VIEWS for compared_pass in ordered
+    )
     return None if match.is_same or has_few_views else Contradiction(None)
 
 
@@ -93,7 +97,7 @@ def compute_trajectory_errors(trail: Floats, times_s: Floats, corners_px: Floats
     weights = is_shared[is_enough].repeat(4, axis=1)[..., None]
 
     # The best affine map of each shift, by weighted least squares. The axes are (S, 4 V, 3 or 2).
-    on_trail_px = np.stack([np.interp(at_s, trail_s, each) for each in trail[:, 1:].T], axis=2)
+    on_trail_px = np.stack([np.interp(at_s, trail_s, column) for column in trail[:, 1:].T], axis=2)
     on_trail_px = on_trail_px.reshape(len(at_s), 4 * len(times_s), 2)
     known = weights * np.concatenate([on_trail_px, np.ones(weights.shape)], axis=2)
     seen_px = weights * corners_px.reshape(-1, 2)

@@ -105,39 +105,43 @@ def find_files(sources: Iterable[Path], data: Path | None = None) -> list[Path]:
     Raises:
         InputError: If a path names nothing, or a folder cannot be read.
     """
-    found = []
+    paths = []
     for source in sources:
         matches = [str(source)] if source.exists() else glob.glob(str(source), recursive=True)  # noqa: PTH207
         if not matches:
             raise InputError(f"{source} does not exist.", "Choose a video or a folder of videos.")
-        own = [path for each in map(Path, matches) for path in _list_files(each, data)]
-        found += sorted(own, key=lambda path: re.sub(r"\d+", lambda m: m[0].zfill(20), str(path)))
-    return list(dict.fromkeys(found))
+        source_paths = [path for match in map(Path, matches) for path in _list_files(match, data)]
+        paths += sorted(
+            source_paths, key=lambda path: re.sub(r"\d+", lambda m: m[0].zfill(20), str(path))
+        )
+    return list(dict.fromkeys(paths))
 
 
 def _list_files(path: Path, data: Path | None) -> list[Path]:
     if not path.is_dir():
         return [path]
     try:
-        members = [each for each in path.iterdir() if not each.name.startswith(".")]
+        members = [member for member in path.iterdir() if not member.name.startswith(".")]
     except OSError as error:
         raise InputError(f"Cannot read {path}: {error.strerror}.") from error
-    found = []
-    for each in members:
+    files = []
+    for member in members:
         # A link to a folder may lead in a circle.
-        is_excluded = each.is_symlink() or (data is not None and each.resolve() == data.resolve())
-        if not (each.is_dir() and is_excluded):
-            found += _list_files(each, data)
-    return found
+        is_excluded = member.is_symlink() or (
+            data is not None and member.resolve() == data.resolve()
+        )
+        if not (member.is_dir() and is_excluded):
+            files += _list_files(member, data)
+    return files
 
 
 def name_files(paths: Sequence[Path]) -> dict[Path, str]:
     """Return each file's path from the deepest folder that holds them all."""
     try:
-        top = os.path.commonpath([each.absolute().parent for each in paths])
+        top = os.path.commonpath([path.absolute().parent for path in paths])
     except ValueError:  # They are on several drives.
-        return {each: str(each) for each in paths}
-    return {each: each.absolute().relative_to(top).as_posix() for each in paths}
+        return {path: str(path) for path in paths}
+    return {path: path.absolute().relative_to(top).as_posix() for path in paths}
 
 
 def explain_non_video(path: Path, is_named: bool) -> tuple[Outcome, str] | None:

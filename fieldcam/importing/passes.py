@@ -113,9 +113,9 @@ class NewPass:
         whole = None
         if (loop := self.found.loop) is not None:
             frames = (
-                PassFrame(locate(each.left), each.time_s, each.attitude_deg, each.loop_frame)
-                for each in self.found.shots
-                if each.attitude_deg is not None
+                PassFrame(locate(shot.left), shot.time_s, shot.attitude_deg, shot.loop_frame)
+                for shot in self.found.shots
+                if shot.attitude_deg is not None
             )
             whole = SavedPass(self.tag_id, tuple(frames), locate(loop))
         return tuple(
@@ -135,9 +135,15 @@ class NewPass:
         """Load its analyzed views. They are too large for all of an import's to stay in memory."""
         results = [read_result_file(self.cache.locate(name)) for name in self.results]
         if not results or results[0].whole_pass is None:
-            return {View(k.key, e.decoded): k for k, e in zip(self.files, results, strict=False)}
+            return {
+                View(k.key, result.decoded): k
+                for k, result in zip(self.files, results, strict=False)
+            }
         whole = results[0].whole_pass.correct_tag_size(self.tag_size_mm)
-        return {View.from_part(e.key, FittedView(whole, k)): e for k, e in enumerate(self.files)}
+        return {
+            View.from_part(capture.key, FittedView(whole, k)): capture
+            for k, capture in enumerate(self.files)
+        }
 
     @cached_property
     def strip(self) -> VisitComparison:
@@ -195,10 +201,10 @@ class StoredPass:
         """Load its views that have a readable result and were not set aside."""
         kept = self.season.get_scan(self.tag_id, self.day).views
         views = {}
-        for each in self.captures:
+        for capture in self.captures:
             with suppress(CorruptResultError):
-                if each in kept:
-                    views[self.season.load_view(each)] = self.season.locate_files(each)
+                if capture in kept:
+                    views[self.season.load_view(capture)] = self.season.locate_files(capture)
         return views
 
     @cached_property
@@ -246,16 +252,16 @@ def locate_footage(capture: Capture) -> Footage:
 
 def list_stored_passes(store: StoreReader) -> list[StoredPass]:
     """Return the passes of all blocks."""
-    found = []
+    stored = []
     for season in store.iter_seasons():
         passes: dict[Hashable, list[Capture]] = {}
-        for each in season.captures.values():
-            taken = each.taken
-            key = taken.source is None if taken.pass_id is None else each.pass_key
-            if each.tag_id is not None:
-                passes.setdefault((each.day, each.tag_id, key), []).append(each)
-        found += [StoredPass(season, tuple(each)) for each in passes.values()]
-    return found
+        for capture in season.captures.values():
+            taken = capture.taken
+            key = taken.source is None if taken.pass_id is None else capture.pass_key
+            if capture.tag_id is not None:
+                passes.setdefault((capture.day, capture.tag_id, key), []).append(capture)
+        stored += [StoredPass(season, tuple(captures)) for captures in passes.values()]
+    return stored
 
 
 @dataclass(frozen=True, slots=True)
@@ -292,9 +298,9 @@ class PassAnalyzer:
             except AnalysisError as error:
                 failure = error
                 continue
-            found = replace(done.found, shots=(*done.found.shots, shot))
+            found_pass = replace(done.found, shots=(*done.found.shots, shot))
             origins = *done.origins, new.origins[index]
-            done = replace(done, found=found, origins=origins, results=(*done.results, name))
+            done = replace(done, found=found_pass, origins=origins, results=(*done.results, name))
         if failure is not None and not done.results:
             raise failure
         return done
@@ -332,7 +338,10 @@ def _check_halves(new: NewPass, views: Sequence[View]) -> None:
     """Raise VideoError if a video's first views all show mismatched left and right images."""
     if len(views) != MAX_STEREO_FAULTS or not new.is_filmed:
         return
-    faults = [[e for e in v.result.verdict.reasons if e.code in STEREO_FAULTS] for v in views]
+    faults = [
+        [reason for reason in v.result.verdict.reasons if reason.code in STEREO_FAULTS]
+        for v in views
+    ]
     if all(faults):
         raise VideoError(
             f"The halves of {new.name} are not a stereo pair. {faults[0][0].text}",

@@ -19,8 +19,8 @@ class WorkerPool(Generic[_Worker]):
     def __init__(self, workers: Sequence[_Worker]) -> None:
         self._threads = ThreadPoolExecutor(len(workers))
         self._free = SimpleQueue[_Worker]()
-        for each in workers:
-            self._free.put(each)
+        for worker in workers:
+            self._free.put(worker)
 
     def submit(self, task: Callable[[_Worker], _Result]) -> Future[_Result]:
         """Queue a task, which gets a worker that no other is using."""

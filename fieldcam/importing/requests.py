@@ -139,8 +139,8 @@ class ImportRow:
 
 def format_sizes(strip: VisitComparison) -> str:
     """Return a pass's diameters in mm, with a question mark for a fruitlet that has none."""
-    rows = (each for each in strip.listed.fruitlets if each.refs)
-    return " ".join(f"{each.diameter_mm:.1f}" if each.diameter_mm else "?" for each in rows)
+    rows = (row for row in strip.listed.fruitlets if row.refs)
+    return " ".join(f"{row.diameter_mm:.1f}" if row.diameter_mm else "?" for row in rows)
 
 
 @dataclass(frozen=True, slots=True)
@@ -239,16 +239,18 @@ class ImportReport:
     @property
     def held(self) -> list[ImportRow]:
         """The passes that were held back."""
-        return [each for each in self.rows if each.outcome is Outcome.HELD]
+        return [row for row in self.rows if row.outcome is Outcome.HELD]
 
     def format_files(self) -> list[str]:
         """Return a line that counts the files by outcome, and one for each of their reasons."""
-        counts = Counter(each.outcome for each in self.files)
-        tally = ", ".join(f"{counts[each]} {each.label}" for each in Outcome if counts[each])
+        counts = Counter(file.outcome for file in self.files)
+        tally = ", ".join(
+            f"{counts[outcome]} {outcome.label}" for outcome in Outcome if counts[outcome]
+        )
         names: dict[tuple[Outcome, str], list[str]] = {}
-        for each in sorted(self.files, key=lambda each: list(Outcome).index(each.outcome)):
-            if each.reason:
-                names.setdefault((each.outcome, each.reason), []).append(each.name)
+        for file in sorted(self.files, key=lambda file: list(Outcome).index(file.outcome)):
+            if file.reason:
+                names.setdefault((file.outcome, file.reason), []).append(file.name)
         lines = [f"{format_count(len(self.files), 'file')}: {tally}."]
         for (outcome, reason), (first, *others) in names.items():
             more = f" and {len(others)} more" if others else ""

@@ -169,12 +169,14 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
         files = folder.captures
     else:
         paths = find_files(request.sources, request.data)
-        files = [each for each in paths if explain_non_video(each, each in request.sources) is None]
+        files = [path for path in paths if explain_non_video(path, path in request.sources) is None]
     with open_with_tables(request.data) as store:
         store.operator = IMPORT_OPERATOR
         stored = list_stored_passes(store)
         captures = {
-            each for own in find_imported_captures(store, stored, files).values() for each in own
+            capture
+            for group in find_imported_captures(store, stored, files).values()
+            for capture in group
         }
         if not captures:
             raise InputError(
@@ -182,10 +184,12 @@ def withdraw_import(request: ImportRequest) -> list[Withdrawal]:
                 "Nothing was changed. A copy cannot stand for its original.",
             )
         named = None if request.block is None else _get_label(store, request.block)
-        for each in stored:
-            if named not in (None, each.block) and not captures.isdisjoint(each.captures):
+        for stored_pass in stored:
+            if named not in (None, stored_pass.block) and not captures.isdisjoint(
+                stored_pass.captures
+            ):
                 raise InputError(
-                    f"These files are part of block {each.block}. Nothing was changed.",
+                    f"These files are part of block {stored_pass.block}. Nothing was changed.",
                     "To withdraw them all the same, leave out --block.",
                 )
         if not request.is_forced:
@@ -200,8 +204,8 @@ def _check_block(season: Season | None) -> Iterator[str]:
     if season is None:
         return
     yield from map(format_warning, check_dates(sorted(season.visits), date.today()))
-    by_phone = (each for each in season.captures.values() if each.taken.is_phone)
-    sizes_mm = sorted({season.get_tag_size_mm(each) or TAG_SIZE_MM for each in by_phone})
+    by_phone = (capture for capture in season.captures.values() if capture.taken.is_phone)
+    sizes_mm = sorted({season.get_tag_size_mm(capture) or TAG_SIZE_MM for capture in by_phone})
     if len(sizes_mm) > 1:
         yield (
             f"The imports of this block have tag sizes from {sizes_mm[0]:g} to {sizes_mm[-1]:g} mm."
@@ -213,17 +217,17 @@ def _update_row(
     row: ImportRow, outcome: Outcome, season: StoredSeason, scan: ImportedScan
 ) -> ImportRow:
     """Return a stored pass's row with its scan's pictures. `outcome` is the validator's."""
-    listed = scan.listed
-    row = replace(row, strip=load_comparison(season, scan.tag_id, scan.day, listed))
+    fruitlet_list = scan.listed
+    row = replace(row, strip=load_comparison(season, scan.tag_id, scan.day, fruitlet_list))
     if scan.state is ScanState.BARE:
         return replace(row, outcome=outcome, note="The cluster is bare.")
-    if listed.is_interrupted:
+    if fruitlet_list.is_interrupted:
         return replace(row, outcome=Outcome.UNUSABLE, note=INCOMPLETE.text)
-    if listed.is_empty:
-        photo = DisplayedCapture.load(season, season.captures[listed.used[0]])
+    if fruitlet_list.is_empty:
+        photo = DisplayedCapture.load(season, season.captures[fruitlet_list.used[0]])
         note = f"No fruitlet was found. Is the cluster bare? If so, add --bare {scan.tag_id}."
         return replace(row, outcome=Outcome.UNUSABLE, note=note, empty_photo=photo)
-    if listed.ambiguity is not None:
+    if fruitlet_list.ambiguity is not None:
         return replace(row, note=AMBIGUOUS.text)
     return row
 
@@ -268,7 +272,7 @@ def _open_videos(request: ImportRequest, files: _FileLog) -> list[Video]:
                     path, Outcome.KNOWN, f"It is the same file as {files.names[first.path]}."
                 )
     if not videos:
-        unusable = (each for each in paths if files.outcomes[each] is Outcome.UNUSABLE)
+        unusable = (path for path in paths if files.outcomes[path] is Outcome.UNUSABLE)
         if (bad := next(unusable, None)) is not None:
             text = files.notes[bad][0]
             raise InputError(text if bad.name in text else f"{files.names[bad]}: {text}")
@@ -276,7 +280,7 @@ def _open_videos(request: ImportRequest, files: _FileLog) -> list[Video]:
             f"{request.sources[0]} contains no captures and no videos.",
             "Choose the folder that holds them.",
         )
-    return sorted(videos.values(), key=lambda each: each.start_on(None))
+    return sorted(videos.values(), key=lambda video: video.start_on(None))
 
 
 class _ImportJob:
@@ -304,11 +308,13 @@ class _ImportJob:
             self._season.tag_size_mm if self._season else TAG_SIZE_MM
         )
         models = find_models(request.data).hashes
-        self._analyzers = [PassAnalyzer(each, models, self._wait_for_worker) for each in services]
+        self._analyzers = [
+            PassAnalyzer(service, models, self._wait_for_worker) for service in services
+        ]
         self._analysis = WorkerPool(self._analyzers)
         self._is_stopped = Event()
         stored = list_stored_passes(store) if store else []
-        seasons = {each.block.label: each for each in store.iter_seasons()} if store else {}
+        seasons = {season.block.label: season for season in store.iter_seasons()} if store else {}
         self._validator = Validator(request, stored, seasons, set())
         self._earlier: dict[Path, list[Capture]] = {}
         self._flaws: dict[tuple[date, int], Reason] = {}
@@ -349,7 +355,7 @@ class _ImportJob:
         name = calibration and self._cache.save(
             read_untrusted(calibration, CALIBRATION), CALIBRATION_SUFFIX
         )
-        self._find_replaced([each.path for each in videos])
+        self._find_replaced([video.path for video in videos])
         recordings: list[list[Video]] = []
         for video in videos:
             if recordings and not request.is_phone and video.continues(recordings[-1][-1]):
@@ -358,7 +364,7 @@ class _ImportJob:
                 recordings.append([video])
 
         # A video that was not closed properly does not state its duration.
-        total_s = sum(each.info.duration_s or 1.0 for each in videos)
+        total_s = sum(video.info.duration_s or 1.0 for video in videos)
 
         def on_frame(video: Video, time_s: float) -> None:
             if self._is_stopped.is_set():
@@ -378,11 +384,11 @@ class _ImportJob:
             reader_pool = stack.enter_context(closing(WorkerPool(readers)))
             stack.callback(self._is_stopped.set)
             futures = [
-                reader_pool.submit(partial(self._start_reading, e, name or None))
-                for e in recordings
+                reader_pool.submit(partial(self._start_reading, parts, name or None))
+                for parts in recordings
             ]
             for parts, future in zip(recordings, futures, strict=True):
-                fraction = sum(each.info.duration_s or 1.0 for each in parts) / total_s
+                fraction = sum(video.info.duration_s or 1.0 for video in parts) / total_s
                 self._measure_recording(parts, future, fraction)
 
     def _start_reading(
@@ -391,9 +397,11 @@ class _ImportJob:
         """Read a recording, and queue the analysis of its passes. This runs in the background."""
         part_contents = reader.read(parts)
         passes = [
-            self._build_pass(e, parts, calibration) for each in part_contents for e in each.passes
+            self._build_pass(found_pass, parts, calibration)
+            for contents in part_contents
+            for found_pass in contents.passes
         ]
-        return part_contents, {each: self._queue_analysis(each) for each in passes}
+        return part_contents, {new_pass: self._queue_analysis(new_pass) for new_pass in passes}
 
     def _measure_recording(
         self, parts: Sequence[Video], future: Future[_PendingRead], fraction: float
@@ -423,15 +431,15 @@ class _ImportJob:
         self._done = done
 
     def _build_pass(
-        self, found: FoundPass, parts: Sequence[Video], calibration: str | None
+        self, found_pass: FoundPass, parts: Sequence[Video], calibration: str | None
     ) -> NewPass:
         """Build a `NewPass` from a video's pass, resolving its date, block and tag size."""
-        answer = self._request.get_answer(found.key)
-        videos = {each.sha256: each for each in parts}
-        first = videos[found.shots[0].video or ""]
+        answer = self._request.get_answer(found_pass.key)
+        videos = {video.sha256: video for video in parts}
+        first = videos[found_pass.shots[0].video or ""]
         given = answer.day or self._request.day
         origins = []
-        for shot in found.shots:
+        for shot in found_pass.shots:
             video = videos[shot.video or ""]
             taken_at = video.start_on(given) + timedelta(seconds=shot.time_s)
             origins.append(ViewOrigin(video.path, taken_at))
@@ -439,7 +447,7 @@ class _ImportJob:
         # Another block's tags may be from another printer.
         elsewhere = None if block == self._block else self._validator.seasons.get(block)
         return NewPass(
-            found,
+            found_pass,
             tuple(origins),
             self._files.names[first.path],
             block,
@@ -452,14 +460,16 @@ class _ImportJob:
 
     def measure_folder(self, folder: CaptureFolder) -> None:
         """Analyze and validate the pairs of each tag and day, as one pass."""
-        paths = [each.left for each in folder.captures] + [each.path for each in folder.problems]
+        paths = [file.left for file in folder.captures] + [
+            problem.path for problem in folder.problems
+        ]
         top = self._request.sources[0]
-        self._files.names = {each: each.relative_to(top).as_posix() for each in sorted(paths)}
+        self._files.names = {path: path.relative_to(top).as_posix() for path in sorted(paths)}
         for problem in folder.problems:
             self._files.record(problem.path, Outcome.UNUSABLE, problem.text)
         self._find_replaced(folder.captures)
         seen: dict[Shot, Path] = {}
-        for _, files in groupby(folder.captures, lambda each: (each.day, each.tag_id)):
+        for _, files in groupby(folder.captures, lambda file: (file.day, file.tag_id)):
             # The pairs that are stored already are a pass of their own, and so are the new ones.
             groups: dict[object, list[NewPass]] = {}
             for file in files:
@@ -470,20 +480,25 @@ class _ImportJob:
                     text = str(error).replace(f"{file.left.parent}{os.sep}", "")
                     self._files.record(file.left, Outcome.UNUSABLE, text)
                     continue
-                own = self._validator.find_stored(pair)
-                place = own and (own.block, own.day, own.tag_id)
+                stored = self._validator.find_stored(pair)
+                place = stored and (stored.block, stored.day, stored.tag_id)
                 groups.setdefault(
                     (place, pair.calibration, self._validator.is_excluded(pair)), []
                 ).append(pair)
             for pairs in groups.values():
-                found = FoundPass(pairs[0].tag_id, tuple(each.found.shots[0] for each in pairs))
-                origins = tuple(each.origins[0] for each in pairs)
-                new = replace(pairs[0], found=found, origins=origins)
+                found_pass = FoundPass(
+                    pairs[0].tag_id, tuple(new_pass.found.shots[0] for new_pass in pairs)
+                )
+                origins = tuple(new_pass.origins[0] for new_pass in pairs)
+                new = replace(pairs[0], found=found_pass, origins=origins)
                 self._measure(new, self._queue_analysis(new))
 
     def _read_pair(self, file: CaptureFile, seen: dict[Shot, Path]) -> NewPass:
         pair = read_pair_files(file)
-        left, right = (self._cache.save(e.content, e.suffix) for e in (pair.left, pair.right))
+        left, right = (
+            self._cache.save(image_file.content, image_file.suffix)
+            for image_file in (pair.left, pair.right)
+        )
         shot = Shot(left, right, pair.pixel_format)
         if (first := seen.setdefault(shot, file.left)) != file.left:
             raise InputError(f"It has the same images as {self._files.names[first]}.")
@@ -502,7 +517,9 @@ class _ImportJob:
         """Find the stored captures of these files that `--replace` is to replace."""
         if self._store is not None and self._request.replaces:
             self._earlier = find_imported_captures(self._store, self._validator.stored, files)
-            self._validator.replaced.update(each for own in self._earlier.values() for each in own)
+            self._validator.replaced.update(
+                capture for group in self._earlier.values() for capture in group
+            )
             if not self._request.is_forced:
                 check_whole_passes(self._validator.stored, self._validator.replaced)
 
@@ -524,12 +541,12 @@ class _ImportJob:
             raise
         except AnalysisError as error:
             text = f"{error.message} Import it again when the computer is less busy."
-            for each in new.origins:
-                self._files.record(each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {text}")
+            for origin in new.origins:
+                self._files.record(origin.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: {text}")
             return
-        for each in set(new.origins).difference(analyzed.origins):
+        for origin in set(new.origins).difference(analyzed.origins):
             self._files.record(
-                each.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed."
+                origin.path, Outcome.UNUSABLE, f"Tag {new.tag_id}: Its analysis failed."
             )
         self._validator.add(analyzed)
         self._show_progress()
@@ -679,12 +696,16 @@ class _ImportJob:
         for new, decision in self._validator.decisions.items():
             is_left_out = self._request.get_answer(new.key).is_left_out
             is_moved = new.block != self._block and decision.outcome is Outcome.MEASURED
-            own = decision.original
-            if is_left_out and isinstance(own, StoredPass) and own.block == new.block:
+            compared_pass = decision.original
+            if (
+                is_left_out
+                and isinstance(compared_pass, StoredPass)
+                and compared_pass.block == new.block
+            ):
                 # Declining to import a stored pass in another way leaves it as it is.
-                if self._validator.describe_difference(new, own) is None:
-                    self._report.withdrawals += withdraw(store, own.captures)
-                    withdraw_bare_answers(store, own.captures)
+                if self._validator.describe_difference(new, compared_pass) is None:
+                    self._report.withdrawals += withdraw(store, compared_pass.captures)
+                    withdraw_bare_answers(store, compared_pass.captures)
             elif is_left_out or is_moved:
                 exclude_pass(store, self._block, new)
 
@@ -703,30 +724,38 @@ class _ImportJob:
     def _report_files(self, rows: dict[NewPass, ImportRow]) -> Iterator[FileReport]:
         passes: dict[Path, list[ImportRow]] = {}
         for new, row in rows.items():
-            for path in {each.path for each in new.origins}:
+            for path in {origin.path for origin in new.origins}:
                 passes.setdefault(path, []).append(row)
         for path, name in self._files.names.items():
-            own = passes.get(path, [])
-            outcomes = {each.outcome for each in own} or {self._files.outcomes[path]}
-            notes = list(dict.fromkeys(f"Tag {e.strip.tag_id}: {e.note}" for e in own if e.note))
+            file_rows = passes.get(path, [])
+            outcomes = {row.outcome for row in file_rows} or {self._files.outcomes[path]}
+            notes = list(
+                dict.fromkeys(
+                    f"Tag {row.strip.tag_id}: {row.note}" for row in file_rows if row.note
+                )
+            )
             notes += self._files.cluster_notes.get(path, ())
-            outcome = next(each for each in Outcome if each in outcomes)
+            outcome = next(outcome for outcome in Outcome if outcome in outcomes)
             of_file = dict.fromkeys(self._files.notes.get(path, ()))
             yield FileReport(name, outcome, tuple(of_file), tuple(notes))
 
     def _list_retakes(self, store: Store, rows: Sequence[ImportRow]) -> Iterator[Retake]:
         """Yield the clusters without a usable pass, or with sizes for under half of their fruit."""
         season = find_season(store, self._block)
-        scans = {(e.day, e.tag_id): e for e in self._report.scans if e.block == self._block}
+        scans = {
+            (scan.day, scan.tag_id): scan
+            for scan in self._report.scans
+            if scan.block == self._block
+        }
         days = sorted({day for day, _ in (*scans, *self._flaws)})
-        held = {each.strip.tag_id for each in rows if each.outcome is Outcome.HELD}
+        held = {row.strip.tag_id for row in rows if row.outcome is Outcome.HELD}
         for day in days:
             is_adequate = (
                 check_size_coverage(store.load_season(season.block.id), day) if season else {}
             )
             tags = {tag_id for on, tag_id in (*scans, *self._flaws) if on == day}
             # The days of one visit are asked about together, under the last one.
-            is_last = not any(0 < (each - day).days < MIN_DAYS for each in days)
+            is_last = not any(0 < (other - day).days < MIN_DAYS for other in days)
             if season is not None and self._request.is_phone and is_last:
                 tags.update(k for k in season.route if not season.load_state(k, day).is_settled)
             for tag_id in sorted(tags - held):

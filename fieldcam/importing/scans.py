@@ -78,7 +78,10 @@ def scan_clusters(
         raise VideoError(f"{file.name} shows no pass. {file.reason}", hint)
     for note in file.notes:
         warn(note)
-    scans = {e.tag_id: VideoScan(e.tag_id, e.day, flaw=e.reason) for e in report.retakes}
+    scans = {
+        retake.tag_id: VideoScan(retake.tag_id, retake.day, flaw=retake.reason)
+        for retake in report.retakes
+    }
     by_tag: dict[int, dict[View, SavedCapture]] = {}
     for row in report.rows:
         tag_id = row.strip.tag_id
@@ -90,7 +93,9 @@ def scan_clusters(
     for tag_id, views in by_tag.items():
         reconstruction = fuse_views(list(views))
         shown = Counter(
-            each.view for landmark in reconstruction.target for each in landmark.observations
+            observation.view
+            for landmark in reconstruction.target
+            for observation in landmark.observations
         )
         best = max(views, key=lambda view: shown[view])
         photo = best, encode_png(analyzer.load_pair(views[best]).left)
@@ -104,12 +109,14 @@ def _cut_close_ups(
 ) -> dict[DetectionRef, CloseUp]:
     """Cut each fruit out of its best view, because the whole images are not kept."""
     best = [
-        max(landmark.observations, key=lambda each: rank_view(each.fruitlet))
+        max(landmark.observations, key=lambda observation: rank_view(observation.fruitlet))
         for landmark in landmarks
     ]
     close_ups: dict[DetectionRef, CloseUp] = {}
     for view, saved in views.items():
-        if own := [each for each in best if each.view is view]:
+        if in_view := [observation for observation in best if observation.view is view]:
             left = analyzer.load_pair(saved).left
-            close_ups |= {each.ref: CloseUp.cut(left, each.fruitlet) for each in own}
+            close_ups |= {
+                observation.ref: CloseUp.cut(left, observation.fruitlet) for observation in in_view
+            }
     return close_ups

@@ -27,7 +27,7 @@ from fieldcam.types.scans import Ambiguity
 def save_files(store: Store, new: NewPass, names: Iterable[str]) -> dict[str, events.StoredFile]:
     """Durably save some files of a pass, which also repairs corrupted copies of them."""
     paths = map(new.cache.locate, names)
-    return {each.name: save_file(store.objects, each.read_bytes(), each.suffix) for each in paths}
+    return {path.name: save_file(store.objects, path.read_bytes(), path.suffix) for path in paths}
 
 
 def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
@@ -40,7 +40,7 @@ def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
     scan = season.get_scan(new.tag_id, new.day)
     earlier_views = len(scan.captures)
     # The logical time is different for each pass that this device stores.
-    pass_id = max(each.logical_time for each in store.journal.list_devices().values())
+    pass_id = max(device.logical_time for device in store.journal.list_devices().values())
     pass_id = max(pass_id, season.entries[-1].logical_time)  # That may be of this transaction.
     keys = []
     for index, (shot, origin) in enumerate(zip(new.found.shots, new.origins, strict=True)):
@@ -95,34 +95,36 @@ def finish_scan(
     if numbers := _inherit_numbers(visit.now.season, tag_id, day):
         store.append(*numbers)
     undecided = visit.now.season.get_scan(tag_id, day).undecided
-    statuses = [each.result.status for each in undecided if each.result]
+    statuses = [capture.result.status for capture in undecided if capture.result]
     if accepts_confirm or Status.CONFIRM not in statuses:
         store.transact(record_finish, visit, tag_id, day)
     if is_bare and visit.now.load_list(tag_id).is_empty:
         enter_count(visit, tag_id, day, 0)
     season = visit.now.season
     scan = season.get_scan(tag_id, day)
-    listed = season.load_list(tag_id, day)
+    fruitlet_list = season.load_list(tag_id, day)
     left_out = Counter[str]()
     texts: dict[object, str] = {}
-    for each in scan.captures:
-        if each.id not in listed.used:
-            text = _explain_left_out(season, each)
+    for capture in scan.captures:
+        if capture.id not in fruitlet_list.used:
+            text = _explain_left_out(season, capture)
             # The texts of one flaw differ in their figures, so the first stands for all.
-            cause = each.result.reasons if each.result and each.is_flawed else text
+            cause = capture.result.reasons if capture.result and capture.is_flawed else text
             left_out[texts.setdefault(cause, text)] += 1
     unconfirmed = (
-        e.result for e in scan.undecided if e.result and e.result.status is Status.CONFIRM
+        capture.result
+        for capture in scan.undecided
+        if capture.result and capture.result.status is Status.CONFIRM
     )
     reasons = [
-        reason for each in unconfirmed for reason in season.load_result(each).verdict.reasons
+        reason for result in unconfirmed for reason in season.load_result(result).verdict.reasons
     ]
     question = reasons[0].text if reasons else ""
     return ImportedScan(
         block,
         day,
         tag_id,
-        listed,
+        fruitlet_list,
         season.load_state(tag_id, day),
         len(scan.captures),
         left_out,
@@ -137,35 +139,37 @@ def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[event
     only its numbers link it.
     """
     cluster = season.get_cluster(tag_id)
-    stated = (e for scan in cluster.scans.values() for e in scan.facts.all(events.FruitletEvent))
-    orphans = {each.number for each in stated} - {each.number for each in cluster.numbers}
+    stated = (
+        event for scan in cluster.scans.values() for event in scan.facts.all(events.FruitletEvent)
+    )
+    orphans = {event.number for event in stated} - {numbered.number for numbered in cluster.numbers}
     numbered = [
-        each
-        for each in season.withdrawn.values()
-        if each.tag_id == tag_id and each.result is not None
-        if any(stored.number in orphans for stored in each.facts.all(events.Numbered))
+        capture
+        for capture in season.withdrawn.values()
+        if capture.tag_id == tag_id and capture.result is not None
+        if any(stored.number in orphans for stored in capture.facts.all(events.Numbered))
     ]
     scan = season.get_scan(tag_id, day)
-    if not numbered or any(each.facts.last(events.Numbered) for each in scan.captures):
+    if not numbered or any(capture.facts.last(events.Numbered) for capture in scan.captures):
         return []
     # Those that were accepted together are the last scan that had the numbers.
-    earlier = [each for each in numbered if each.decision is numbered[-1].decision]
+    earlier = [capture for capture in numbered if capture.decision is numbered[-1].decision]
     try:
-        views = {each.id: season.load_view(each) for each in (*earlier, *scan.views)}
+        views = {capture.id: season.load_view(capture) for capture in (*earlier, *scan.views)}
     except CorruptResultError:
         return []
-    stored = [number for each in earlier for number in each.facts.all(events.Numbered)]
+    stored = [number for capture in earlier for number in capture.facts.all(events.Numbered)]
     before = build_scan_input(Scan(tag_id, day, tuple(earlier)), views, stored)
     # The new views are tracked as if they were those of the next day.
-    later = ScanInput(day + timedelta(days=1), tuple(views[each.id] for each in scan.views))
-    listed = list_fruitlets(track_fruitlets([before, later]), later.day)
-    if listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
+    later = ScanInput(day + timedelta(days=1), tuple(views[view.id] for view in scan.views))
+    fruitlet_list = list_fruitlets(track_fruitlets([before, later]), later.day)
+    if fruitlet_list.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
         return []
     return [
-        events.Numbered(*locate_detection(season, ref), tag_id, each.number)
-        for each in listed.fruitlets
-        if each.before is not None and each.number in orphans
-        for ref in each.refs
+        events.Numbered(*locate_detection(season, ref), tag_id, row.number)
+        for row in fruitlet_list.fruitlets
+        if row.before is not None and row.number in orphans
+        for ref in row.refs
     ]
 
 

@@ -53,7 +53,7 @@ class Validator:
     def __post_init__(self) -> None:
         self._by_file = defaultdict[str, set[StoredPass]](set)
         for stored in self.stored:
-            for taken in (each.taken for each in stored.captures):
+            for taken in (capture.taken for capture in stored.captures):
                 self._by_file[taken.left.name].add(stored)
                 self._by_file[taken.frame.sha256 if taken.frame else ""].add(stored)
         self._excluded = defaultdict[tuple[str, int], list[Footage]](list)
@@ -66,37 +66,37 @@ class Validator:
     def find_stored(self, new: NewPass) -> StoredPass | None:
         """Return the earlier import of the same pass, unless it is being replaced."""
         shots = new.found.shots
-        images = {(each.left, each.right) for each in shots}
-        candidates = {each for shot in shots for each in self._by_file[shot.video or shot.left]}
+        images = {(shot.left, shot.right) for shot in shots}
+        candidates = {stored for shot in shots for stored in self._by_file[shot.video or shot.left]}
         for stored in sorted(candidates | self._by_file[shots[0].left], key=attrgetter("key")):
-            own = []
-            for each in stored.captures:
-                taken = each.taken
-                is_same = new.overlaps(locate_footage(each))
+            same_captures = []
+            for capture in stored.captures:
+                taken = capture.taken
+                is_same = new.overlaps(locate_footage(capture))
                 # The same images in another video are a copy, which may have another date.
                 if is_same or (not taken.frame and (taken.left.name, taken.right.name) in images):
-                    own.append(each)
-            if own and self.replaced.isdisjoint(own):
-                return StoredPass(stored.season, tuple(own))
+                    same_captures.append(capture)
+            if same_captures and self.replaced.isdisjoint(same_captures):
+                return StoredPass(stored.season, tuple(same_captures))
         return None
 
     def is_excluded(self, new: NewPass) -> bool:
         """Return whether a pass was withdrawn or left out, and this request does not restore it."""
         if self.request.replaces or new.key in self.request.user_answers:
             return False
-        own = self.find_stored(new)
-        if own is not None and own.block == new.block:
-            return own.is_retaken
+        stored = self.find_stored(new)
+        if stored is not None and stored.block == new.block:
+            return stored.is_retaken
         return any(map(new.overlaps, self._excluded[new.block, new.tag_id]))
 
     def needs_analysis(self, new: NewPass) -> bool:
         """Return whether a pass is not stored yet, or must replace its earlier import."""
-        if (own := self.find_stored(new)) is None:
+        if (stored := self.find_stored(new)) is None:
             return True
-        if own.is_retaken:
+        if stored.is_retaken:
             return not self.is_excluded(new)
         is_overridden = HoldCode.IMPORTED in self.request.get_answer(new.key).overridden
-        return is_overridden and self.describe_difference(new, own) is not None
+        return is_overridden and self.describe_difference(new, stored) is not None
 
     def add(self, new: NewPass) -> None:
         """Validate one more pass, and again the others of its tag.
@@ -104,38 +104,44 @@ class Validator:
         It must be analyzed if it `needs_analysis`. Of two copies, the earlier is the original.
         """
         self.decisions[new] = Decision(Outcome.HELD)
-        passes = [each for each in self.decisions if each.tag_id == new.tag_id]
+        passes = [new_pass for new_pass in self.decisions if new_pass.tag_id == new.tag_id]
         originals: list[NewPass] = []
-        for each in passes:
-            decision = self.decisions[each] = self._validate_individually(each, originals)
+        for new_pass in passes:
+            decision = self.decisions[new_pass] = self._validate_individually(new_pass, originals)
             if decision.outcome in (Outcome.MEASURED, Outcome.HELD) and decision.original is None:
-                originals.append(each)
-        distinct = [each for each in originals if self.decisions[each].outcome is Outcome.MEASURED]
+                originals.append(new_pass)
+        distinct = [
+            new_pass
+            for new_pass in originals
+            if self.decisions[new_pass].outcome is Outcome.MEASURED
+        ]
         # Only passes that would otherwise be accepted can contradict each other.
-        for each in distinct:
-            others: list[NewPass | StoredPass] = [*self._list_stored(each), *distinct]
-            self.decisions[each] = self._apply_violations(
-                each, self.decisions[each], self._list_contradictions(each, others)
+        for new_pass in distinct:
+            others: list[NewPass | StoredPass] = [*self._list_stored(new_pass), *distinct]
+            self.decisions[new_pass] = self._apply_violations(
+                new_pass, self.decisions[new_pass], self._list_contradictions(new_pass, others)
             )
 
     def _validate_individually(self, new: NewPass, earlier: Sequence[NewPass]) -> Decision:
         decision = Decision(Outcome.MEASURED)
-        own = self.find_stored(new)
+        stored = self.find_stored(new)
         if self.request.get_answer(new.key).is_left_out:
-            return Decision(Outcome.SKIPPED, EXCLUDED, original=own)
+            return Decision(Outcome.SKIPPED, EXCLUDED, original=stored)
         if self.is_excluded(new):
-            if own is not None and own.block != new.block:
-                return Decision(Outcome.KNOWN, f"It was moved to block {own.block}.", original=own)
-            return Decision(Outcome.SKIPPED, EXCLUDED, original=own)
-        if own is not None and own.is_retaken:
-            decision = replace(decision, replaced=(own,))
-        elif own is not None:
-            if (difference := self.describe_difference(new, own)) is None:
-                return Decision(Outcome.KNOWN, original=own)
+            if stored is not None and stored.block != new.block:
+                return Decision(
+                    Outcome.KNOWN, f"It was moved to block {stored.block}.", original=stored
+                )
+            return Decision(Outcome.SKIPPED, EXCLUDED, original=stored)
+        if stored is not None and stored.is_retaken:
+            decision = replace(decision, replaced=(stored,))
+        elif stored is not None:
+            if (difference := self.describe_difference(new, stored)) is None:
+                return Decision(Outcome.KNOWN, original=stored)
             text = f"It was already imported {difference}. {REPLACE_HINT}"
-            decision = self._apply_violations(new, decision, [(HoldCode.IMPORTED, text, own)])
+            decision = self._apply_violations(new, decision, [(HoldCode.IMPORTED, text, stored)])
             if decision.outcome is Outcome.HELD:
-                return replace(decision, original=own)
+                return replace(decision, original=stored)
 
         others: list[NewPass | StoredPass] = [*self._list_stored(new), *earlier]
         for other in others:
@@ -157,19 +163,19 @@ class Validator:
                     return replace(decision, original=other)
         return self._apply_violations(new, decision, list(self._check_placement(new)))
 
-    def describe_difference(self, new: NewPass, own: StoredPass) -> str | None:
+    def describe_difference(self, new: NewPass, stored_pass: StoredPass) -> str | None:
         """Describe how a pass's earlier import differs in its options, or return None."""
-        first = own.captures[0]
+        first = stored_pass.captures[0]
         # Without a given day, one that was given or corrected earlier stands.
         is_day_given = self.request.day or self.request.get_answer(new.key).day or not new.is_filmed
-        if own.block != new.block or (is_day_given and own.day != new.day):
-            return f"as {_format_visit(own)}"
+        if stored_pass.block != new.block or (is_day_given and stored_pass.day != new.day):
+            return f"as {_format_visit(stored_pass)}"
         if first.taken.tag_expected != new.tag_id:
             return f"as tag {first.taken.tag_expected}"
-        size_mm = own.season.get_tag_size_mm(first) or TAG_SIZE_MM
+        size_mm = stored_pass.season.get_tag_size_mm(first) or TAG_SIZE_MM
         if self.request.tag_size_mm and new.tag_size_mm != size_mm:
             return f"with a tag size of {size_mm:g} mm, which can be corrected in Setup"
-        stored = own.season.locate_files(first).calibration
+        stored = stored_pass.season.locate_files(first).calibration
         given = new.files[0].calibration
         if stored is None or given is None or stored.name == given.name:
             return None
@@ -181,9 +187,13 @@ class Validator:
 
     def _list_stored(self, new: NewPass) -> list[StoredPass]:
         """Return the other passes of a tag in all blocks, without those that are being replaced."""
-        own = self.find_stored(new)
-        gone = self.replaced.union(own.captures if own else ())
-        return [e for e in self.stored if e.tag_id == new.tag_id and gone.isdisjoint(e.captures)]
+        stored = self.find_stored(new)
+        gone = self.replaced.union(stored.captures if stored else ())
+        return [
+            stored
+            for stored in self.stored
+            if stored.tag_id == new.tag_id and gone.isdisjoint(stored.captures)
+        ]
 
     def _check_placement(self, new: NewPass) -> Iterator["_Violation"]:
         """Yield the problems with a pass's date, its block, or replacing its earlier import."""
@@ -209,17 +219,19 @@ class Validator:
                 yield HoldCode.NO_DATE, text, None
             if season.is_planned and new.is_filmed and new.tag_id not in season.route:
                 yield HoldCode.OFF_ROUTE, f"Tag {new.tag_id} is not on the block's route.", None
-        results = (e.result for e in self.replaced if e.taken.tag_expected == new.tag_id)
-        if any(each and each.status is Status.ACCEPT for each in results):
+        results = (
+            capture.result for capture in self.replaced if capture.taken.tag_expected == new.tag_id
+        )
+        if any(result and result.status is Status.ACCEPT for result in results):
             verdicts = [view.result.verdict for view in new.load_views()]
-            if not any(each.status is Status.ACCEPT for each in verdicts):
-                reasons = (reason.text for each in verdicts for reason in each.reasons)
+            if not any(verdict.status is Status.ACCEPT for verdict in verdicts):
+                reasons = (reason.text for verdict in verdicts for reason in verdict.reasons)
                 text = f"The earlier import has good views, and this one none. {next(reasons, '')}"
                 yield HoldCode.WORSE, text, None
 
     def _list_kept_days(self, season: StoredSeason) -> list[date]:
         """Return the days of the visits that keep anything after this import's replacements."""
-        emptied = {each.day for each in (*self.replaced, *season.withdrawn.values())}
+        emptied = {capture.day for capture in (*self.replaced, *season.withdrawn.values())}
         return [
             day
             for day, visit in season.visits.items()
@@ -229,7 +241,7 @@ class Validator:
     def _list_contradictions(
         self, new: NewPass, others: Sequence[NewPass | StoredPass]
     ) -> list["_Violation"]:
-        found: list[_Violation] = []
+        violations: list[_Violation] = []
         for other in others:
             is_same_scan = (other.block, other.day) == (new.block, new.day)
             if other is new or not is_same_scan or other in self.decisions[new].replaced:
@@ -247,15 +259,15 @@ class Validator:
                     f"{both}, but they do not fit each other, as with two clusters or two visits."
                     " Import each one's videos with its own --block or --date."
                 )
-                found.append((HoldCode.OTHER_CLUSTER, text, other))
+                violations.append((HoldCode.OTHER_CLUSTER, text, other))
             else:
                 text = (
                     f"{both}, but the sizes differ by up to {contradiction.growth_mm:.1f} mm, as on"
                     " two visits or in two blocks. Import each one's videos with its own --date or"
                     " --block."
                 )
-                found.append((HoldCode.OTHER_DAY, text, other))
-        return found
+                violations.append((HoldCode.OTHER_DAY, text, other))
+        return violations
 
     def _apply_violations(
         self, new: NewPass, decision: Decision, violations: Sequence["_Violation"]
@@ -274,7 +286,9 @@ class Validator:
                 decision = replace(decision, warnings=(*decision.warnings, text))
             else:
                 conflicts = tuple(
-                    _describe_conflict(e) for other, _, e in violations if e and other is kind
+                    _describe_conflict(compared_pass)
+                    for other, _, compared_pass in violations
+                    if compared_pass and other is kind
                 )
                 if can_force and kind is not HoldCode.COPY:
                     text += f" {FORCE_HINT}"

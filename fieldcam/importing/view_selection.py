@@ -130,10 +130,15 @@ class VideoReader:
             InputError: If it shows a tag but does not fit the camera, or it crashes the decoder.
         """
         calibration = self.calibration and self.calibration.read_bytes()
-        key = [each.sha256 for each in parts], calibration, self.tag_size_mm, self.route
+        key = [video.sha256 for video in parts], calibration, self.tag_size_mm, self.route
         with suppress(msgspec.DecodeError):
             known = msgspec.json.decode(self.cache.get(key) or b"", type=list[VideoContents])
-            names = (name for each in known for found in each.passes for name in found.names)
+            names = (
+                name
+                for contents in known
+                for found_pass in contents.passes
+                for name in found_pass.names
+            )
             if all(map(self.cache.has, names)):
                 return known
 
@@ -143,7 +148,10 @@ class VideoReader:
         else:
             part_contents = self._read_clip(parts[0]) if self.is_phone else self._play(parts)
             for video, contents in zip(parts, part_contents, strict=True):
-                is_idle = not any(each.passes or each.flaws or each.notes for each in part_contents)
+                is_idle = not any(
+                    contents.passes or contents.flaws or contents.notes
+                    for contents in part_contents
+                )
                 if is_idle or not contents.has_tag:
                     contents.notes += self._explain_no_pass(video, contents, is_mirrored)
                 contents.notes += _explain_damage(video, contents)
@@ -177,7 +185,7 @@ class VideoReader:
         with closing(PreviewProcess(config)) as previews:
             player = _StereoPlayback(self, previews)
             part_contents = list(map(player.play, parts))
-        passed = {found.tag_id for each in part_contents for found in each.passes}
+        passed = {found_pass.tag_id for contents in part_contents for found_pass in contents.passes}
         for contents, guides in zip(part_contents, player.guides, strict=True):
             for tag_id in sorted(guides.keys() - passed):
                 why = NO_PASS_REASONS[guides[tag_id]]
@@ -242,10 +250,12 @@ class _StereoPlayback:
                     self.guides[-1][seen.aimed.id] = cue.guide
                 self._execute(self._machine, camera, video, contents)
             contents.is_damaged = camera.is_damaged()
-        contents.has_tag = any(each.tags for each in previews.values())
+        contents.has_tag = any(preview.tags for preview in previews.values())
         contents.end_s = max(previews, default=0.0)
         self._offset_s += contents.end_s + 1 / PREVIEWS_PER_S
-        contents.passes[:] = [_add_trajectory(each, previews) for each in contents.passes]
+        contents.passes[:] = [
+            _add_trajectory(found_pass, previews) for found_pass in contents.passes
+        ]
         return contents
 
     def _start_machine(self) -> CaptureMachine:
@@ -297,13 +307,15 @@ def _is_continuous(before: PreviewResult, seen: PreviewResult) -> bool:
     return measure_angle_deg(compute_bearing(before.aimed), compute_bearing(tag)) <= MAX_STEP_DEG
 
 
-def _add_trajectory(found: FoundPass, previews: dict[float, PreviewResult]) -> FoundPass:
+def _add_trajectory(found_pass: FoundPass, previews: dict[float, PreviewResult]) -> FoundPass:
     """Add the tag's image trajectory to a pass, from a second before it to a second after."""
-    first_s = found.shots[0].time_s - 1
-    last_s = found.shots[-1].time_s + 1
+    first_s = found_pass.shots[0].time_s - 1
+    last_s = found_pass.shots[-1].time_s + 1
     tags = {
-        t: seen.find_tag(found.tag_id) for t, seen in previews.items() if first_s <= t <= last_s
+        t: seen.find_tag(found_pass.tag_id)
+        for t, seen in previews.items()
+        if first_s <= t <= last_s
     }
     return replace(
-        found, trail=tuple(make_trajectory_point(t, tag) for t, tag in tags.items() if tag)
+        found_pass, trail=tuple(make_trajectory_point(t, tag) for t, tag in tags.items() if tag)
     )

@@ -30,34 +30,40 @@ def find_imported_captures(
     by_hash: dict[str, list[Capture]] = {}
     by_path: dict[str, list[Capture]] = {}
     by_images: dict[tuple[str, ...], list[Capture]] = {}
-    for each in (capture for stored in passes if stored.is_imported for capture in stored.captures):
-        taken = each.taken
+    for capture in (
+        capture for stored in passes if stored.is_imported for capture in stored.captures
+    ):
+        taken = capture.taken
         path, time_s = split_source(taken.source or "")
         if taken.frame is not None:
-            by_hash.setdefault(taken.frame.sha256, []).append(each)
+            by_hash.setdefault(taken.frame.sha256, []).append(capture)
         elif time_s is not None:  # Version 0.5.0 stored no hash of a video.
-            by_path.setdefault(path, []).append(each)
+            by_path.setdefault(path, []).append(capture)
         else:
-            by_images.setdefault((taken.left.name, taken.right.name), []).append(each)
-    found = {}
+            by_images.setdefault((taken.left.name, taken.right.name), []).append(capture)
+    imported = {}
     for file in files:
         with suppress(InputError):  # An unreadable file was never imported.
             if isinstance(file, Path):
-                found[file] = by_hash.get(hash_video(file), by_path.get(str(file.absolute()), []))
+                imported[file] = by_hash.get(
+                    hash_video(file), by_path.get(str(file.absolute()), [])
+                )
             else:
                 images = map(read_image_file, (file.left, file.right))
-                names = tuple(store.objects.compute_name(e.content, e.suffix) for e in images)
-                found[file.left] = by_images.get(names, [])
-    return found
+                names = tuple(
+                    store.objects.compute_name(file.content, file.suffix) for file in images
+                )
+                imported[file.left] = by_images.get(names, [])
+    return imported
 
 
 def check_whole_passes(passes: Iterable[StoredPass], withdrawn: Collection[Capture]) -> None:
     """Raise InputError if withdrawing some captures would leave a part of a pass behind."""
     for stored in passes:
         names = {
-            each in withdrawn: PureWindowsPath(split_source(each.taken.source or "")[0]).name
-            for each in stored.captures
-            if each.taken.pass_id is not None
+            capture in withdrawn: PureWindowsPath(split_source(capture.taken.source or "")[0]).name
+            for capture in stored.captures
+            if capture.taken.pass_id is not None
         }
         if len(names) > 1:
             raise InputError(
@@ -70,12 +76,12 @@ def check_whole_passes(passes: Iterable[StoredPass], withdrawn: Collection[Captu
 def withdraw(store: Store, captures: Iterable[Capture]) -> list[Withdrawal]:
     """Take back captures, all or none, and return what each visit has lost. No file is deleted."""
 
-    def get_visit(each: Capture) -> tuple[str, date]:
-        return store.load_season(each.entry.block or "").block.id, each.day
+    def get_visit(capture: Capture) -> tuple[str, date]:
+        return store.load_season(capture.entry.block or "").block.id, capture.day
 
     active = {capture for capture in captures if not store.load_capture(capture.id).is_withdrawn}
     by_visit = groupby(sorted(active, key=get_visit), key=get_visit)
-    visits = [(*key, list(own)) for key, own in by_visit]
+    visits = [(*key, list(group)) for key, group in by_visit]
     return store.transact(lambda: [_withdraw_from_visit(store, *visit) for visit in visits])
 
 
@@ -104,7 +110,7 @@ def _withdraw_from_visit(
     store: Store, block: str, day: date, captures: Sequence[Capture]
 ) -> Withdrawal:
     before = store.load_season(block)
-    ordered = sorted(captures, key=lambda each: each.entry.order)
+    ordered = sorted(captures, key=lambda capture: capture.entry.order)
     keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
     store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
     restore_superseded(store, ordered)
@@ -112,7 +118,7 @@ def _withdraw_from_visit(
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
     # Version 0.5.0 put an imported tag on the route with an entry of its own.
-    emptied = {each.tag_id for each in captures} - after.clusters.keys()
+    emptied = {capture.tag_id for capture in captures} - after.clusters.keys()
     for entry in after.entries:
         match entry.events:
             case [events.TagAssigned(tag_id=tag_id)] if entry.operator == IMPORT_OPERATOR:
@@ -126,7 +132,7 @@ def _undo_orphaned_statements(
 ) -> None:
     """Undo the sizes and answers of each scan that has lost all its views, except a whole sheet."""
     season = store.load_season(block)
-    first_views = {each.tag_id: each for each in reversed(withdrawn)}
+    first_views = {capture.tag_id: capture for capture in reversed(withdrawn)}
     for tag_id, first in first_views.items():
         if tag_id is None:
             continue
@@ -134,15 +140,27 @@ def _undo_orphaned_statements(
         if scan.kept or scan.is_calipered:
             continue
         # Statements that a later one has replaced would otherwise become active again.
-        stated = (e for e in season.iter_corrections() if (e.tag_id, e.day) == (tag_id, day))
-        about_fruit = (
-            e.statement for e in stated if isinstance(e.statement.event, events.FruitletEvent)
+        stated = (
+            correction
+            for correction in season.iter_corrections()
+            if (correction.tag_id, correction.day) == (tag_id, day)
         )
-        for key in dict.fromkeys(e.entry.id for e in about_fruit if e.entry.has_seen(first.entry)):
+        about_fruit = (
+            correction.statement
+            for correction in stated
+            if isinstance(correction.statement.event, events.FruitletEvent)
+        )
+        for key in dict.fromkeys(
+            statement.entry.id for statement in about_fruit if statement.entry.has_seen(first.entry)
+        ):
             store.append(events.Undone(key))
 
 
 def _count_corrections(season: StoredSeason) -> int:
-    statements = (each.statement for each in season.iter_corrections())
-    on_clusters = (e for e in statements if not isinstance(e.event, events.VisitRedated))
-    return len({each.entry.id for each in on_clusters if each.entry.is_by_person})
+    statements = (correction.statement for correction in season.iter_corrections())
+    on_clusters = (
+        statement
+        for statement in statements
+        if not isinstance(statement.event, events.VisitRedated)
+    )
+    return len({statement.entry.id for statement in on_clusters if statement.entry.is_by_person})
