@@ -109,7 +109,7 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
         A `Captured` event is filed under this entry's ID, which is the new capture's ID, so that
         the fold finds it together with the later events about that capture.
         """
-        found: dict[Hashable, list[Statement[Event]]] = {}
+        statements: dict[Hashable, list[Statement[Event]]] = {}
         for event in self.events:
             subjects: Sequence[Hashable] = [event.subject]
             if isinstance(event, Captured):
@@ -117,8 +117,8 @@ class Entry(Header, frozen=True, kw_only=True, dict=True):
             elif isinstance(event, PassEvent) and event.captures:
                 subjects = event.captures
             for subject in dict.fromkeys(subjects):
-                found.setdefault(subject, []).append(Statement(event, self))
-        return found
+                statements.setdefault(subject, []).append(Statement(event, self))
+        return statements
 
     @property
     def is_by_person(self) -> bool:
@@ -171,7 +171,7 @@ def decode_entry(content: bytes) -> Entry:
     """
     try:
         encoded = msgspec.json.decode(content, type=_Encoded)
-        decoded = [_decode_event(each) for each in encoded.events]
+        decoded = [_decode_event(raw_event) for raw_event in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
     events = tuple(convert_event(event, encoded.block) for event in decoded if event is not None)

@@ -89,7 +89,7 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     if void_entries:
         active_entries = [entry for entry in active_entries if entry.id not in void_entries]
     emptied_visits = _find_emptied_visits(withdrawn.values(), active_entries, catalog)
-    starts = [each for each in starts if each.entry.id not in emptied_visits]
+    starts = [statement for statement in starts if statement.entry.id not in emptied_visits]
     days = {key: day for key, day in days.items() if key not in emptied_visits}
     visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
 
@@ -134,7 +134,11 @@ def _drop_undone(entries: Iterable[Entry]) -> list[Entry]:
     """Return the distinct entries that were not undone, oldest first, without the undos."""
     distinct = {entry.id: entry for entry in entries}
     # An entry has no events if all of them are of kinds that only a later version knows.
-    undos = [e for e in distinct.values() if e.events and isinstance(e.events[0], events.Undone)]
+    undos = [
+        entry
+        for entry in distinct.values()
+        if entry.events and isinstance(entry.events[0], events.Undone)
+    ]
     for undo in undos:
         distinct.pop(undo.id, None)
         for event in undo.events:
@@ -161,19 +165,25 @@ def _resolve_statements(statements: Statements) -> Facts:
     """
     # A statement replaces those that its author knew of, so only concurrent ones remain.
     latest: dict[str, list[Statement[Event]]] = defaultdict(list)
-    for each in statements:
-        if fact := each.event.fact:
-            concurrent = [other for other in latest[fact] if each.entry.is_concurrent(other.entry)]
-            latest[fact] = [*concurrent, each]
+    for statement in statements:
+        if fact := statement.event.fact:
+            concurrent = [
+                other for other in latest[fact] if statement.entry.is_concurrent(other.entry)
+            ]
+            latest[fact] = [*concurrent, statement]
     kept: set[Statement[Event]] = set()
     conflicts = []
     for fact, claims in latest.items():
         last_description = claims[-1].event.describe()
-        agreeing = [each for each in claims if each.event.describe() == last_description]
+        agreeing = [
+            statement for statement in claims if statement.event.describe() == last_description
+        ]
         kept.update(agreeing)
         if agreeing != claims:
             conflicts.append(Conflict(fact, tuple(claims)))
-    active = (each for each in statements if each in kept or not each.event.fact)
+    active = (
+        statement for statement in statements if statement in kept or not statement.event.fact
+    )
     return Facts(tuple(active), tuple(conflicts))
 
 
@@ -263,8 +273,14 @@ def _resolve_action(
     entry = decision.entry
     action = decision.event.action
     is_accepted = action is Action.ACCEPT
-    earlier = (each for each in statements if each.entry is entry or entry.has_seen(each.entry))
-    known = Facts(tuple(each for each in earlier if isinstance(each.event, RESULT_EVENTS)))
+    earlier = (
+        statement
+        for statement in statements
+        if statement.entry is entry or entry.has_seen(statement.entry)
+    )
+    known = Facts(
+        tuple(statement for statement in earlier if isinstance(statement.event, RESULT_EVENTS))
+    )
     judged = _choose_result(known, known.last(events.Recalibrated))
     follows_verdict = decision.event.follows_verdict
     if follows_verdict is None and is_accepted:
@@ -273,12 +289,14 @@ def _resolve_action(
         follows_verdict = judged is not None and not (judged.is_flawed or is_unchanged_retake)
     elif follows_verdict is None:
         # The app rejects views when it finishes their scan, and so accepts others.
-        others = (each for each in entry.events if isinstance(each, events.Decided))
-        follows_verdict = any(each.action is Action.ACCEPT for each in others)
+        others = (event for event in entry.events if isinstance(event, events.Decided))
+        follows_verdict = any(event.action is Action.ACCEPT for event in others)
 
     if not follows_verdict:
         return action, False
-    verdicts = {(each.status, each.reasons) for each in (judged, result) if each is not None}
+    verdicts = {
+        (analyzed.status, analyzed.reasons) for analyzed in (judged, result) if analyzed is not None
+    }
     if result is None or len(verdicts) == 1:
         return action, True
     return Action.RETAKE if result.is_flawed else Action.ACCEPT, True
@@ -295,7 +313,9 @@ def _choose_result(
     """
     correction_name = recalibrated.calibration.name if recalibrated else None
     analyses = facts.all(events.Analyzed)
-    by_file = {each.file.name: each for each in analyses if each.correction == correction_name}
+    by_file = {
+        result.file.name: result for result in analyses if result.correction == correction_name
+    }
     result = None
     for event in facts.all(events.CaptureEvent):
         if isinstance(event, events.Analyzed):
@@ -390,13 +410,13 @@ def _find_emptied_visits(
     A visit stays if one of the remaining `entries` has an event about it, other than a date
     correction. It also stays if an app has opened it, because the app may still have it open.
     """
-    emptied = {each.taken.visit for each in withdrawn}
+    emptied = {capture.taken.visit for capture in withdrawn}
     if not emptied:
         return emptied
     for event in chain.from_iterable(entry.events for entry in entries):
         if isinstance(event, events.VisitEvent) and not isinstance(event, events.VisitRedated):
             emptied.discard(event.visit)
-    return emptied - {each.visit for each in catalog.facts.all(events.WalkOpened)}
+    return emptied - {event.visit for event in catalog.facts.all(events.WalkOpened)}
 
 
 def _fold_clusters(
@@ -422,7 +442,9 @@ def _fold_clusters(
     for subject in list(pending):
         event = pending[subject][0].event
         if isinstance(event, events.ScanEvent) and event.visit in days:
-            active = [each for each in pending.pop(subject) if each.entry.id not in void]
+            active = [
+                statement for statement in pending.pop(subject) if statement.entry.id not in void
+            ]
             if active:
                 statements_of[event.tag_id, days[event.visit]] += active
 
@@ -449,7 +471,9 @@ def _fold_scan(
     tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
 ) -> Scan:
     """Build a scan, without the statements from before it was started again or called bare."""
-    restarts = [each.entry for each in statements if isinstance(each.event, events.Restarted)]
+    restarts = [
+        statement.entry for statement in statements if isinstance(statement.event, events.Restarted)
+    ]
     current = []
     for statement in statements:
         if not any(restart.has_seen(statement.entry) for restart in restarts):
@@ -492,7 +516,7 @@ def _renumber_caliper_size(
 def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
     """Build a cluster from a tag's scans in date order, with its active fruitlet numbers."""
     numbered = _choose_numbers(scans)
-    numbers = tuple(each.event for each in numbered)
+    numbers = tuple(statement.event for statement in numbered)
     separated = _resolve_number_conflicts(scans, numbered)
     remaining = [_drop_retracted(scan) for scan in separated]
     by_day = {scan.day: scan for scan in _add_last_numbers(remaining, numbers)}
@@ -510,14 +534,20 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
     for scan in scans:
         for capture in scan.captures:
             numbered = capture.facts.select(events.Numbered)
-            stored += [each for each in numbered if each.event.tag_id == scan.tag_id]
+            stored += [statement for statement in numbered if statement.event.tag_id == scan.tag_id]
 
-    operator_entries = [each.entry for each in stored if each.event.is_confirmed]
+    operator_entries = [statement.entry for statement in stored if statement.event.is_confirmed]
     for scan in scans:
-        operator_entries += [each.entry for each in scan.facts.select(events.FruitletEvent)]
+        operator_entries += [
+            statement.entry for statement in scan.facts.select(events.FruitletEvent)
+        ]
 
-    chosen = _choose_numbering_entries([each.entry for each in stored], operator_entries)
-    active = [each for each in stored if each.entry in chosen or each.event.is_confirmed]
+    chosen = _choose_numbering_entries([statement.entry for statement in stored], operator_entries)
+    active = [
+        statement
+        for statement in stored
+        if statement.entry in chosen or statement.event.is_confirmed
+    ]
     return sorted(active, key=_by_order)
 
 
@@ -564,9 +594,9 @@ def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered])
             view_ids = {view.id for view in scan.views}
             # Of several numbers for one detection, the last wins.
             by_detection = {
-                (each.capture, each.at_px): each.number
-                for each in numbers
-                if each.capture in view_ids
+                (numbered.capture, numbered.at_px): numbered.number
+                for numbered in numbers
+                if numbered.capture in view_ids
             }
             last_numbers = frozenset(by_detection.values())
 
@@ -583,7 +613,9 @@ def _resolve_number_conflicts(
         scans: One cluster's scans, which are returned with the renumbered statements.
         numbered: The cluster's stored numbers that are active.
     """
-    added_on = {each: scan.day for scan in scans for each in scan.facts.select(events.Added)}
+    added_on = {
+        statement: scan.day for scan in scans for statement in scan.facts.select(events.Added)
+    }
     claims: list[_Claim] = [*numbered, *added_on]
     new_number = 0  # The last one that was given out here. Numbers start at 1.
     for added in sorted(added_on, key=_by_order):
@@ -654,12 +686,16 @@ def _drop_retracted(scan: Scan) -> Scan:
     """Return a scan without what was said about a fruitlet before it was removed."""
     retracted: set[Statement[Event]] = set()
     for removal in scan.facts.select(events.Retracted):
-        for each in scan.facts.select(events.FruitletEvent):
-            if each.event.number == removal.event.number and removal.entry.has_seen(each.entry):
-                retracted.add(each)
+        for statement in scan.facts.select(events.FruitletEvent):
+            if statement.event.number == removal.event.number and removal.entry.has_seen(
+                statement.entry
+            ):
+                retracted.add(statement)
     if not retracted:
         return scan
-    statements = tuple(each for each in scan.facts.statements if each not in retracted)
+    statements = tuple(
+        statement for statement in scan.facts.statements if statement not in retracted
+    )
     return replace(scan, facts=replace(scan.facts, statements=statements))
 
 
@@ -724,18 +760,18 @@ def _fold_trees(setup: Facts) -> tuple[list[str], dict[str, str | None]]:
 
     A successor is the current tree that takes over the tags and settings, or None if none does.
     """
-    listed = {each.label: each for each in setup.all(events.TreeListed)}
+    trees = {event.label: event for event in setup.all(events.TreeListed)}
     labels = []
     successors: dict[str, str | None] = {}
-    for label, tree in listed.items():
+    for label, tree in trees.items():
         if not tree.is_removed:
             labels.append(label)
             continue
         # A successor may have been removed in turn, and the chain may be a cycle.
         passed = []
-        while tree.is_removed and tree.successor in listed and tree not in passed:
+        while tree.is_removed and tree.successor in trees and tree not in passed:
             passed.append(tree)
-            tree = listed[tree.successor]
+            tree = trees[tree.successor]
         successors[label] = None if tree.is_removed else tree.label
     return labels, successors
 
@@ -746,7 +782,7 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
     The tree is None if it is unknown. A tag that nobody assigned joins with its first usable photo,
     so that a glance at another trial's tag adds nothing.
     """
-    assigned = {each.event.tag_id: each for each in setup.select(events.TagAssigned)}
+    assigned = {statement.event.tag_id: statement for statement in setup.select(events.TagAssigned)}
     trees: dict[int, str | None] = {}
     added_by: dict[int, Entry] = {}
     for tag_id, statement in assigned.items():
@@ -830,24 +866,26 @@ def _fold_settings(
 def _fold_tag_sizes(setup: Facts, captures: Iterable[Capture]) -> tuple[StatedTagSize, ...]:
     """Return each change of the tags' size, by Setup or by an import that was not withdrawn."""
     stated = [
-        StatedTagSize(each.entry, each.taken.tag_size_mm, is_correction=False)
-        for each in captures
-        if each.taken.tag_size_mm is not None
+        StatedTagSize(capture.entry, capture.taken.tag_size_mm, is_correction=False)
+        for capture in captures
+        if capture.taken.tag_size_mm is not None
     ]
     for change in setup.select(events.SettingChanged):
         if change.event.name is Setting.TAG_SIZE_MM and change.event.value is not None:
             stated.append(StatedTagSize(change.entry, change.event.value, is_correction=True))
-    stated.sort(key=lambda each: each.entry.order)
+    stated.sort(key=lambda size: size.entry.order)
     runs = groupby(stated, key=attrgetter("size_mm", "is_correction"))
     return tuple(next(run) for _, run in runs)
 
 
 def _fold_sprays(setup: Facts) -> tuple[SprayRecord, ...]:
     """Return the sprays that were not removed, in date order, with one per product and day."""
-    latest = {each.fact: each for each in setup.all(events.Sprayed)}
+    latest = {spray.fact: spray for spray in setup.all(events.Sprayed)}
     by_day = sorted(latest.values(), key=attrgetter("day"))
     return tuple(
-        SprayRecord(each.day, each.product, each.rate) for each in by_day if not each.is_removed
+        SprayRecord(spray.day, spray.product, spray.rate)
+        for spray in by_day
+        if not spray.is_removed
     )
 
 
@@ -934,7 +972,7 @@ def _merge_blocks(
     # The block into which others were merged stands for them, and otherwise the oldest does.
     ranked = sorted(blocks, key=lambda key: merges.get(key) is not None)
     for key, block in blocks.items():
-        members = tuple(each for each in ranked if each in groups[key])
+        members = tuple(member for member in ranked if member in groups[key])
         if members[0] == key:
             yield replace(block, members=members)
 

@@ -50,7 +50,11 @@ class ClusterLists:
     def by_day(self) -> dict[date, FruitletList]:
         """The lists of the measured and bare scans, which alone are in the tables and forecast."""
         lists = self.all_by_day.items()
-        return {day: listed for day, listed in lists if listed.outcome is not ScanOutcome.UNKNOWN}
+        return {
+            day: fruitlet_list
+            for day, fruitlet_list in lists
+            if fruitlet_list.outcome is not ScanOutcome.UNKNOWN
+        }
 
 
 def compute_lists(
@@ -83,8 +87,8 @@ def compute_lists(
         )
     by_day = {}
     for scan in scans:
-        listed = list_fruitlets(tracking, scan.day)
-        by_day[scan.day] = _add_marks(listed, scan, views)
+        fruitlet_list = list_fruitlets(tracking, scan.day)
+        by_day[scan.day] = _add_marks(fruitlet_list, scan, views)
     view_ids = [view.id for scan in scans for view in scan.views]
     unreadable = tuple(key for key in view_ids if key not in views)
     return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
@@ -107,12 +111,12 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
     """
     used = set[int]()
     for scan in cluster.scans.values():
-        kept = {each.id for each in scan.kept}
-        used.update(each.number for each in cluster.numbers if each.capture in kept)
-        for each in scan.facts.all(events.FruitletEvent):
-            is_about_photographed_fruit = each.seen_at is not None
-            if is_about_photographed_fruit or isinstance(each, events.Added | events.Retracted):
-                used.add(each.number)
+        kept = {capture.id for capture in scan.kept}
+        used.update(numbered.number for numbered in cluster.numbers if numbered.capture in kept)
+        for event in scan.facts.all(events.FruitletEvent):
+            is_about_photographed_fruit = event.seen_at is not None
+            if is_about_photographed_fruit or isinstance(event, events.Added | events.Retracted):
+                used.add(event.number)
     return used
 
 
@@ -130,10 +134,10 @@ def align_corrections(
     warp = correction.warp if correction else PixelWarp()
     measured = _find_measured(statements, correction)
     aligned: list[ViewCorrection] = []
-    for each in statements:
-        event = each.event
+    for statement in statements:
+        event = statement.event
         if isinstance(event, events.Outlined):
-            detection = measured.get(each.entry.id) or _move_without_size(event, warp)
+            detection = measured.get(statement.entry.id) or _move_without_size(event, warp)
             aligned.append(msgspec.structs.replace(event, detection=detection))
         elif isinstance(event, events.Struck | events.TargetChosen):
             x, y = warp.apply(event.at_px)
@@ -150,7 +154,7 @@ def list_stale_outlines(
     """
     measured = _find_measured(statements, correction)
     outlines = Facts(tuple(statements)).select(events.Outlined)
-    return [each for each in outlines if each.entry.id not in measured]
+    return [statement for statement in outlines if statement.entry.id not in measured]
 
 
 def _find_measured(
@@ -164,10 +168,10 @@ def _find_measured(
     """
     correction_name = correction.calibration.name if correction else None
     measured = {}
-    for each in statements:
-        event = each.event
+    for statement in statements:
+        event = statement.event
         if isinstance(event, events.Outlined) and event.correction == correction_name:
-            measured[each.entry.id] = event.detection
+            measured[statement.entry.id] = event.detection
         elif isinstance(event, events.Remeasured) and event.correction == correction_name:
             measured[event.outline] = event.detection
     return measured
@@ -205,14 +209,16 @@ def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
     target_cluster = None
     for index, event in enumerate(stated):
         if isinstance(event, events.Outlined):
-            detections = [each for each in detections if not is_replaced(each, event)]
+            detections = [
+                detection for detection in detections if not is_replaced(detection, event)
+            ]
             detections.append(replace(event.detection, id=FIRST_OUTLINE_ID + index))
-        elif (found := find_detection(detections, event.at_px)) is None:
+        elif (detection := find_detection(detections, event.at_px)) is None:
             continue
         elif isinstance(event, events.Struck):
-            struck_out.add(found.id)
+            struck_out.add(detection.id)
         else:
-            target_cluster = found.cluster
+            target_cluster = detection.cluster
     result = replace(view.result, fruitlets=tuple(detections))
     return replace(view, result=result, struck_out=frozenset(struck_out), cluster=target_cluster)
 
@@ -241,7 +247,7 @@ def build_scan_input(
             may identify its fruitlet by a view of an earlier visit, or by a discarded one.
         stored: The cluster's stored numbers, oldest first.
     """
-    own_views = {each.id: views[each.id] for each in scan.views if each.id in views}
+    own_views = {view.id: views[view.id] for view in scan.views if view.id in views}
     numbers: dict[DetectionRef, StoredNumber] = {}
     for numbered in stored:
         ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
@@ -258,19 +264,19 @@ def build_scan_input(
             continue
         # The fruit of a discarded pass keeps its number, unless it already has another.
         refs[event] = ref = _match_discarded_pixel(scan, views, pixel_ref)
-        same_number = [each for each in numbers.values() if each.value == event.number]
+        same_number = [number for number in numbers.values() if number.value == event.number]
         if ref is not None and not same_number:
             numbers.setdefault(ref, StoredNumber(event.number))
-        elif ref is None and not any(each.is_by_hand for each in same_number):
+        elif ref is None and not any(number.is_by_hand for number in same_number):
             unmatched.add(event)
     answers = [
-        AbsenceAnswer(each.answer, each.number, refs[each], each.is_present)
-        for each in scan.facts.all(events.Missing)
+        AbsenceAnswer(event.answer, event.number, refs[event], event.is_present)
+        for event in scan.facts.all(events.Missing)
     ]
 
     # A scan by calipers passes its sizes as a whole sheet, in `calipers`.
     is_by_calipers = scan.state is ScanState.BY_CALIPERS
-    added = {each.number for each in scan.facts.all(events.Added)}
+    added = {event.number for event in scan.facts.all(events.Added)}
     sizes = []
     caliper_sizes = [] if is_by_calipers else _list_caliper_sizes(scan)
     for statement, diameter_mm in caliper_sizes:
@@ -319,20 +325,22 @@ def _find_discarded_pixel(scan: Scan, event: events.FruitletEvent) -> PixelRef |
     if pixel_ref is None and isinstance(event, events.Calipered):
         # An entry on a caliper sheet names no photo, but confirms its number in the photos.
         for capture in scan.captures:
-            for each in capture.facts.all(events.Numbered):
-                if each.is_confirmed and each.number == event.number:
-                    pixel_ref = capture.id, each.at_px
+            for numbered in capture.facts.all(events.Numbered):
+                if numbered.is_confirmed and numbered.number == event.number:
+                    pixel_ref = capture.id, numbered.at_px
     if pixel_ref is None or not scan.views:
         return None
     capture_id, _ = pixel_ref
-    is_discarded = any(e.id == capture_id and e not in scan.views for e in scan.captures)
+    is_discarded = any(
+        capture.id == capture_id and capture not in scan.views for capture in scan.captures
+    )
     return pixel_ref if is_discarded else None
 
 
 def _list_discarded_pass(scan: Scan, pixel_ref: PixelRef) -> list[Capture]:
     capture_id, _ = pixel_ref
-    (capture,) = (each for each in scan.captures if each.id == capture_id)
-    return [each for each in scan.list_pass(capture) if each.result and each not in scan.views]
+    (capture,) = (capture for capture in scan.captures if capture.id == capture_id)
+    return [view for view in scan.list_pass(capture) if view.result and view not in scan.views]
 
 
 def _match_discarded_pixel(
@@ -344,7 +352,7 @@ def _match_discarded_pixel(
     if (ref := _find_ref(views, pixel_ref)) is None:
         return None
     discarded, kept = (
-        tuple(views[each.id] for each in captures if each.id in views)
+        tuple(views[capture.id] for capture in captures if capture.id in views)
         for captures in (_list_discarded_pass(scan, pixel_ref), scan.views)
     )
     return match_discarded_pass(discarded, kept).get(ref)
@@ -378,9 +386,9 @@ def _list_other_fruit(
 ) -> frozenset[DetectionRef]:
     """Return the detections that the operator knew not to be a caliper size's fruitlet."""
     entries = [size.entry]
-    for each in scan.facts.select(events.Unphotographed):
-        if each.event.number == size.event.number:
-            entries.append(each.entry)
+    for statement in scan.facts.select(events.Unphotographed):
+        if statement.event.number == size.event.number:
+            entries.append(statement.entry)
     refs = []
     for view in scan.views:
         for stored in view.facts.select(events.Numbered):
@@ -391,7 +399,7 @@ def _list_other_fruit(
 
 def _has_seen_result(entry: Entry, view: Capture) -> bool:
     """Return whether an entry's author had an analysis result of a view."""
-    return any(entry.has_seen(each.entry) for each in view.facts.select(events.Analyzed))
+    return any(entry.has_seen(statement.entry) for statement in view.facts.select(events.Analyzed))
 
 
 def _find_ref(views: Mapping[EntryId, View], pixel_ref: PixelRef | None) -> DetectionRef | None:
@@ -405,11 +413,13 @@ def _find_ref(views: Mapping[EntryId, View], pixel_ref: PixelRef | None) -> Dete
     capture_id, at_px = pixel_ref
     if (view := views.get(capture_id)) is None:
         return None
-    found = find_detection(view.result.fruitlets, view.warp.apply(at_px))
-    return None if found is None else DetectionRef(view.id, found.id)
+    detection = find_detection(view.result.fruitlets, view.warp.apply(at_px))
+    return None if detection is None else DetectionRef(view.id, detection.id)
 
 
-def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) -> FruitletList:
+def _add_marks(
+    fruitlet_list: FruitletList, scan: Scan, views: Mapping[EntryId, View]
+) -> FruitletList:
     """Return a list whose rows have the marks, such as "king", that the operator gave in a scan.
 
     A mark goes to the row that now has the detection that was marked, because its number may have
@@ -420,9 +430,9 @@ def _add_marks(listed: FruitletList, scan: Scan, views: Mapping[EntryId, View]) 
         if not event.mark:
             continue
         ref = _find_ref(views, event.seen_at)
-        number = listed.numbers.get(ref, event.number) if ref else event.number
+        number = fruitlet_list.numbers.get(ref, event.number) if ref else event.number
         own_marks = marks.setdefault(number, [])
         if event.mark not in own_marks:
             own_marks.append(event.mark)
-    rows = [replace(row, marks=tuple(marks.get(row.number, ()))) for row in listed.fruitlets]
-    return replace(listed, fruitlets=tuple(rows))
+    rows = [replace(row, marks=tuple(marks.get(row.number, ()))) for row in fruitlet_list.fruitlets]
+    return replace(fruitlet_list, fruitlets=tuple(rows))

@@ -61,11 +61,13 @@ class Facts:
 
     def select(self, kind: type[_EventT]) -> list[Statement[_EventT]]:
         """Return the statements of one kind."""
-        return [each for each in self.statements if isinstance(each.event, kind)]  # type: ignore[misc]
+        return [statement for statement in self.statements if isinstance(statement.event, kind)]  # type: ignore[misc]
 
     def all(self, kind: type[_EventT]) -> list[_EventT]:
         """Return the events of one kind."""
-        return [each.event for each in self.statements if isinstance(each.event, kind)]
+        return [
+            statement.event for statement in self.statements if isinstance(statement.event, kind)
+        ]
 
     def last(self, kind: type[_EventT]) -> _EventT | None:
         """Return the latest event of one kind, or None if there is none."""
@@ -123,18 +125,20 @@ class Catalog:
             InputError: If several blocks match.
         """
         name = normalize_name(name)
-        found = [block for block in self.blocks if block.name == name]
-        if not found:
-            found = [block for block in self.blocks if name in _list_qualified_names(block)]
-        if len(found) > 1:
-            which = " or ".join(f'"{block.label}"' for block in found)
-            raise InputError(f'{len(found)} blocks are named "{name}". Specify {which}.')
-        return found[0] if found else None
+        matches = [block for block in self.blocks if block.name == name]
+        if not matches:
+            matches = [block for block in self.blocks if name in _list_qualified_names(block)]
+        if len(matches) > 1:
+            which = " or ".join(f'"{block.label}"' for block in matches)
+            raise InputError(f'{len(matches)} blocks are named "{name}". Specify {which}.')
+        return matches[0] if matches else None
 
     @property
     def operators(self) -> tuple[str, ...]:
         """The names of everybody who has signed in, in alphabetical order."""
-        return tuple(sorted({each.entry.operator for each in self.facts.select(events.SignedIn)}))
+        return tuple(
+            sorted({statement.entry.operator for statement in self.facts.select(events.SignedIn)})
+        )
 
     def find_accuracy_check(self, calibration: str) -> events.AccuracyChecked | None:
         """Return the latest accuracy check of the calibration with this file name, if any."""
@@ -234,8 +238,8 @@ class Capture:
     @property
     def results(self) -> list[Analyzed]:
         """The results that were made with its current calibration, oldest first."""
-        made = self.facts.all(Analyzed)
-        return [each for each in made if each.correction == self.correction_name]
+        results = self.facts.all(Analyzed)
+        return [result for result in results if result.correction == self.correction_name]
 
     @property
     def failure(self) -> str:
@@ -292,8 +296,8 @@ def group_by_pass(captures: Iterable[Capture]) -> list[list[Capture]]:
 def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
     """Group captures so that analyzing the first of each group gives all of them a result."""
     groups: dict[Hashable, list[Capture]] = {}
-    for each in captures:
-        groups.setdefault(each.analysis_key, []).append(each)
+    for capture in captures:
+        groups.setdefault(capture.analysis_key, []).append(capture)
     return list(groups.values())
 
 
@@ -319,7 +323,7 @@ class Scan:
         """
         new_results = [view.result for view in self.conclusive if view.result and not view.action]
         has_usable_new_view = any(result.status is not Status.RETAKE for result in new_results)
-        if any(each.action is Action.ACCEPT and each.result for each in self.kept):
+        if any(capture.action is Action.ACCEPT and capture.result for capture in self.kept):
             has_more_photos = self.is_analyzing or has_usable_new_view
             return ScanState.EXTENDED if has_more_photos else ScanState.BY_CAMERA
         if has_usable_new_view:
@@ -383,7 +387,7 @@ class Scan:
         """
         if self.kept or self.facts.last(events.Skipped) or not self.last_numbers:
             return False
-        answered = {each.number for each in self.facts.all(events.Missing) if each.seen_at}
+        answered = {event.number for event in self.facts.all(events.Missing) if event.seen_at}
         return self.last_numbers <= answered
 
     def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
@@ -396,11 +400,12 @@ class Scan:
     @cached_property
     def retaken(self) -> frozenset[EntryId]:
         """The captures that were rejected, or replaced before anybody accepted them."""
-        replaced = {each.taken.retake_of for each in self.captures}
+        replaced = {capture.taken.retake_of for capture in self.captures}
         return frozenset(
-            each.id
-            for each in self.captures
-            if each.action is Action.RETAKE or (each.action is None and each.id in replaced)
+            capture.id
+            for capture in self.captures
+            if capture.action is Action.RETAKE
+            or (capture.action is None and capture.id in replaced)
         )
 
     @cached_property
@@ -412,18 +417,18 @@ class Scan:
         none is accepted and analyzed. Otherwise, the sheet is a check of the camera. A count of 0
         sets aside all before it.
         """
-        skips = [each.entry for each in self.facts.select(events.Skipped)]
+        skips = [statement.entry for statement in self.facts.select(events.Skipped)]
         kept = []
-        for each in self.captures:
-            if each.decision is None:
-                is_skipped = any(each.precedes(skip) for skip in skips)
+        for capture in self.captures:
+            if capture.decision is None:
+                is_skipped = any(capture.precedes(skip) for skip in skips)
             else:
-                is_skipped = any(skip.has_seen(each.decision) for skip in skips)
-            if not is_skipped and each.id not in self.retaken:
-                kept.append(each)
+                is_skipped = any(skip.has_seen(capture.decision) for skip in skips)
+            if not is_skipped and capture.id not in self.retaken:
+                kept.append(capture)
         if self.called_bare is not None:
             kept = [capture for capture in kept if not capture.precedes(self.called_bare)]
-        if any(each.action is Action.ACCEPT and each.result for each in kept):
+        if any(capture.action is Action.ACCEPT and capture.result for capture in kept):
             return kept
         for sheet in self.facts.select(events.CalipersFinished):
             later = (capture for capture in kept if capture.entry.has_seen(sheet.entry))
@@ -435,19 +440,19 @@ class Scan:
         """The analyzed captures that its fruitlet list is made from."""
         if self.state in (ScanState.BY_CALIPERS, ScanState.BARE):
             return []
-        return [each for each in self.kept if each.result]
+        return [capture for capture in self.kept if capture.result]
 
     @property
     def undecided(self) -> list[Capture]:
         """The kept captures that were taken since the scan was last finished."""
-        return [each for each in self.kept if each.action is None]
+        return [capture for capture in self.kept if capture.action is None]
 
     def list_pass(self, capture: Capture) -> list[Capture]:
         """Return the scan's captures that are from the same pass around the cluster as `capture`.
 
         This includes the pass's extra views. A photo that is not part of a pass is returned alone.
         """
-        return [each for each in self.captures if each.pass_key == capture.pass_key]
+        return [view for view in self.captures if view.pass_key == capture.pass_key]
 
     @property
     def is_confirmed(self) -> bool:
@@ -456,7 +461,9 @@ class Scan:
         A confirmation lapses once all of the views that came before it are discarded.
         """
         confirmations = self.facts.select(events.ClusterConfirmed)
-        return any(view.precedes(each.entry) for each in confirmations for view in self.views)
+        return any(
+            view.precedes(statement.entry) for statement in confirmations for view in self.views
+        )
 
     @property
     def is_analyzing(self) -> bool:
@@ -480,13 +487,13 @@ class Scan:
     def caliper_sheet(self) -> dict[int, Sighting]:
         """The caliper size of each fruitlet by number, or the reason why it has none."""
         sheet = {}
-        for each in self.facts.all(events.FruitletEvent):
-            if isinstance(each, events.Calipered | events.Added) and each.diameter_mm:
-                size_mm = each.diameter_mm
-                sheet[each.number] = Sighting(Presence.SIZED, size_mm, source=SizeSource.CALIPERS)
-            elif isinstance(each, events.Missing):
-                has_fallen = each.answer is Answer.FALLEN
-                sheet[each.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
+        for event in self.facts.all(events.FruitletEvent):
+            if isinstance(event, events.Calipered | events.Added) and event.diameter_mm:
+                size_mm = event.diameter_mm
+                sheet[event.number] = Sighting(Presence.SIZED, size_mm, source=SizeSource.CALIPERS)
+            elif isinstance(event, events.Missing):
+                has_fallen = event.answer is Answer.FALLEN
+                sheet[event.number] = Sighting(Presence.FALLEN if has_fallen else Presence.NOT_SEEN)
         return dict(sorted(sheet.items()))
 
     @property
@@ -516,11 +523,11 @@ class Scan:
     def _count_sheet(self) -> int:
         """Count the fruitlets that the caliper entries show to be on the tree."""
         is_present = {}
-        for each in self.facts.all(events.FruitletEvent):
-            if isinstance(each, events.Calipered | events.Added):
-                is_present[each.number] = True
-            elif isinstance(each, events.Missing):
-                is_present[each.number] = each.is_present
+        for event in self.facts.all(events.FruitletEvent):
+            if isinstance(event, events.Calipered | events.Added):
+                is_present[event.number] = True
+            elif isinstance(event, events.Missing):
+                is_present[event.number] = event.is_present
         return sum(is_present.values())
 
 
@@ -571,7 +578,7 @@ class Visit:
         A capture without a tag belongs to no scan, so it is checked here. It is included if any
         decision was made on it, or if another photo replaced it.
         """
-        replaced = {each.taken.retake_of for each in self.captures}
+        replaced = {capture.taken.retake_of for capture in self.captures}
         retaken: set[EntryId] = set()
         for capture in self.captures:
             is_decided_or_replaced = capture.action is not None or capture.id in replaced
@@ -588,7 +595,7 @@ class Visit:
         Views that one camera took with one calibration should all still share a calibration,
         whether the original or a corrected one. If they do not, the forecast warns of it.
         """
-        views = [each for scan in self.scans for each in scan.views]
+        views = [view for scan in self.scans for view in scan.views]
         # The calibrations now in use, by the camera's serial number and original calibration.
         in_use: dict[tuple[str, events.StoredFile | None], set[events.StoredFile | None]] = {}
         for view in views:
@@ -611,7 +618,7 @@ class Visit:
                 accepted_by[scan] = entry
         clusters = []
         last_accepted_at: Moment | None = None
-        for scan in sorted(accepted_by, key=lambda each: accepted_by[each].order):
+        for scan in sorted(accepted_by, key=lambda scan: accepted_by[scan].order):
             accepted_at = accepted_by[scan].moment
             at_cluster_s = accepted_at.seconds_since(scan.captures[0].entry.moment)
             since_last_s = (
@@ -624,7 +631,7 @@ class Visit:
         if last_accepted_at is not None:
             duration_s = last_accepted_at.seconds_since(self.captures[0].entry.moment)
         if duration_s is not None:
-            gaps_s = [each.since_last_s or 0.0 for each in clusters]
+            gaps_s = [cluster_time.since_last_s or 0.0 for cluster_time in clusters]
             duration_s -= sum(gap_s for gap_s in gaps_s if is_pause(gap_s))
         return VisitTimes(tuple(clusters), duration_s)
 
@@ -724,7 +731,7 @@ class Season:
         if capture.analysis_key == capture.id:
             return [capture]
         known = self.withdrawn if capture.is_withdrawn else self.captures
-        return [each for each in known.values() if each.pass_key == capture.pass_key]
+        return [view for view in known.values() if view.pass_key == capture.pass_key]
 
     def get_cluster(self, tag_id: int) -> Cluster:
         """Return a cluster, which is empty if nothing was recorded about it."""
@@ -741,8 +748,8 @@ class Season:
         their tags, so it favors no uncertain cluster, and is the same on every laptop and visit.
         """
         # The second day of a first visit is no later visit.
-        long_ago = (each for each in self.visits.values() if (day - each.day).days >= MIN_DAYS)
-        is_later_visit = any(each.finished for each in long_ago)
+        long_ago = (visit for visit in self.visits.values() if (day - visit.day).days >= MIN_DAYS)
+        is_later_visit = any(visit.finished for visit in long_ago)
         if not (self.captures and is_later_visit):
             return frozenset()
         measured = []
