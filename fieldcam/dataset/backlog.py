@@ -29,10 +29,10 @@ class BacklogOutcome:
 def list_backlog(store: StoreReader) -> list[tuple[StoredSeason, Capture]]:
     """Return the captures whose result is absent, missing or corrupted. This hashes all results."""
     return [
-        (season, each)
+        (season, capture)
         for season in store.iter_seasons()
-        for each in season.captures.values()
-        if each.result is None or not store.objects.is_intact(each.result.file.name)
+        for capture in season.captures.values()
+        if capture.result is None or not store.objects.is_intact(capture.result.file.name)
     ]
 
 
@@ -52,4 +52,4 @@ def analyze_backlog(store: Store, analyzer: AnalysisService) -> Iterator[Backlog
         else:
             outcome = analyze_capture(store, analyzer, request)
             problem = outcome.error.message if isinstance(outcome, AnalysisFailed) else ""
-        yield from (BacklogOutcome(each.tag_id, problem) for each in group)
+        yield from (BacklogOutcome(capture.tag_id, problem) for capture in group)

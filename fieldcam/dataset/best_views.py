@@ -67,12 +67,14 @@ class VisitComparison:
     @property
     def day_before(self) -> date | None:
         """The latest day that a fruitlet is compared with, or None on a first visit."""
-        return max((each.before.day for each in self.pairs if each.before), default=None)
+        return max((pair.before.day for pair in self.pairs if pair.before), default=None)
 
     @property
     def visits(self) -> list[FruitletVisit]:
         """Both sides of all pairs."""
-        return [each for pair in self.pairs for each in (pair.before, pair.now) if each is not None]
+        return [
+            visit for pair in self.pairs for visit in (pair.before, pair.now) if visit is not None
+        ]
 
     def find_photo(self, number: int | None) -> DisplayedCapture | None:
         """Return the photo of this visit that shows a fruitlet best, or None if none shows it."""
@@ -92,49 +94,53 @@ def rank_view(detection: Detection) -> tuple[bool, float]:
 
 
 def load_comparison(
-    season: StoredSeason, tag_id: int, day: date, listed: FruitletList
+    season: StoredSeason, tag_id: int, day: date, fruitlet_list: FruitletList
 ) -> VisitComparison:
-    """Find the best views of the fruitlets in `listed`, which is a cluster's list on `day`.
+    """Find the best views of the fruitlets in `fruitlet_list`, which is a cluster's list on `day`.
 
     This reads results but no images. It may track the cluster, so the UI thread must not call it.
     """
 
     @cache
     def load_photo(capture: EntryId) -> DisplayedCapture | None:
-        found = season.captures.get(capture)
-        return None if found is None else DisplayedCapture.load(season, found)
+        view = season.captures.get(capture)
+        return None if view is None else DisplayedCapture.load(season, view)
 
     lists = season.load_lists(tag_id).by_day
     earlier = {on: lists[on] for on in sorted(lists) if on < day}
     pairs = []
-    for row in listed.fruitlets:
+    for row in fruitlet_list.fruitlets:
         if not row.is_listed:
             continue
         view = _choose_view(row, load_photo)
         # The last view is not what showed that a fruitlet fell, and a leaf there would mislead.
         is_sought = row.presence is not Presence.FALLEN and row.diameter_mm is None
-        if view is None and is_sought and row.expected is not None and listed.used:
-            photo = load_photo(listed.used[-1])
+        if view is None and is_sought and row.expected is not None and fruitlet_list.used:
+            photo = load_photo(fruitlet_list.used[-1])
             if photo is not None and photo.result is not None:
                 px_per_mm = _measure_scale(photo.result, photo.target)
                 view = FruitletView(photo.files, row.expected, px_per_mm, photo)
         before = _find_last_seen(row.number, earlier, load_photo)
         pairs.append(FruitletPair(before, FruitletVisit(day, row, view)))
-    return VisitComparison(tag_id, day, listed, tuple(pairs))
+    return VisitComparison(tag_id, day, fruitlet_list, tuple(pairs))
 
 
 def find_best_views(
-    tag_id: int, day: date, listed: FruitletList, views: Mapping[View, SavedCapture]
+    tag_id: int, day: date, fruitlet_list: FruitletList, views: Mapping[View, SavedCapture]
 ) -> VisitComparison:
     """Find each fruitlet's best view among views that need not be stored, for display."""
-    shown = {DetectionRef(v.id, each.id): (v, each) for v in views for each in v.fruitlets}
+    shown = {
+        DetectionRef(v.id, fruitlet.id): (v, fruitlet) for v in views for fruitlet in v.fruitlets
+    }
     pairs = []
-    for row in listed.fruitlets:
-        view, best = max((shown[ref] for ref in row.refs), key=lambda each: rank_view(each[1]))
+    for row in fruitlet_list.fruitlets:
+        view, best = max(
+            (shown[ref] for ref in row.refs), key=lambda candidate: rank_view(candidate[1])
+        )
         px_per_mm = _measure_scale(view.result, view.target if best.range_mm is None else [best])
         seen = FruitletView(views[view], get_outline(best), px_per_mm)
         pairs.append(FruitletPair(None, FruitletVisit(day, row, seen)))
-    return VisitComparison(tag_id, day, listed, tuple(pairs))
+    return VisitComparison(tag_id, day, fruitlet_list, tuple(pairs))
 
 
 _PhotoLoader = Callable[[EntryId], DisplayedCapture | None]
@@ -145,8 +151,8 @@ def _find_last_seen(
 ) -> FruitletVisit | None:
     """Return a fruitlet's last visit with a photo, which its match rests on, or with a size."""
     by_hand = None
-    for day, listed in reversed(earlier.items()):
-        if (row := listed.find(number)) is None:
+    for day, fruitlet_list in reversed(earlier.items()):
+        if (row := fruitlet_list.find(number)) is None:
             continue
         if (view := _choose_view(row, load_photo)) is not None:
             return FruitletVisit(day, row, view)
@@ -160,10 +166,14 @@ def _choose_view(row: ListedFruitlet, load_photo: _PhotoLoader) -> FruitletView 
     for ref in row.refs:
         photo = load_photo(ref.view)
         if photo is not None and photo.result is not None:
-            candidates += [(photo, e) for e in photo.result.fruitlets if e.id == ref.detection]
+            candidates += [
+                (photo, fruitlet)
+                for fruitlet in photo.result.fruitlets
+                if fruitlet.id == ref.detection
+            ]
     if not candidates:
         return None
-    photo, best = max(candidates, key=lambda each: rank_view(each[1]))
+    photo, best = max(candidates, key=lambda candidate: rank_view(candidate[1]))
     assert photo.result is not None
     px_per_mm = _measure_scale(photo.result, photo.target if best.range_mm is None else [best])
     return FruitletView(photo.files, get_outline(best), px_per_mm, photo)
@@ -173,7 +183,9 @@ def _measure_scale(result: AnalysisResult, detections: Sequence[Detection]) -> f
     """Return the pixels per mm at some detections, or else at the tag or in the working range."""
     camera = result.calibration
     tag = result.tag
-    if ranges_mm := [each.range_mm for each in detections if each.range_mm is not None]:
+    if ranges_mm := [
+        detection.range_mm for detection in detections if detection.range_mm is not None
+    ]:
         return camera.px_per_mm(median(ranges_mm))
     if tag is not None and tag.range_mm is not None:
         return camera.px_per_mm(tag.range_mm)

@@ -63,23 +63,23 @@ def load_rectified_region(files: SavedCapture, region: Region) -> ImageU8:
     raw = load_raw_image(files)
     pixel_format = files.exposure.pixel_format
     whole = Region.whole(raw.shape[1], raw.shape[0])
-    found = np.zeros((region.height, region.width, 3), np.uint8)
+    cropped = np.zeros((region.height, region.width, 3), np.uint8)
     inside = region.intersect(whole)
     if not (inside.width and inside.height):
-        return found
+        return cropped
     file = files.calibration
     sources = None if file is None else _load_source_pixels(file, whole.width, whole.height)
     if sources is None:
-        found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
-        return found
+        cropped[inside.slices_in(region)] = demosaic_region(raw, pixel_format, inside)
+        return cropped
     if sources.is_swapped:
         raw = load_raw_image(files, is_second=True)
     x, y = sources.x[inside.slices], sources.y[inside.slices]
     needed = Region(int(x.min()), int(y.min()), int(x.max()) + 1, int(y.max()) + 1)
-    found[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[
+    cropped[inside.slices_in(region)] = demosaic_region(raw, pixel_format, needed)[
         y - needed.y0, x - needed.x0
     ]
-    return found
+    return cropped
 
 
 def demosaic_region(raw: ImageU8, pixel_format: PixelFormat, region: Region) -> ImageU8:
@@ -132,7 +132,7 @@ def _compute_source_pixels(calibration: Path, width: int, height: int) -> Source
         return None  # The raw image is still worth showing.
     if rectifier is None or rectifier.rig.size_px != (width, height):
         return None
-    x, y = (np.rint(each) for each in rectifier.left_maps)
+    x, y = (np.rint(map_px) for map_px in rectifier.left_maps)
     columns, rows = x.clip(0, width - 1).astype(np.int16), y.clip(0, height - 1).astype(np.int16)
     return SourcePixels(columns, rows, rectifier.rig.is_swapped)
 

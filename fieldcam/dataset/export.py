@@ -45,9 +45,9 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
     """
     for tag_id in (*season.clusters, None):
         scans = [] if tag_id is None else list(build_fruitlet_rows(season, tag_id))
-        listed = {(row["date"], row["number"]): _to_scan_cells(row) for row in scans}
-        captures = (each for each in season.captures.values() if each.tag_id == tag_id)
-        for capture in sorted(captures, key=lambda each: each.day):
+        scan_cells = {(row["date"], row["number"]): _to_scan_cells(row) for row in scans}
+        captures = (capture for capture in season.captures.values() if capture.tag_id == tag_id)
+        for capture in sorted(captures, key=lambda capture: capture.day):
             cells = build_capture_row(season, capture) | {"cluster": tag_id}
             numbered = season.load_list(tag_id, capture.day)
             rows: list[Row] = []
@@ -55,12 +55,18 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
                 if capture.result:
                     rows += build_detection_rows(season, capture, numbered)
             for row in rows:
-                own = {"fruitlet": row["number"], "in_target": row["number"] is not None}
+                identity = {"fruitlet": row["number"], "in_target": row["number"] is not None}
                 source = {
                     "measured_by": row["diameter_mm"]
                     and ("phone" if capture.taken.is_phone else "camera")
                 }
-                yield cells | row | own | listed.get((row["date"], row["number"]), {}) | source
+                yield (
+                    cells
+                    | row
+                    | identity
+                    | scan_cells.get((row["date"], row["number"]), {})
+                    | source
+                )
             if not rows:
                 yield (cells)
         if tag_id is not None:
@@ -70,12 +76,12 @@ def iter_fruitlet_rows(season: StoredSeason) -> Iterator[Row]:
 def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row]) -> Iterator[Row]:
     """Yield a row for each visit on which no view shows a fruitlet, until it has fallen."""
     lists = season.load_lists(tag_id).by_day.values()
-    for each, row in zip(
-        (each for listed in lists for each in listed.fruitlets), scans, strict=True
+    for fruitlet, row in zip(
+        (row for fruitlet_list in lists for row in fruitlet_list.fruitlets), scans, strict=True
     ):
-        if each.is_listed and not each.refs:
-            own = {"cluster": tag_id, "fruitlet": each.number, "in_target": True}
-            yield row | _to_scan_cells(row) | own | {"decision": Action.ACCEPT}
+        if fruitlet.is_listed and not fruitlet.refs:
+            identity = {"cluster": tag_id, "fruitlet": fruitlet.number, "in_target": True}
+            yield row | _to_scan_cells(row) | identity | {"decision": Action.ACCEPT}
 
 
 def _to_scan_cells(row: Row) -> Row:
@@ -87,7 +93,7 @@ def _to_scan_cells(row: Row) -> Row:
 
 def iter_capture_rows(season: StoredSeason) -> Iterator[Row]:
     """Yield a row for each capture, by day, including rejected and unanalyzed ones."""
-    for capture in (each for visit in season.visits.values() for each in visit.captures):
+    for capture in (capture for visit in season.visits.values() for capture in visit.captures):
         yield build_capture_row(season, capture) | {"cluster": capture.tag_id}
 
 
@@ -98,33 +104,39 @@ def iter_correction_rows(season: StoredSeason) -> Iterator[Row]:
 
 def list_accepted_captures(season: Season) -> list[Capture]:
     """Return a block's accepted captures that have a result, by day."""
-    captures = (each for visit in season.visits.values() for each in visit.captures)
-    return [each for each in captures if each.action is Action.ACCEPT and each.result]
+    captures = (capture for visit in season.visits.values() for capture in visit.captures)
+    return [capture for capture in captures if capture.action is Action.ACCEPT and capture.result]
 
 
 def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCapture:
     """Load an accepted capture with the operator's corrections, or raise CorruptResultError."""
     view = season.load_view(capture)
-    listed = season.load_list(capture.tag_id, capture.day)
-    numbers = {ref.detection: n for ref, n in listed.numbers.items() if ref.view == capture.id}
-    detections = tuple(replace(each, in_target=each.id in numbers) for each in view.fruitlets)
-    without_mask = len(_list_possible_fruitlets(season, capture, listed) - set(numbers.values()))
+    fruitlet_list = season.load_list(capture.tag_id, capture.day)
+    numbers = {
+        ref.detection: n for ref, n in fruitlet_list.numbers.items() if ref.view == capture.id
+    }
+    detections = tuple(
+        replace(fruitlet, in_target=fruitlet.id in numbers) for fruitlet in view.fruitlets
+    )
+    without_mask = len(
+        _list_possible_fruitlets(season, capture, fruitlet_list) - set(numbers.values())
+    )
     result = replace(view.result, fruitlets=detections)
     return ReviewedCapture(capture, result, numbers, without_mask)
 
 
 def _list_possible_fruitlets(
-    season: StoredSeason, capture: Capture, listed: FruitletList
+    season: StoredSeason, capture: Capture, fruitlet_list: FruitletList
 ) -> set[int]:
     """Return the numbers of the fruitlets that may have been on the tree when a photo was taken.
 
     That includes those first seen on a later visit, because no fruitlet appears after bloom.
     """
-    rows = (each for each in listed.fruitlets if each.found_as is None)
-    numbers = {each.number for each in rows if each.presence is not Presence.FALLEN}
+    rows = (row for row in fruitlet_list.fruitlets if row.found_as is None)
+    numbers = {row.number for row in rows if row.presence is not Presence.FALLEN}
     lists = {} if capture.tag_id is None else season.load_lists(capture.tag_id).by_day
     for day, later in lists.items():
         if day > capture.day:
-            renumbered = {each.found_as for each in later.fruitlets}
-            numbers |= {each.number for each in later.fruitlets if each.before is None} - renumbered
+            renumbered = {row.found_as for row in later.fruitlets}
+            numbers |= {row.number for row in later.fruitlets if row.before is None} - renumbered
     return numbers

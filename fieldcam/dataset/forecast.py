@@ -77,10 +77,10 @@ def forecast_block(
     problems = *check_records(season, clusters), *questions, *report.problems
     report = replace(report, problems=problems)
     plans = {
-        tree: CropPlan.from_trees([own], own)
-        for tree, own in zip(season.trees, tree_settings, strict=False)
+        tree: CropPlan.from_trees([settings], settings)
+        for tree, settings in zip(season.trees, tree_settings, strict=False)
     }
-    known = {tree: each for tree, each in plans.items() if each is not None}
+    known = {tree: plan for tree, plan in plans.items() if plan is not None}
     trees = compute_tree_forecasts(report.forecast, known, _locate_trees(season))
     strips = None
     if with_strips:
@@ -115,16 +115,18 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
     methods = Counter[object]()
     for day, visit in season.visits.items():
         for scan in visit.scans:
-            is_unanalyzed = any(each.result is None for each in scan.kept)
+            is_unanalyzed = any(capture.result is None for capture in scan.kept)
             unanalyzed[day] += is_unanalyzed
             undecided[day] += _is_unfinished(scan, clusters)
-        for each in visit.captures:  # A capture whose tag is unknown counts as a cluster.
-            if each.tag_id is None and each.id not in visit.retaken:
-                (undecided if each.result else unanalyzed)[day] += 1
-        views = (each for scan in visit.scans if scan.is_ready for each in scan.views)
-        results = (each.result for each in views)
+        for capture in visit.captures:  # A capture whose tag is unknown counts as a cluster.
+            if capture.tag_id is None and capture.id not in visit.retaken:
+                (undecided if capture.result else unanalyzed)[day] += 1
+        views = (view for scan in visit.scans if scan.is_ready for view in scan.views)
+        results = (view.result for view in views)
         methods.update(
-            (*sorted(e.models.items()), e.method, e.stereo) for e in results if e and e.models
+            (*sorted(result.models.items()), result.method, result.stereo)
+            for result in results
+            if result and result.models
         )
     lists = {tag_id: cluster.all_by_day for tag_id, cluster in clusters.items()}
     record = build_block_record(season.block.label, lists)
@@ -145,8 +147,10 @@ def _is_unfinished(scan: Scan, clusters: Mapping[int, ClusterLists]) -> bool:
     if not scan.views or scan.state is ScanState.SKIPPED:
         return False
     lists = clusters[scan.tag_id]
-    listed = lists.all_by_day[scan.day]
-    return not (_has_outcome_near(lists, scan.day) or listed.is_empty or listed.ambiguity)
+    fruitlet_list = lists.all_by_day[scan.day]
+    return not (
+        _has_outcome_near(lists, scan.day) or fruitlet_list.is_empty or fruitlet_list.ambiguity
+    )
 
 
 def _has_outcome_near(lists: ClusterLists, day: date) -> bool:
@@ -172,7 +176,7 @@ def check_records(
 ) -> Iterator[ForecastWarning]:
     """Yield warnings about missing, corrupted or conflicting records and results."""
     unreadable = [
-        season.captures[key].name for each in clusters.values() for key in each.unreadable
+        season.captures[key].name for lists in clusters.values() for key in lists.unreadable
     ]
     yield from warn_of_count(WarningCode.CORRUPT_RECORDS, season.corrupt)
     yield from warn_of_count(WarningCode.MISSING_RECORDS, season.missing or season.waiting)
@@ -181,7 +185,8 @@ def check_records(
     yield from warn_of_count(WarningCode.UNKNOWN_RECORDS, season.unknown)
     yield from warn_of(WarningCode.CORRUPT_RESULTS, unreadable)
     yield from warn_of(
-        WarningCode.CONFLICTS, list(dict.fromkeys(e.subject for e in season.conflicts))
+        WarningCode.CONFLICTS,
+        list(dict.fromkeys(conflict.subject for conflict in season.conflicts)),
     )
     mixed = [visit.day for visit in season.visits.values() if visit.is_partly_recalibrated]
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
@@ -193,8 +198,10 @@ def _check_questions(
     """Yield a warning about the clusters with an unanswered question or an ambiguous scan."""
     unanswered_tags = []
     for tag_id, lists in clusters.items():
-        earlier = [listed for day, listed in lists.by_day.items() if day <= end]
-        ambiguous_days = [day for day, listed in lists.all_by_day.items() if listed.ambiguity]
+        earlier = [fruitlet_list for day, fruitlet_list in lists.by_day.items() if day <= end]
+        ambiguous_days = [
+            day for day, fruitlet_list in lists.all_by_day.items() if fruitlet_list.ambiguity
+        ]
         is_ambiguous = any(
             day >= start and not _has_outcome_near(lists, day) for day in ambiguous_days
         )
@@ -206,10 +213,10 @@ def _check_questions(
 def _iter_notes(season: StoredSeason) -> Iterator[str]:
     if season.is_simulated:
         yield "The captures are simulated."
-    if any(each.taken.is_phone for each in season.captures.values()):
+    if any(capture.taken.is_phone for capture in season.captures.values()):
         yield PHONE_NOTICE
-    used = (each.calibration for each in season.captures.values())
-    for name in dict.fromkeys(each.name for each in used if each):
+    used = (capture.calibration for capture in season.captures.values())
+    for name in dict.fromkeys(file.name for file in used if file):
         if check := season.catalog.find_accuracy_check(name):
             yield f"Camera accuracy check: {check.label}."
 
@@ -217,12 +224,17 @@ def _iter_notes(season: StoredSeason) -> Iterator[str]:
 def _locate_trees(season: Season) -> dict[str, TreeLocation]:
     """Return each tree's location by its accepted captures, unless they scatter too far."""
     positions: dict[str, list[Position]] = {}
-    for each in season.captures.values():
-        tree = None if each.tag_id is None else season.tree_of.get(each.tag_id)
-        if tree and each.taken.position and each.action is Action.ACCEPT:
-            positions.setdefault(tree, []).append(each.taken.position)
-    locations = {tree: TreeLocation.from_positions(own) for tree, own in positions.items()}
-    return {tree: each for tree, each in locations.items() if each.spread_m <= MAX_SPREAD_M}
+    for capture in season.captures.values():
+        tree = None if capture.tag_id is None else season.tree_of.get(capture.tag_id)
+        if tree and capture.taken.position and capture.action is Action.ACCEPT:
+            positions.setdefault(tree, []).append(capture.taken.position)
+    locations = {
+        tree: TreeLocation.from_positions(tree_positions)
+        for tree, tree_positions in positions.items()
+    }
+    return {
+        tree: location for tree, location in locations.items() if location.spread_m <= MAX_SPREAD_M
+    }
 
 
 def write_block_report(

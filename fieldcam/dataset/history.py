@@ -59,13 +59,17 @@ def check_size_coverage(season: StoredSeason, day: date) -> dict[int, bool]:
     """
     judged = {}
     for tag_id in season.clusters:
-        own = []
-        for on, listed in season.load_lists(tag_id).by_day.items():
-            is_same_visit = listed.source is SizeSource.PHONE and abs((on - day).days) < MIN_DAYS
+        visit_lists = []
+        for on, fruitlet_list in season.load_lists(tag_id).by_day.items():
+            is_same_visit = (
+                fruitlet_list.source is SizeSource.PHONE and abs((on - day).days) < MIN_DAYS
+            )
             if on == day or is_same_visit:
-                own.append(listed)
-        if own:
-            judged[tag_id] = not all(each.is_mostly_unsized for each in own)
+                visit_lists.append(fruitlet_list)
+        if visit_lists:
+            judged[tag_id] = not all(
+                fruitlet_list.is_mostly_unsized for fruitlet_list in visit_lists
+            )
         elif season.load_state(tag_id, day) is ScanState.BARE:
             judged[tag_id] = True
     return judged
@@ -74,17 +78,19 @@ def check_size_coverage(season: StoredSeason, day: date) -> dict[int, bool]:
 def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
     """Return a block's visits that have captures or caliper sizes, in date order."""
     clusters = {tag_id: season.load_lists(tag_id).by_day for tag_id in season.clusters}
-    found = []
+    summaries = []
     for day, visit in season.visits.items():
-        lists = {tag_id: own[day] for tag_id, own in clusters.items() if day in own}
-        sizes_mm = (each.diameter_mm for listed in lists.values() for each in listed.fruitlets)
+        lists = {tag_id: by_day[day] for tag_id, by_day in clusters.items() if day in by_day}
+        sizes_mm = (
+            row.diameter_mm for fruitlet_list in lists.values() for row in fruitlet_list.fruitlets
+        )
         summary = BlockDay(
             day=day,
             sizes_mm=tuple(sorted(filter(None, sizes_mm))),
             finished=len(lists),
             retaken=len(visit.retaken),
             skipped=sum(scan.state is ScanState.SKIPPED for scan in visit.scans),
-            unanalyzed=sum(each.result is None for each in visit.captures),
+            unanalyzed=sum(capture.result is None for capture in visit.captures),
             times=visit.compute_times(),
             questions=frozenset(
                 scan.tag_id
@@ -95,8 +101,8 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             is_adequate=check_size_coverage(season, day),
         )
         if visit.captures or lists:
-            found.append(summary)
-    return tuple(found)
+            summaries.append(summary)
+    return tuple(summaries)
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,7 +144,7 @@ class ClusterHistory:
         """The items to page through: each capture's ID, and the day of each visit without one."""
         pages: list[EntryId | date] = []
         for scan, _ in self.days:
-            pages += [each.id for each in scan.captures] or [scan.day]
+            pages += [capture.id for capture in scan.captures] or [scan.day]
         return pages
 
 
@@ -151,9 +157,9 @@ def load_history(
     the ID of the capture to display, or a day for its last capture. The default is the last of all.
     """
     season = state.season
-    tags = (*season.route, *(k for k, each in season.clusters.items() if each.captures))
+    tags = (*season.route, *(k for k, cluster in season.clusters.items() if cluster.captures))
     choices = requested, state.tag_id, *season.route[-1:], *tags
-    if (tag_id := next((each for each in choices if each is not None), None)) is None:
+    if (tag_id := next((choice for choice in choices if choice is not None), None)) is None:
         return ClusterHistory()
     cluster = season.get_cluster(tag_id)
     lists = season.load_lists(tag_id).by_day
@@ -165,13 +171,17 @@ def load_history(
     chosen, day = _choose_photo(scans, capture) or (None, state.day)
     # One command can state the same thing about each of a fruitlet's detections.
     corrections = {
-        (each.statement.entry.id, each.statement.event.describe(), _get_photo(each)): each
-        for each in season.iter_corrections()
-        if each.tag_id == tag_id
+        (
+            correction.statement.entry.id,
+            correction.statement.event.describe(),
+            _get_photo(correction),
+        ): correction
+        for correction in season.iter_corrections()
+        if correction.tag_id == tag_id
     }
-    listed = season.load_list(tag_id, day)
-    comparison = load_comparison(season, tag_id, day, listed)
-    has_content = comparison.pairs and (listed.used or listed.count(Presence.SIZED))
+    fruitlet_list = season.load_list(tag_id, day)
+    comparison = load_comparison(season, tag_id, day, fruitlet_list)
+    has_content = comparison.pairs and (fruitlet_list.used or fruitlet_list.count(Presence.SIZED))
     return ClusterHistory(
         tag_id,
         tuple(dict.fromkeys(tags)),
@@ -179,7 +189,7 @@ def load_history(
         tuple(corrections.values()),
         None if chosen is None else DisplayedCapture.load(season, chosen),
         day,
-        listed,
+        fruitlet_list,
         season.get_scan(tag_id, day).caliper_sheet,
         load_last_photo(season, tag_id, day),
         tuple(_iter_paired_sizes_mm(season)),
@@ -195,7 +205,7 @@ def _choose_photo(
     """Return the wanted capture, or else the last, with its day. A caliper visit has none."""
     pages: list[tuple[Capture | None, date]] = []
     for scan in scans:
-        pages += [(each, scan.day) for each in scan.captures] or [(None, scan.day)]
+        pages += [(capture, scan.day) for capture in scan.captures] or [(None, scan.day)]
     for capture, day in reversed(pages):
         if wanted == day or (capture is not None and wanted == capture.id):
             return capture, day
@@ -213,23 +223,37 @@ def _get_photo(correction: Correction) -> EntryId | None:
 
 def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]:
     for scan in (scan for visit in season.visits.values() for scan in visit.scans):
-        sizes = {n: each.diameter_mm for n, each in scan.caliper_sheet.items() if each.diameter_mm}
-        listed = season.load_list(scan.tag_id, scan.day) if sizes and scan.views else FruitletList()
+        sizes = {
+            n: sighting.diameter_mm
+            for n, sighting in scan.caliper_sheet.items()
+            if sighting.diameter_mm
+        }
+        fruitlet_list = (
+            season.load_list(scan.tag_id, scan.day) if sizes and scan.views else FruitletList()
+        )
         for number, size_mm in sizes.items():
-            if (row := listed.find(number)) and row.camera_mm:
+            if (row := fruitlet_list.find(number)) and row.camera_mm:
                 yield row.camera_mm, size_mm
 
 
 def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:
     """Return the view that shows the most fruitlets, in the last of these lists that has views."""
-    listed = next((each for each in reversed(lists) if each.used), FruitletList())
-    shown = Counter(ref.view for each in listed.fruitlets for ref in each.refs)
-    return season.captures[max(listed.used, key=shown.__getitem__)] if listed.used else None
+    fruitlet_list = next(
+        (fruitlet_list for fruitlet_list in reversed(lists) if fruitlet_list.used), FruitletList()
+    )
+    shown = Counter(ref.view for row in fruitlet_list.fruitlets for ref in row.refs)
+    return (
+        season.captures[max(fruitlet_list.used, key=shown.__getitem__)]
+        if fruitlet_list.used
+        else None
+    )
 
 
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
     """Load the fullest photo of a cluster's last finished scan before a day, if there is one."""
-    earlier = [each for on, each in season.load_lists(tag_id).by_day.items() if on < day]
+    earlier = [
+        fruitlet_list for on, fruitlet_list in season.load_lists(tag_id).by_day.items() if on < day
+    ]
     capture = find_fullest_photo(season, earlier)
     return None if capture is None else DisplayedCapture.load(season, capture)
 

@@ -34,7 +34,7 @@ class BlockProgress:
 
 def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
     """Return the progress of a data folder's most recently used blocks."""
-    found = []
+    progress = []
     with open_read_only(data) as store:
         for block in store.list_recent_blocks()[:MAX_BLOCKS]:
             season = store.load_season(block.id)
@@ -49,8 +49,8 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
             ]
             sprayed_on = season.sprays[-1].sprayed_on if season.sprays else None
             route = tuple((season.tree_of.get(tag_id) or "", tag_id) for tag_id in season.route)
-            last_photos = max((each.day for each in visits if each.captures), default=None)
-            found.append(
+            last_photos = max((visit.day for visit in visits if visit.captures), default=None)
+            progress.append(
                 BlockProgress(
                     block.label,
                     max(days, default=None),
@@ -60,7 +60,7 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
                     last_photos=last_photos,
                 )
             )
-    return tuple(found)
+    return tuple(progress)
 
 
 def load_spreadsheet_progress(sheet: Spreadsheet, today: date) -> BlockProgress:

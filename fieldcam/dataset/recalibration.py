@@ -92,13 +92,15 @@ class Recalibration:
     def list_candidates(self, store: Store, config: AnalysisConfig) -> list[Candidate]:
         """Return each capture with the new calibration applied, and its result under it, if any."""
         season = store.load_season(self.season.block.id)
-        found = []
-        for capture in (season.captures[each.id] for each in self.captures):
+        candidates = []
+        for capture in (season.captures[capture.id] for capture in self.captures):
             if capture.calibration != self.calibration:
                 correction = events.Recalibrated(capture.id, self.calibration)
                 capture = replace(capture, correction=correction, result=None)
-            found.append(Candidate(season, capture, capture.result or find_result(capture, config)))
-        return found
+            candidates.append(
+                Candidate(season, capture, capture.result or find_result(capture, config))
+            )
+        return candidates
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,20 +131,24 @@ def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path
     mismatches = {}
     for capture in visit.captures:
         exposure = capture.taken.exposure
-        own = exposure.left_serial, exposure.right_serial
+        capture_serials = exposure.left_serial, exposure.right_serial
         size_px = _find_image_size(season, capture)
         if size_px is not None and size_px not in calibrated_px and not capture.taken.is_phone:
             calibrated_px[size_px] = load_camera(file, size_px).size_px
         if capture.taken.is_phone:
             mismatches[capture] = "is for a stereo camera, but the photos are from a phone"
         elif size_px is not None and size_px != calibrated_px[size_px]:
-            wanted, found = ("{} x {}".format(*each) for each in (calibrated_px[size_px], size_px))
-            mismatches[capture] = f"is for images of {wanted} pixels, but the photos have {found}"
-        elif serials is not None and all(own) and own != serials:
-            wanted, found = (" and ".join(dict.fromkeys(each)) for each in (serials, own))
-            mismatches[capture] = f"is for the camera {wanted}, but the photos are from {found}"
-    fitting = tuple(each for each in visit.captures if each not in mismatches)
-    if mismatches and not any(_find_image_size(season, each) for each in fitting):
+            wanted, actual = (
+                "{} x {}".format(*sides_px) for sides_px in (calibrated_px[size_px], size_px)
+            )
+            mismatches[capture] = f"is for images of {wanted} pixels, but the photos have {actual}"
+        elif serials is not None and all(capture_serials) and capture_serials != serials:
+            wanted, actual = (
+                " and ".join(dict.fromkeys(pair)) for pair in (serials, capture_serials)
+            )
+            mismatches[capture] = f"is for the camera {wanted}, but the photos are from {actual}"
+    fitting = tuple(capture for capture in visit.captures if capture not in mismatches)
+    if mismatches and not any(_find_image_size(season, capture) for capture in fitting):
         raise CalibrationError(
             f"{file} {next(iter(mismatches.values()))}.",
             "Use a calibration of the camera that took them. Nothing was changed.",
@@ -151,7 +157,7 @@ def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path
 
 
 def _get_visit(season: StoredSeason, day: date) -> Visit:
-    days = [each.day for each in season.visits.values() if each.captures]
+    days = [visit.day for visit in season.visits.values() if visit.captures]
     if day not in days:
         raise InputError(
             f'Block "{season.block.label}" has no photos of {day}.',
@@ -184,8 +190,8 @@ def try_calibration(store: Store, pool: Pool, pending: Sequence[Candidate]) -> N
         RemoteError: If the pool is lost.
     """
     futures = {}
-    for each in pending[:: max(len(pending) // SAMPLE_SIZE, 1)][:SAMPLE_SIZE]:
-        request = plan_analysis(each.season, each.capture)
+    for candidate in pending[:: max(len(pending) // SAMPLE_SIZE, 1)][:SAMPLE_SIZE]:
+        request = plan_analysis(candidate.season, candidate.capture)
         with suppress(StorageError):  # The full run reports the captures that fail.
             futures[request.saved] = pool.submit(request.saved, request.expectation)
     wait(futures.values(), STALL_TIMEOUT_S)
@@ -199,8 +205,12 @@ def try_calibration(store: Store, pool: Pool, pending: Sequence[Candidate]) -> N
             raise
         except FieldcamError:
             continue
-    verdicts = [each.decoded.verdict for each in results.values()]
-    faults = [each for each in verdicts if INVALID_STEREO_REASONS & {r.code for r in each.reasons}]
+    verdicts = [result.decoded.verdict for result in results.values()]
+    faults = [
+        verdict
+        for verdict in verdicts
+        if INVALID_STEREO_REASONS & {r.code for r in verdict.reasons}
+    ]
     if 2 * len(faults) > len(verdicts):
         raise CalibrationError(
             f"The calibration does not fit the photos: in {len(faults)} of {len(verdicts)} that"
@@ -227,25 +237,25 @@ def apply_recalibration(
         AnalysisError: If no capture has such a result. Nothing is switched.
     """
     candidates = plan.list_candidates(store, config)
-    if not any(each.new_result for each in candidates):
+    if not any(candidate.new_result for candidate in candidates):
         raise AnalysisError(
             "No photo could be analyzed, so the calibration was not corrected.",
             "Run `fieldcam verify`, and then the same command again.",
         )
     season = candidates[0].season
     before = season.captures
-    after = [_preview_capture(season, each) for each in candidates]
+    after = [_preview_capture(season, candidate) for candidate in candidates]
     unmeasured = tuple(
-        each for each in after if not _measure_outlines(store, season, each, measure)
+        capture for capture in after if not _measure_outlines(store, season, capture, measure)
     )
-    changed = [each for each in after if each.correction != before[each.id].correction]
-    stated: list[events.Event] = [each.correction for each in changed if each.correction]
-    for each in after:
-        if each.result and each not in changed and before[each.id].result is None:
-            stated.append(events.ResultChosen(each.id, each.result.file.name))
+    changed = [capture for capture in after if capture.correction != before[capture.id].correction]
+    stated: list[events.Event] = [capture.correction for capture in changed if capture.correction]
+    for capture in after:
+        if capture.result and capture not in changed and before[capture.id].result is None:
+            stated.append(events.ResultChosen(capture.id, capture.result.file.name))
     if not stated:
         return CalibrationChange(0, unmeasured)
-    cleared = [each for each in after if _is_cleared(before[each.id], each)]
+    cleared = [capture for capture in after if _is_cleared(before[capture.id], capture)]
 
     def switch() -> tuple[int, ...]:
         store.append(*stated, why=RECALIBRATED)
@@ -254,8 +264,12 @@ def apply_recalibration(
 
     finished = store.transact(switch)
     now = store.load_season(season.block.id)
-    switched = (now.captures[each.id] for each in changed)
-    unmatched = tuple(e for e in switched if e.result and has_lost_fruit(now, e, e.result))
+    switched = (now.captures[capture.id] for capture in changed)
+    unmatched = tuple(
+        capture
+        for capture in switched
+        if capture.result and has_lost_fruit(now, capture, capture.result)
+    )
     return CalibrationChange(len(changed), unmeasured, unmatched, finished)
 
 
@@ -291,7 +305,7 @@ def _fit_warp(season: StoredSeason, before: Capture, after: Capture) -> PixelWar
         old = _assume_same_lens(new, old_result.calibration)
     columns, rows = (np.linspace(0, side, WARP_GRID_POINTS) for side in size_px)
     grid = [(float(x), float(y)) for x in columns for y in rows]
-    current_px = np.array([before.warp.apply(each) for each in grid])
+    current_px = np.array([before.warp.apply(point_px) for point_px in grid])
     moved_px = new.from_raw_px(old.to_raw_px(current_px))
     if not is_exact and old_result and old_result.tag and new_result and new_result.tag:
         # The fruit hangs near its tag, so it is displaced by about as much.
@@ -306,7 +320,7 @@ def _find_camera(
     season: StoredSeason, capture: Capture, result: AnalysisResult | None, size_px: tuple[int, int]
 ) -> CalibratedCamera | None:
     """Return the camera that rectified a capture for a result, or None if its file is gone."""
-    codes = [each.code for each in result.verdict.reasons] if result else []
+    codes = [reason.code for reason in result.verdict.reasons] if result else []
     is_rendered = season.is_simulated and capture.calibration is None
     if result and (is_rendered or ReasonCode.ALREADY_RECTIFIED in codes):
         return CalibratedCamera(result.calibration)
@@ -341,20 +355,20 @@ def _measure_outlines(
         return True
     saved = season.locate_files(capture)
     is_complete = True
-    for each in stale:
+    for statement in stale:
         # The operator saw the earlier corrections, one of which may have split a detection.
-        later = set(statements[statements.index(each) :])
+        later = set(statements[statements.index(statement) :])
         known = [s for s in statements if s not in later or isinstance(s.event, events.Remeasured)]
         view = apply_corrections(
             View(capture.id, result), align_corrections(known, capture.correction)
         )
-        found = _measure_outline(each.event, capture.warp, saved, view.result, measure)
-        if found is None:
+        detection = _measure_outline(statement.event, capture.warp, saved, view.result, measure)
+        if detection is None:
             is_complete = False
             continue
-        measured = events.Remeasured(capture.id, each.entry.id, found, saved.correction)
+        measured = events.Remeasured(capture.id, statement.entry.id, detection, saved.correction)
         store.append(measured)
-        statements.append(Statement(measured, each.entry))
+        statements.append(Statement(measured, statement.entry))
     return is_complete
 
 
@@ -383,10 +397,12 @@ def _measure_outline(
         attempts.append((*move((x - radius_px, y)), *move((x + radius_px, y))))
     for at_px in attempts:
         with suppress(InputError, StorageError):
-            found = measure(saved, result, at_px)
-            is_same = found is not None and find_detection([found], move((x, y))) is not None
-            if found and is_same and (found.diameter_mm or old.diameter_mm is None):
-                return found
+            detection = measure(saved, result, at_px)
+            is_same = (
+                detection is not None and find_detection([detection], move((x, y))) is not None
+            )
+            if detection and is_same and (detection.diameter_mm or old.diameter_mm is None):
+                return detection
     return None
 
 
@@ -399,10 +415,10 @@ def _is_cleared(before: Capture, after: Capture) -> bool:
 
 def _finish_scans(visit: OpenVisit, cleared: Sequence[Capture]) -> Iterator[int]:
     """Finish the open scans of these captures, unless a person must judge a photo; yield tags."""
-    keys = {each.id for each in cleared}
+    keys = {capture.id for capture in cleared}
     for scan in visit.now.visit.scans:
-        statuses = [each.result.status for each in scan.undecided if each.result]
-        is_held_back = any(each.id in keys for each in scan.undecided)
+        statuses = [capture.result.status for capture in scan.undecided if capture.result]
+        is_held_back = any(capture.id in keys for capture in scan.undecided)
         if not is_held_back or Status.CONFIRM in statuses:
             continue
         if record_finish(visit, scan.tag_id, scan.day, why=RECALIBRATED):
@@ -417,24 +433,32 @@ def undo_recalibration(
     Raises:
         InputError: If the day has no captures, or no correction.
     """
-    keys = {each.id for each in _get_visit(season, day).captures}
-    marked = (each for each in season.entries if each.reason == RECALIBRATED)
-    own = [each for each in marked if any(event.parent in keys for event in each.events)]
+    keys = {capture.id for capture in _get_visit(season, day).captures}
+    marked = (entry for entry in season.entries if entry.reason == RECALIBRATED)
+    visit_entries = [
+        entry for entry in marked if any(event.parent in keys for event in entry.events)
+    ]
     # One correction has several entries if it was repeated for photos that arrived later.
     undone: list[Entry] = []
     latest = None
-    for index, entry in enumerate(own):
+    for index, entry in enumerate(visit_entries):
         event = entry.events[0]
         if isinstance(event, events.Recalibrated) and event.calibration != latest:
             latest = event.calibration
-            undone = own[index:]
+            undone = visit_entries[index:]
     if not undone:
         raise InputError(
             f"The calibration of {day} has not been corrected.", "Nothing was changed."
         )
-    remaining = [each for each in season.entries if each not in undone]
+    remaining = [entry for entry in season.entries if entry not in undone]
     captures = fold([*season.catalog.entries, *remaining], season.block.id).visits[day].captures
-    changed = [e for e in captures if e.correction != season.captures[e.id].correction]
-    unmeasured = tuple(e for e in changed if not _measure_outlines(store, season, e, measure))
-    store.append(*(events.Undone(each.id) for each in undone))
+    changed = [
+        capture
+        for capture in captures
+        if capture.correction != season.captures[capture.id].correction
+    ]
+    unmeasured = tuple(
+        capture for capture in changed if not _measure_outlines(store, season, capture, measure)
+    )
+    store.append(*(events.Undone(entry.id) for entry in undone))
     return CalibrationChange(len(changed), unmeasured)

@@ -41,8 +41,8 @@ class AnalysisConfig:
 
     def has_produced(self, result: events.Analyzed) -> bool:
         """Return whether a result is of this configuration."""
-        own = self.software_version, self.settings.method, self.settings.stereo, {**self.models}
-        return (result.software_version, result.method, result.stereo, result.models) == own
+        config = self.software_version, self.settings.method, self.settings.stereo, {**self.models}
+        return (result.software_version, result.method, result.stereo, result.models) == config
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,10 +72,10 @@ def find_result(capture: Capture, config: AnalysisConfig | None) -> events.Analy
     If its calibration was corrected, the original result is the one that the correction made.
     """
     corrected = capture.correction.result if capture.correction else None
-    for each in reversed(capture.results):
-        is_original = not each.is_comparison or each.file.name == corrected
-        if config.has_produced(each) if config else is_original:
-            return each
+    for result in reversed(capture.results):
+        is_original = not result.is_comparison or result.file.name == corrected
+        if config.has_produced(result) if config else is_original:
+            return result
     return None
 
 
@@ -98,15 +98,15 @@ def reprocess_captures(
         RemoteError: If the pool is lost.
     """
     calibration = LatestCalibration(store) if store.folder.kind is DataKind.FIELD else None
-    by_capture = {each.capture: each for each in candidates}
+    by_capture = {candidate.capture: candidate for candidate in candidates}
     waiting: dict[Future[bytes], list[Candidate]] = {}
     for captures in group_by_analysis(by_capture):
-        group = [by_capture[each] for each in captures]
+        group = [by_capture[capture] for capture in captures]
         try:
             request = plan_analysis(group[0].season, group[0].capture, calibration)
             waiting[pool.submit(request.saved, request.expectation)] = group
         except FieldcamError as error:
-            yield from (ReprocessOutcome(each, str(error)) for each in group)
+            yield from (ReprocessOutcome(candidate, str(error)) for candidate in group)
         if len(waiting) >= pool.size * QUEUE_DEPTH:
             yield from _collect_finished(store, pool, waiting)
     while waiting:
@@ -137,7 +137,7 @@ def _collect_finished(
         except RemoteError as error:
             lost = error  # Store the other finished results first.
         except FieldcamError as error:
-            yield from (ReprocessOutcome(each, error.message) for each in group)
+            yield from (ReprocessOutcome(candidate, error.message) for candidate in group)
         else:
             store.space.check()  # The remaining space is needed for captures.
             duration_ms = result.decoded.timing_ms.get("total", 0.0)
@@ -149,9 +149,9 @@ def _collect_finished(
                 is_comparison=True,
                 correction=capture.correction_name,
             )
-            for each in group:
-                new_result = store.load_capture(each.capture.id).results[-1]
-                yield ReprocessOutcome(replace(each, new_result=new_result))
+            for candidate in group:
+                new_result = store.load_capture(candidate.capture.id).results[-1]
+                yield ReprocessOutcome(replace(candidate, new_result=new_result))
     if lost is not None:
         raise lost
 
@@ -173,14 +173,14 @@ def activate_results(store: Store, candidates: Sequence[Candidate]) -> Activatio
     """
     chosen: dict[str, list[events.ResultChosen]] = {}
     unmatched = []
-    for each in candidates:
-        if each.new_result is None or each.new_result == each.capture.result:
+    for candidate in candidates:
+        if candidate.new_result is None or candidate.new_result == candidate.capture.result:
             continue
-        if has_lost_fruit(each.season, each.capture, each.new_result):
-            unmatched.append(each.capture)
-        event = events.ResultChosen(each.capture.id, each.new_result.file.name)
-        chosen.setdefault(each.capture.entry.block or "", []).append(event)
-    store.transact(lambda: [store.append(*own) for own in chosen.values()])
+        if has_lost_fruit(candidate.season, candidate.capture, candidate.new_result):
+            unmatched.append(candidate.capture)
+        event = events.ResultChosen(candidate.capture.id, candidate.new_result.file.name)
+        chosen.setdefault(candidate.capture.entry.block or "", []).append(event)
+    store.transact(lambda: [store.append(*choices) for choices in chosen.values()])
     return Activation(sum(map(len, chosen.values())), tuple(unmatched))
 
 
@@ -192,9 +192,9 @@ def has_lost_fruit(season: StoredSeason, capture: Capture, result: events.Analyz
     """
     detections = list(season.load_result(result).fruitlets)
     aligned = align_corrections(capture.facts.statements, capture.correction)
-    detections += (each.detection for each in aligned if isinstance(each, events.Outlined))
-    stated = (each for each in capture.facts.all(events.DetectionEvent) if each.describe())
-    return not all(find_detection(detections, capture.warp.apply(each.at_px)) for each in stated)
+    detections += (event.detection for event in aligned if isinstance(event, events.Outlined))
+    stated = (event for event in capture.facts.all(events.DetectionEvent) if event.describe())
+    return not all(find_detection(detections, capture.warp.apply(event.at_px)) for event in stated)
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,6 +213,8 @@ def compute_totals(results: Iterable[tuple[StoredSeason, events.Analyzed]]) -> R
         totals.verdicts[result.status] += 1
         with suppress(StorageError):
             totals.sizes_mm.extend(
-                filter(None, (e.diameter_mm for e in season.load_result(result).target))
+                filter(
+                    None, (fruitlet.diameter_mm for fruitlet in season.load_result(result).target)
+                )
             )
     return totals

@@ -61,19 +61,25 @@ class Spreadsheet(msgspec.Struct, frozen=True):
 
     def with_role(self, part: str, role: str) -> Self:
         """Return this record with a role for a part of the file, or without one if it is ""."""
-        roles = {name: each for name, each in (self.load_roles() | {part: role}).items() if each}
+        roles = {
+            name: part_role
+            for name, part_role in (self.load_roles() | {part: role}).items()
+            if part_role
+        }
         return msgspec.structs.replace(self, roles=roles, roles_version=self._read_version())
 
     def load_assumptions(self) -> Assumptions:
         """Return the answers about the data, or none if the file has changed since."""
         if self._read_version() != self.answered_version:
             return NO_ASSUMPTIONS
-        chosen = frozenset(each for each in Assumption if each.name in self.answers)
+        chosen = frozenset(
+            assumption for assumption in Assumption if assumption.name in self.answers
+        )
         return Assumptions(chosen, self.baseline)
 
     def with_assumptions(self, given: Assumptions) -> Self:
         """Return this record with answers about the file as it is now."""
-        names = tuple(sorted(each.name for each in given.answers))
+        names = tuple(sorted(assumption.name for assumption in given.answers))
         return msgspec.structs.replace(
             self, answers=names, baseline=given.baseline, answered_version=self._read_version()
         )
@@ -108,7 +114,7 @@ def load_spreadsheets(data: Path) -> tuple[Spreadsheet, ...]:
 
 def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
     """Remember a spreadsheet's answers and make it the newest, or raise StorageError."""
-    others = (each for each in load_spreadsheets(data) if each.key != sheet.key)
+    others = (other for other in load_spreadsheets(data) if other.key != sheet.key)
     write_durably(data / LIST_NAME, msgspec.json.encode([sheet, *others]))
 
 

@@ -72,7 +72,7 @@ def draw_comparison(
     """
     tiles = load_tiles(comparison)
     cards = [_build_card(pair, comparison, tiles, colors) for pair in comparison.pairs]
-    cards = [replace(each, is_chosen=each.number == chosen) for each in cards]
+    cards = [replace(card, is_chosen=card.number == chosen) for card in cards]
     return draw_strip(cards, _compute_field_mm(comparison), size, line_px, _to_palette(colors))
 
 
@@ -93,9 +93,13 @@ def render_strips(
     season: StoredSeason, clusters: Mapping[int, ClusterLists], until: date
 ) -> dict[int, bytes]:
     """Return by tag a JPEG of the strip of each cluster's last scan with photos, up to a day."""
-    found = {}
+    jpegs = {}
     for tag_id, lists in clusters.items():
-        days = [day for day, listed in lists.by_day.items() if day <= until and listed.used]
+        days = [
+            day
+            for day, fruitlet_list in lists.by_day.items()
+            if day <= until and fruitlet_list.used
+        ]
         if not days:
             continue
         comparison = load_comparison(season, tag_id, max(days), lists.by_day[max(days)])
@@ -104,18 +108,18 @@ def render_strips(
         width_px, height_px = PAPER_CARD_PX
         size = PAPER_COLUMNS * width_px, ceil(len(comparison.pairs) / PAPER_COLUMNS) * height_px
         picture, _ = draw_comparison(comparison, size, PAPER_LINE_PX, PAPER_COLORS)
-        found[tag_id] = encode_jpeg(picture)
-    return found
+        jpegs[tag_id] = encode_jpeg(picture)
+    return jpegs
 
 
-def format_remark(row: ListedFruitlet, listed: FruitletList) -> str:
+def format_remark(row: ListedFruitlet, fruitlet_list: FruitletList) -> str:
     """Say in a word or two why a row of a list has no growth rate, or return ""."""
     if row.may_be is not None:
         return f"is it {row.may_be}?"
     if row.diameter_mm is not None:
         if row.is_uncertain:
             return "match?"
-        return "new" if row.before is None and listed.count_before is not None else ""
+        return "new" if row.before is None and fruitlet_list.count_before is not None else ""
     if not row.is_settled and row.found_as is not None:
         return f"may be {row.found_as}"
     return str(row.answer or PRESENCE_LABELS[row.presence])
@@ -154,8 +158,8 @@ def load_tiles(comparison: VisitComparison) -> dict[FruitletVisit, Tile]:
     """
     field_mm = _compute_field_mm(comparison)
     # Only the last few photos stay decoded, so the close-ups of each are cut together.
-    visits = sorted(comparison.visits, key=lambda each: each.view.files.key if each.view else "")
-    return {each: _build_tile(each, comparison, field_mm) for each in visits}
+    visits = sorted(comparison.visits, key=lambda visit: visit.view.files.key if visit.view else "")
+    return {visit: _build_tile(visit, comparison, field_mm) for visit in visits}
 
 
 def _build_tile(visit: FruitletVisit, comparison: VisitComparison, field_mm: float) -> Tile:
@@ -197,11 +201,11 @@ def _format_sizes(pair: FruitletPair) -> str:
 
 def _compute_field_mm(comparison: VisitComparison) -> float:
     """Return the side of all tiles, which the longest fruitlet of either visit decides."""
-    lengths_mm = [each.row.diameter_mm for each in comparison.visits if each.row.diameter_mm]
-    for each in comparison.visits:
+    lengths_mm = [visit.row.diameter_mm for visit in comparison.visits if visit.row.diameter_mm]
+    for visit in comparison.visits:
         # An outline without a size may be that of a whole leaf, and would shrink all the others.
-        if each.view is not None and each.row.diameter_mm is not None:
-            lengths_mm.append(each.view.outline.major_px / each.view.px_per_mm)
+        if visit.view is not None and visit.row.diameter_mm is not None:
+            lengths_mm.append(visit.view.outline.major_px / visit.view.px_per_mm)
     return max(MIN_FIELD_MM, FIELD_MARGIN * max(lengths_mm, default=0.0))
 
 

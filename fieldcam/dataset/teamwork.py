@@ -24,14 +24,14 @@ def rename_block(store: Store, block: Block, name: str) -> None:
                 f'There is already a block "{name}" with the same details.',
                 "Use `fieldcam block merge` if they are the same block.",
             )
-    store.append(*(events.BlockRenamed(each, name) for each in block.members))
+    store.append(*(events.BlockRenamed(member, name) for member in block.members))
 
 
 def merge_blocks(store: Store, source: Block, target: Block) -> None:
     """Count all of one block's data as part of another, whose name and details apply."""
     if source.id == target.id:
         raise InputError(f'"{source.label}" and "{target.label}" are already one block.')
-    store.append(*(events.BlockMerged(each, target.id) for each in source.members))
+    store.append(*(events.BlockMerged(member, target.id) for member in source.members))
 
 
 def split_block(store: Store, block: Block) -> tuple[EntryId, ...]:
@@ -41,7 +41,7 @@ def split_block(store: Store, block: Block) -> tuple[EntryId, ...]:
             f'"{block.label}" was created once and never merged, so it has no parts.',
             "Run `fieldcam block list` to see the blocks.",
         )
-    store.append(*(events.BlockMerged(each, None) for each in block.members))
+    store.append(*(events.BlockMerged(member, None) for member in block.members))
     return block.members
 
 
@@ -86,7 +86,9 @@ def resolve_conflict(store: Store, prefix: str) -> list[Conflict]:
     kept = [claim.event for _, claim in sides]
     # A match also renumbered the detections that it displaced.
     displaced = (
-        e for e in sides[0][1].entry.events if isinstance(e, events.Numbered) and e not in kept
+        event
+        for event in sides[0][1].entry.events
+        if isinstance(event, events.Numbered) and event not in kept
     )
     is_match = isinstance(kept[0], events.Numbered)
     store.append(*kept, *(displaced if is_match else ()), why="a conflict was resolved")
