@@ -167,5 +167,5 @@ def plan_analysis(
     cluster_mm = season.load_list(tag_id, capture.day).cluster_mm if is_next_view else None
     # Version 0.5.0 stored `is_followed` only with the result.
     results = capture.facts.all(events.Analyzed)
-    is_followed = capture.taken.is_followed or any(each.is_followed for each in results)
+    is_followed = capture.taken.is_followed or any(result.is_followed for result in results)
     return Analyze(saved, Expectation(tag_id, cluster_mm=cluster_mm, is_followed=is_followed))

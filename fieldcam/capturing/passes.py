@@ -432,7 +432,9 @@ class ViewSelector:
             return True
         if self.is_full:
             return False
-        nearest_view_deg = min(math.dist(orbit.direction_deg, each) for each in orbit.views_deg)
+        nearest_view_deg = min(
+            math.dist(orbit.direction_deg, view_deg) for view_deg in orbit.views_deg
+        )
         chord_deg = math.hypot(*orbit.direction_deg)  # The direct distance from the start.
         is_straight = chord_deg >= STRAIGHTNESS * self._length_deg
         if is_straight and self.views < ARC_VIEWS:
@@ -516,7 +518,7 @@ class ExtraView:
         5°.
         """
         way_deg = np.subtract(self.wanted_deg, self._start_deg)
-        step = max(MOVES, key=lambda each: float(way_deg @ MOVES[each]))
+        step = max(MOVES, key=lambda step: float(way_deg @ MOVES[step]))
         rounded_deg = 5 * round(math.hypot(*way_deg) / 5)
         return step, max(rounded_deg, 5)
 

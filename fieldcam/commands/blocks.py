@@ -200,7 +200,7 @@ def check_season(store: StoreReader, name: str, days: Iterable[date]) -> None:
 
 def is_out_of_season(day: date, visit_days: Collection[date]) -> bool:
     """Return whether a day is more than a season from all visits. Without any, it is not."""
-    return bool(visit_days) and all(abs(day - each) > MAX_SEASON for each in visit_days)
+    return bool(visit_days) and all(abs(day - visit_day) > MAX_SEASON for visit_day in visit_days)
 
 
 def find_measured_tag_size_mm(season: Season | None) -> float | None:
@@ -210,8 +210,10 @@ def find_measured_tag_size_mm(season: Season | None) -> float | None:
     """
     if season is None:
         return None
-    taken = (each.taken for each in season.captures.values())
-    return season.tag_size_mm if any(e.is_phone or e.tag_size_mm for e in taken) else None
+    taken = (capture.taken for capture in season.captures.values())
+    return (
+        season.tag_size_mm if any(event.is_phone or event.tag_size_mm for event in taken) else None
+    )
 
 
 def load_block(data: Path, name: str) -> Season | None:

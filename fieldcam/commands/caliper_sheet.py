@@ -64,19 +64,19 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     entered = season.get_scan(tag_id, day).caliper_sheet
     last_sizes = {}
     for listed_on, listed in season.load_lists(tag_id).by_day.items():
-        for each in listed.fruitlets:
-            if listed_on < day and each.diameter_mm and each.source:
-                last_sizes[each.number] = LastSize(listed_on, each.diameter_mm, each.source)
+        for row in listed.fruitlets:
+            if listed_on < day and row.diameter_mm and row.source:
+                last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, row.source)
     rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}
-    for each in season.load_list(tag_id, day).fruitlets:
+    for row in season.load_list(tag_id, day).fruitlets:
         # A fruitlet is known unless today's caliper entry is the only evidence of it.
-        rows[each.number] = CaliperRow(
-            each.number,
-            entered.get(each.number),
-            is_known=bool(each.before or each.refs) or each.number not in entered,
-            has_fallen=each.before is Presence.FALLEN and not each.refs,
-            last=last_sizes.get(each.number),
-            refs=(*each.earlier_refs, *each.refs),
+        rows[row.number] = CaliperRow(
+            row.number,
+            entered.get(row.number),
+            is_known=bool(row.before or row.refs) or row.number not in entered,
+            has_fallen=row.before is Presence.FALLEN and not row.refs,
+            last=last_sizes.get(row.number),
+            refs=(*row.earlier_refs, *row.refs),
         )
     empty_row = CaliperRow(max(rows, default=0) + 1)
     in_order = [rows[number] for number in sorted(rows)]
@@ -93,7 +93,7 @@ def build_caliper_record(season: Season) -> BlockRecord:
     for day, visit in season.visits.items():
         for scan in visit.scans:
             sheet = scan.caliper_sheet
-            if not (scan.is_calipered or any(each.diameter_mm for each in sheet.values())):
+            if not (scan.is_calipered or any(sighting.diameter_mm for sighting in sheet.values())):
                 continue
             visited[day] = visited.get(day, frozenset()) | {scan.tag_id}
             for number, sighting in sheet.items():

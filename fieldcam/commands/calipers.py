@@ -76,7 +76,7 @@ def enter_caliper(
     is_photo_of_today = bool(row.refs) and now.season.captures[row.refs[-1].view].day == now.day
     scope = NumberScope.VISIT if is_photo_of_today else NumberScope.ANCHOR
     stated += confirm_last_photos(now.season, sheet.tag_id, row.refs, number, scope)
-    open_rows = [each for each in sheet.rows if each.is_open]
+    open_rows = [row for row in sheet.rows if row.is_open]
     is_last_open_row = open_rows == [row]
     if is_last_open_row:
         finish_message = _finish(visit, sheet.tag_id, stated)

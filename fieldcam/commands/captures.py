@@ -52,7 +52,9 @@ def retake(visit: OpenVisit) -> CommandOutcome:
         else:
             message = f"Discarded {format_count(len(discarded), 'view')}. {message}"
         visit.store.append(*stated)
-        caliper_sizes = [each for each in scan.caliper_sheet.values() if each.diameter_mm]
+        caliper_sizes = [
+            sighting for sighting in scan.caliper_sheet.values() if sighting.diameter_mm
+        ]
         if caliper_sizes:
             message += f" Kept {format_count(len(caliper_sizes), 'size')} by hand."
     if is_single:
@@ -62,8 +64,12 @@ def retake(visit: OpenVisit) -> CommandOutcome:
 
 def _discard_left_out(captures: Iterable[Capture]) -> list[events.Decided]:
     """Discard the views that only the app has rejected, or a new analysis would bring them back."""
-    left_out = (e for e in captures if e.action is Action.RETAKE and e.follows_verdict)
-    return [events.Decided(each.id, Action.RETAKE) for each in left_out]
+    left_out = (
+        capture
+        for capture in captures
+        if capture.action is Action.RETAKE and capture.follows_verdict
+    )
+    return [events.Decided(capture.id, Action.RETAKE) for capture in left_out]
 
 
 def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
@@ -86,7 +92,7 @@ def start_again(visit: OpenVisit) -> CommandOutcome:
     name = cluster_name(tag_id)
     # A `Retracted` is a `FruitletEvent` too, but it only cancels corrections, so it doesn't count.
     statements = scan.facts.all(events.FruitletEvent)
-    corrections = [each for each in statements if not isinstance(each, events.Retracted)]
+    corrections = [event for event in statements if not isinstance(event, events.Retracted)]
     amounts = []
     if scan.kept:
         amounts.append(format_count(len(scan.kept), "view"))
@@ -117,7 +123,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     left_out: list[events.Decided] = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
-        captures = [each for each in scan.list_pass(last) if each in scan.kept]
+        captures = [capture for capture in scan.list_pass(last) if capture in scan.kept]
         if not captures:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
@@ -130,7 +136,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     if stop is None and now.route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
-    keys = tuple(each.id for each in captures)
+    keys = tuple(capture.id for capture in captures)
     visit.store.append(
         *(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided, *left_out
     )
@@ -138,7 +144,7 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     # Otherwise the command is refused, which rolls back its transaction with the events above.
     was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
     kept = visit.now.season.get_scan(tag_id, now.day).kept
-    if not was_discarded_untagged and not any(each.id in keys for each in kept):
+    if not was_discarded_untagged and not any(capture.id in keys for capture in kept):
         raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
     visit.move_to(tag_id)
 
@@ -152,7 +158,9 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
         message += " Enter your count again."
     # Only a verdict of RETAKE can be due to the tag. The other views keep their sizes.
     to_reanalyze = tuple(
-        each.id for each in captures if each.result is None or each.result.status is Status.RETAKE
+        capture.id
+        for capture in captures
+        if capture.result is None or capture.result.status is Status.RETAKE
     )
     return CommandOutcome(message, to_reanalyze=to_reanalyze)
 
@@ -163,15 +171,19 @@ def _retract_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.
     That capture and the following ones turned out to show another cluster than that of `scan`.
     """
     statements = scan.facts.select(events.FruitletEvent)
-    numbers = {each.event.number for each in statements if first.precedes(each.entry)}
-    return [events.Retracted(visit.id, scan.tag_id, number=each) for each in sorted(numbers)]
+    numbers = {
+        statement.event.number for statement in statements if first.precedes(statement.entry)
+    }
+    return [events.Retracted(visit.id, scan.tag_id, number=number) for number in sorted(numbers)]
 
 
 def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[events.ScanEvent]:
     """Return the event that voids a count or a whole sheet made since that capture, if any was."""
-    if any(first.precedes(each.entry) for each in scan.facts.select(events.CalipersFinished)):
+    if any(
+        first.precedes(statement.entry) for statement in scan.facts.select(events.CalipersFinished)
+    ):
         return [events.Restarted(visit.id, scan.tag_id)]
-    if any(first.precedes(each.entry) for each in scan.facts.select(events.Counted)):
+    if any(first.precedes(statement.entry) for statement in scan.facts.select(events.Counted)):
         return [events.Counted(visit.id, scan.tag_id, None)]
     return []
 
@@ -191,7 +203,9 @@ def switch_target(visit: OpenVisit) -> CommandOutcome:
     for key in reversed(used):
         view = season.load_view(season.captures[key])
         member_of_cluster = {
-            each.cluster: each for each in view.fruitlets if each.cluster is not None
+            fruitlet.cluster: fruitlet
+            for fruitlet in view.fruitlets
+            if fruitlet.cluster is not None
         }
         if len(member_of_cluster) > 1:
             break
@@ -209,7 +223,7 @@ def switch_target(visit: OpenVisit) -> CommandOutcome:
     visit.store.append(events.TargetChosen(key, at_px))
     finish_if_done(visit)
     views_with_target = {ref.view for ref in visit.now.load_list(tag_id).numbers}
-    views_without_target = tuple(each for each in used if each not in views_with_target)
+    views_without_target = tuple(view_id for view_id in used if view_id not in views_with_target)
     return CommandOutcome(
         f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=views_without_target
     )
@@ -246,8 +260,8 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
     if capture not in visit.now.season.load_list(photo.tag_id, photo.day).used:
         return _add_without_size(visit, outlined, photo.tag_id, photo.day)
     target = _require_analyzed(visit, capture).target
-    replaced = [each for each in target if is_replaced(each, outlined)]
-    if not is_span and any(each.diameter_mm is not None for each in replaced):
+    replaced = [fruitlet for fruitlet in target if is_replaced(fruitlet, outlined)]
+    if not is_span and any(detection.diameter_mm is not None for detection in replaced):
         raise CommandRefusedError("That fruitlet is already measured.")
     message = _describe_outline(found, is_span, is_replacement=bool(replaced))
     visit.store.append(outlined)
@@ -285,9 +299,9 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
     photo = season.captures[outlined.capture]
     corrections = align_corrections(photo.facts.statements, photo.correction)
-    earlier_outlines = [each for each in corrections if isinstance(each, events.Outlined)]
+    earlier_outlines = [event for event in corrections if isinstance(event, events.Outlined)]
     seen_at = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
-    is_outlined_again = any(is_replaced(each.detection, outlined) for each in earlier_outlines)
+    is_outlined_again = any(is_replaced(event.detection, outlined) for event in earlier_outlines)
     if is_outlined_again and scan.facts.last(events.Added):
         raise CommandRefusedError("That fruitlet has already been added.")
     number = Pick.of_new(season, tag_id, day, listed).number

@@ -162,7 +162,7 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
         capture, at_px = locate_detection(season, ref)
         new_events.append(events.Struck(capture, at_px, row.number))
     statements = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
-    if _is_only_by_hand(row) or any(each.number == row.number for each in statements):
+    if _is_only_by_hand(row) or any(event.number == row.number for event in statements):
         new_events.append(
             events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
         )
@@ -181,7 +181,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     day = pick.day
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
-    if any(each.number == pick.number for each in scan.facts.all(events.Added)):
+    if any(event.number == pick.number for event in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
     if not (scan.views or scan.state.is_finished):
         raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
@@ -267,7 +267,7 @@ def _plan_match(
         )
     if other is not None and other is not row and _may_be_same_fruit(row, other):
         # Two of today's rows are one fruitlet, which keeps the lower number.
-        kept, merged = sorted((row, other), key=lambda each: each.number)
+        kept, merged = sorted((row, other), key=lambda fruitlet: fruitlet.number)
         return _renumber(season, tag_id, day, merged, {merged.number: kept.number})
     raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
 
@@ -353,7 +353,7 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
 
     # The row takes `number`, and any fruitlet that had that number takes the row's.
     scans = season.get_cluster(tag_id).scans.values()
-    was_calipered_before = any(number in each.caliper_sheet for each in scans if each.day < day)
+    was_calipered_before = any(number in scan.caliper_sheet for scan in scans if scan.day < day)
     swap = {number: row.number, row.number: number}
     since = day if was_calipered_before else date.min  # `date.min` renumbers it on all visits.
 
@@ -392,8 +392,8 @@ def _is_confirmed_on_other_day(
     for other_day, listed in season.load_lists(tag_id).by_day.items():
         if other_day < since or other_day == day:
             continue
-        confirmed = (each for each in listed.fruitlets if each.refs and each.is_confirmed)
-        if any(each.number in numbers for each in confirmed):
+        confirmed = (row for row in listed.fruitlets if row.refs and row.is_confirmed)
+        if any(row.number in numbers for row in confirmed):
             return True
     return False
 
@@ -452,9 +452,11 @@ def _renumber(
                 for ref in fruitlet.refs:
                     changed[ref] = changes[fruitlet.number]
     confirmed = confirm_last_photos(season, tag_id, row.refs, changes[row.number], scope)
-    confirmed_pixels = {(each.capture, each.at_px) for each in confirmed}
+    confirmed_pixels = {(numbered.capture, numbered.at_px) for numbered in confirmed}
     numbered = store_numbers(season, tag_id, day, changed)
-    unconfirmed = [each for each in numbered if (each.capture, each.at_px) not in confirmed_pixels]
+    unconfirmed = [
+        event for event in numbered if (event.capture, event.at_px) not in confirmed_pixels
+    ]
     return confirmed + unconfirmed
 
 
@@ -473,8 +475,11 @@ def confirm_last_photos(
     if not refs:
         return []
     last_day = season.captures[refs[-1].view].day
-    stored = {(e.capture, e.at_px): e for e in season.get_cluster(tag_id).numbers}
-    wider = list(takewhile(lambda each: each is not scope, NumberScope))
+    stored = {
+        (numbered.capture, numbered.at_px): numbered
+        for numbered in season.get_cluster(tag_id).numbers
+    }
+    wider = list(takewhile(lambda number_scope: number_scope is not scope, NumberScope))
     confirmed = []
     for ref in refs:
         if season.captures[ref.view].day != last_day:

@@ -182,7 +182,7 @@ def plan_shot(now: VisitState, role: PhotoRole = PhotoRole.SINGLE) -> PhotoReque
             return replace(shot, retake_of=last.id)  # It replaces a capture that showed no tag.
         return shot
     kept = now.season.get_scan(now.tag_id, now.day).kept
-    own_kept = [each for each in kept if each.entry.device in now.own_devices]
+    own_kept = [capture for capture in kept if capture.entry.device in now.own_devices]
     if role is PhotoRole.STARTS_PASS:
         shot = replace(shot, pass_id=requested_at)
     elif role is PhotoRole.JOINS_PASS and own_kept:

@@ -84,10 +84,10 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
     season = visit.now.season
     undecided = season.get_scan(tag_id, day).undecided
     usable_views = season.load_list(tag_id, day).used
-    unanalyzed = [each for each in undecided if each.result is None]
+    unanalyzed = [capture for capture in undecided if capture.result is None]
     if usable_views:  # A photo whose analysis failed is worth keeping only if no other one counts.
-        unanalyzed = [each for each in unanalyzed if not each.failure]
-    kept_anyway = [each.id for each in unanalyzed]
+        unanalyzed = [capture for capture in unanalyzed if not capture.failure]
+    kept_anyway = [capture.id for capture in unanalyzed]
     if kept_anyway:
         visit.confirm("This photo has no verdict. Keep it anyway?")
     elif not usable_views and season.load_state(tag_id, day) is not ScanState.BARE:
@@ -169,7 +169,9 @@ def walk_on(visit: OpenVisit, tag_id: int | None) -> None:
         return
     would_replace_sheet = scan.is_calipered and scan.state is ScanState.OPEN
     if would_replace_sheet and now.load_list(tag_id).final_step is not NextStep.DONE:
-        visit.store.append(*(events.Decided(each.id, Action.RETAKE) for each in scan.undecided))
+        visit.store.append(
+            *(events.Decided(capture.id, Action.RETAKE) for capture in scan.undecided)
+        )
     else:
         record_finish(visit, tag_id, now.day)
 
@@ -253,7 +255,9 @@ def locate_detection(season: StoredSeason, ref: DetectionRef) -> tuple[EntryId, 
     stays valid after a recalibration.
     """
     view = season.load_view(season.captures[ref.view])
-    center_px = next(each.center_px for each in view.result.fruitlets if each.id == ref.detection)
+    center_px = next(
+        fruitlet.center_px for fruitlet in view.result.fruitlets if fruitlet.id == ref.detection
+    )
     return ref.view, to_pixel(view.warp.invert(center_px))
 
 

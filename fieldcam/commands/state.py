@@ -109,7 +109,7 @@ class DisplayedCapture:
         """
         if self.view is None:
             return []
-        numbered = [each for each in self.view.fruitlets if each.id in self.numbers]
+        numbered = [fruitlet for fruitlet in self.view.fruitlets if fruitlet.id in self.numbers]
         return numbered or self.view.target
 
 

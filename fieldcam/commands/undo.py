@@ -48,7 +48,7 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
 def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
     """Undo the latest change to one cluster's fruitlets, and the finish that it brought about."""
     steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    cluster_steps = [each for each in steps if _get_tag(visit, each) == tag_id]
+    cluster_steps = [entry for entry in steps if _get_tag(visit, entry) == tag_id]
     if not (changes := filter_undoable(cluster_steps, [UndoScope.FRUITLETS])):
         raise CommandRefusedError(
             f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
@@ -97,9 +97,9 @@ def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
     device = visit.store.identity.device
     began = next(index for index, entry in enumerate(entries) if entry.id == visit.id)
     own = (
-        each
-        for each in entries[began:]
-        if each.device == device and each.is_by_person and each.reason != PHOTO_UNDONE
+        entry
+        for entry in entries[began:]
+        if entry.device == device and entry.is_by_person and entry.reason != PHOTO_UNDONE
     )
     return filter_undoable(own, scopes)
 
@@ -119,11 +119,15 @@ def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -
     now = visit.now
     since = steps[-1].logical_time if steps else 0  # Without steps, any photo is newer.
     if tag_id is None:
-        photos = [each for each in now.visit.captures if each.tag_id is None and not each.action]
+        photos = [
+            capture
+            for capture in now.visit.captures
+            if capture.tag_id is None and not capture.action
+        ]
     else:
         photos = now.season.get_scan(tag_id, now.day).undecided
-    for each in reversed(photos):
-        is_own = each.entry.device == visit.store.identity.device and each.entry.is_by_person
-        if is_own and each.entry.logical_time > since:
-            return each
+    for capture in reversed(photos):
+        is_own = capture.entry.device == visit.store.identity.device and capture.entry.is_by_person
+        if is_own and capture.entry.logical_time > since:
+            return capture
     return None

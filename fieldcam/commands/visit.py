@@ -183,9 +183,13 @@ class VisitReader:
         shown = None if capture is None else DisplayedCapture.load(season, capture)
         is_past_last_stop = tag_id is None and shown is None
         has_ended = bool(route.stops) and (route.is_complete or is_past_last_stop)
-        unanalyzed = [each for each in now.visit.captures if each.result is None]
-        waiting = [each for each in unanalyzed if not each.failure]
-        failed = [each for each in unanalyzed if each.failure and each.id not in now.visit.retaken]
+        unanalyzed = [capture for capture in now.visit.captures if capture.result is None]
+        waiting = [capture for capture in unanalyzed if not capture.failure]
+        failed = [
+            capture
+            for capture in unanalyzed
+            if capture.failure and capture.id not in now.visit.retaken
+        ]
         unreadable = () if tag_id is None else season.load_lists(tag_id).unreadable
         return WalkState(
             season=season,
@@ -301,7 +305,9 @@ def find_last_walk(store: StoreReader) -> events.WalkOpened | None:
     """
     catalog = store.load_catalog()
     opened = catalog.facts.select(events.WalkOpened)
-    sorted_with_own_last = sorted(opened, key=lambda each: each.entry.device in store.own_devices)
+    sorted_with_own_last = sorted(
+        opened, key=lambda statement: statement.entry.device in store.own_devices
+    )
     for statement in reversed(sorted_with_own_last):
         walk = statement.event
         if catalog.get_block(walk.block) and store.journal.find(walk.visit):

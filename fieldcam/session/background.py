@@ -131,7 +131,7 @@ class BackgroundSync:
         """Push to each remote in the low-priority sync thread and report the results."""
         system.lower_priority(SYNC_NICENESS, thread_only=True)
         results = tuple(self._try_to_send(target) for target in targets)
-        errors = (f"{each.target}: {each.error}" for each in results if each.error)
+        errors = (f"{result.target}: {result.error}" for result in results if result.error)
         self.state = replace(self.state, running=False, error=" ".join(errors))
         self._ended(SyncEnded(results))
 
@@ -306,7 +306,7 @@ def verify_old_files(
         with closing(connect_read_only(find_database(folder))) as database:
             check_pages(database)
         with open_read_only(folder) as store:
-            entry_of_file = {each.name: each.entry for each in store.journal.list_files()}
+            entry_of_file = {file.name: file.entry for file in store.journal.list_files()}
 
             # Missing files need no hashing, so they are reported first, and together.
             missing = entry_of_file.keys() - {path.name for path in store.objects.iter_paths()}

@@ -91,14 +91,14 @@ class Battery:
 
 def read_batteries(folder: Path = SUPPLIES) -> tuple[Battery, ...]:
     """Return the machine's batteries, excluding those of peripherals."""
-    found = (_read_battery(supply) for supply in sorted(folder.glob("*")))
-    return tuple(battery for battery in found if battery is not None)
+    batteries = (_read_battery(supply) for supply in sorted(folder.glob("*")))
+    return tuple(battery for battery in batteries if battery is not None)
 
 
-def is_battery_low(found: Sequence[Battery]) -> bool:
+def is_battery_low(batteries: Sequence[Battery]) -> bool:
     """Return whether the machine has batteries, and all of them are low and discharging."""
-    return bool(found) and all(
-        battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in found
+    return bool(batteries) and all(
+        battery.percent < LOW_PERCENT and battery.status == "discharging" for battery in batteries
     )
 
 

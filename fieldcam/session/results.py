@@ -175,16 +175,18 @@ class AnalysisQueue:
 
     def reanalyze(self, captures: Iterable[Capture]) -> None:
         """Analyze captures again, because their tag was corrected or their result is unreadable."""
-        for each, *_ in group_by_analysis(captures):
-            self._submit(each.id, urgent=True)
+        for capture, *_ in group_by_analysis(captures):
+            self._submit(capture.id, urgent=True)
 
     def repair(self, unreadable: Iterable[EntryId]) -> None:
         """Report each capture whose result is unreadable, and analyze it again, once."""
         new = set(unreadable) - self._repaired
         self._repaired.update(new)
         captures = [self.visit.now.season.captures[key] for key in new]
-        for each, *_ in group_by_analysis(captures):
-            message = f"The result for {each.name} is corrupted. The photo will be analyzed again."
+        for capture, *_ in group_by_analysis(captures):
+            message = (
+                f"The result for {capture.name} is corrupted. The photo will be analyzed again."
+            )
             self.notify(CorruptionFound(message))
         self.reanalyze(captures)
 
@@ -223,9 +225,9 @@ class AnalysisQueue:
         if self.visit.now.season.captures[key].correction_name != saved.correction:
             self.notify(Refused("The photo's calibration has just changed. Point at it again."))
             return
-        found = fruitlets[0] if fruitlets else None
+        detection = fruitlets[0] if fruitlets else None
         try:
-            message = self.visit.store.transact(add_outline, self.visit, key, found, is_span)
+            message = self.visit.store.transact(add_outline, self.visit, key, detection, is_span)
             self.notify(Done(message))
         except CommandRefusedError as refusal:
             self.notify(Refused(refusal.message, refusal.alternative))
@@ -236,11 +238,11 @@ class AnalysisQueue:
         Captures that failed `MAX_ATTEMPTS` times are skipped unless `again` is true.
         """
         season = self.visit.now.season
-        pending = (each for each in season.captures.values() if each.result is None)
-        for each, *_ in group_by_analysis(pending):
-            may_try = again or len(each.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
-            if each.id not in self.in_progress and may_try:
-                self._submit(each.id, urgent=False, again=again)
+        pending = (capture for capture in season.captures.values() if capture.result is None)
+        for capture, *_ in group_by_analysis(pending):
+            may_try = again or len(capture.facts.all(events.AnalysisFailure)) < MAX_ATTEMPTS
+            if capture.id not in self.in_progress and may_try:
+                self._submit(capture.id, urgent=False, again=again)
 
     def _handle_outcome(
         self, request: Analyze, started: float, done: Future[EncodedResult]

@@ -135,8 +135,8 @@ class WalkSetup:
     @property
     def block(self) -> EntryId | None:
         """The chosen block, or the one that it has since been merged into."""
-        found = self._store.load_catalog().get_block(self._block or "")
-        return None if found is None else found.id
+        block = self._store.load_catalog().get_block(self._block or "")
+        return None if block is None else block.id
 
     @block.setter
     def block(self, block: EntryId | None) -> None:
@@ -144,10 +144,10 @@ class WalkSetup:
 
     def resume_operator(self) -> None:
         """Restore the operator who last signed in on this device, if anybody has."""
-        for each in self._store.load_catalog().facts.select(events.SignedIn):
-            if each.entry.device == self._store.identity.device:
-                self.operator = each.entry.operator
-                self._store.operator = each.entry.operator
+        for statement in self._store.load_catalog().facts.select(events.SignedIn):
+            if statement.entry.device == self._store.identity.device:
+                self.operator = statement.entry.operator
+                self._store.operator = statement.entry.operator
 
     def resume(self) -> None:
         """Restore the last operator and block, and open today's visit if the date is plausible.
@@ -177,7 +177,7 @@ class WalkSetup:
             operator=self.operator,
             operators=catalog.operators,
             block=catalog.get_block(self._block or ""),
-            blocks=tuple(each.label for each in catalog.blocks),
+            blocks=tuple(block.label for block in catalog.blocks),
         )
         if state.block is None:
             return state
@@ -209,11 +209,11 @@ class WalkSetup:
 
         Raise CommandRefusedError if there is no such block.
         """
-        found = self._store.load_catalog().find_block(name)
-        if found is None:
+        block = self._store.load_catalog().find_block(name)
+        if block is None:
             raise CommandRefusedError(f"There is no block named {name}.")
-        if found.id != self.block:
-            self.block = found.id
+        if block.id != self.block:
+            self.block = block.id
             self.visit = None
         return f"Block {name}."
 
@@ -228,7 +228,7 @@ class WalkSetup:
         `season` is the calendar year. It is 0, and `orchard` or `variety` is empty, if unknown.
         Raise CommandRefusedError if the name is taken.
         """
-        check_new_block(name, [each.label for each in self._store.load_catalog().blocks])
+        check_new_block(name, [block.label for block in self._store.load_catalog().blocks])
         created = events.BlockCreated(normalize_name(name), orchard, variety, season)
         self.block = self._store.ensure_block(created)
         self.visit = None
@@ -241,7 +241,7 @@ class WalkSetup:
         """
         # Correcting only one part of a merged block would split it.
         parts = self._load_season().block.members
-        described = (events.BlockDescribed(each, orchard, variety, season) for each in parts)
+        described = (events.BlockDescribed(member, orchard, variety, season) for member in parts)
         self._store.append(*described, why=reason)
         return "Saved."
 
@@ -447,7 +447,7 @@ def check_trees(count: int, known: int, has_route: bool) -> None:
 
 def format_typical_load(variety: str) -> str:
     """Return a hint with a variety's typical crop load, or "" if none is published."""
-    listed_variety = next((each for each in USUAL_PER_CM2 if each.lower() in variety.lower()), None)
+    listed_variety = next((name for name in USUAL_PER_CM2 if name.lower() in variety.lower()), None)
     if listed_variety is None:
         return ""
     return (
@@ -458,11 +458,12 @@ def format_typical_load(variety: str) -> str:
 def _describe_rescaling(before: Season, tag_size_mm: float) -> list[str]:
     """Return a sentence for each factor by which a tag size changes a phone's diameters."""
     scans: dict[float, set[tuple[date, int | None]]] = {}
-    for each in before.captures.values():
-        factor = tag_size_mm / (before.get_tag_size_mm(each) or TAG_SIZE_MM)
-        if each.taken.is_phone and factor != 1:
-            scans.setdefault(factor, set()).add((each.day, each.tag_id))
+    for capture in before.captures.values():
+        factor = tag_size_mm / (before.get_tag_size_mm(capture) or TAG_SIZE_MM)
+        if capture.taken.is_phone and factor != 1:
+            scans.setdefault(factor, set()).add((capture.day, capture.tag_id))
     return [
-        f"The diameters of {format_count(len(own), 'scan')} by phone changed by {factor - 1:+.1%}."
-        for factor, own in scans.items()
+        f"The diameters of {format_count(len(rescaled), 'scan')} by phone"
+        f" changed by {factor - 1:+.1%}."
+        for factor, rescaled in scans.items()
     ]

@@ -467,11 +467,11 @@ class LiveWalk:
         if state.shown is not None and state.shown.id in self._results.in_progress:
             state = replace(state, shown=replace(state.shown, reanalyzing=True))
         machine = self._machine
-        listed = state.fruitlets
-        machine.on_walk_changed(state.route, state.tag_id, listed, self._list_awaited_tags())
+        fruitlet_list = state.fruitlets
+        machine.on_walk_changed(state.route, state.tag_id, fruitlet_list, self._list_awaited_tags())
         published = replace(
             state,
-            fruitlets=machine.advice.apply(listed),
+            fruitlets=machine.advice.apply(fruitlet_list),
             is_reopened=machine.reopened == state.tag_id,
             camera=machine.camera,
             camera_error=self._camera_error,
