@@ -27,7 +27,11 @@ class Question(StrEnum):
     @property
     def answers(self) -> "dict[str, Assumption]":
         """Every possible answer, by its name."""
-        return {each.answer: each for each in Assumption if each.question is self}
+        return {
+            assumption.answer: assumption
+            for assumption in Assumption
+            if assumption.question is self
+        }
 
 
 class Assumption(Enum):
@@ -87,13 +91,16 @@ class Assumptions:
     def choose(self, plausible: Sequence[Assumption], count: int) -> Choice:
         """Return the user's answer to a question, or else the first of its plausible answers."""
         best, *others = plausible
-        given = next((each for each in self.answers if each.question is best.question), None)
+        given = next(
+            (assumption for assumption in self.answers if assumption.question is best.question),
+            None,
+        )
         return Choice(best, tuple(others), count) if given is None else Choice(given, (), count)
 
     def with_answers(self, *answers: Assumption) -> Self:
         """Return these assumptions with some questions answered, replacing earlier answers."""
-        questions = {each.question for each in answers}
-        kept = (each for each in self.answers if each.question not in questions)
+        questions = {assumption.question for assumption in answers}
+        kept = (assumption for assumption in self.answers if assumption.question not in questions)
         return replace(self, answers=frozenset((*kept, *answers)))
 
 

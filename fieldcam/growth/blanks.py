@@ -45,7 +45,7 @@ def fill_blanks(block: BlockRecord, assumptions: Assumptions) -> tuple[BlockReco
     if skipped.chosen is not Assumption.SKIPPED_LIKELY:
         filled, other_count, _ = _fill(block, visits, means_fallen, skipped.chosen)
         skipped = replace(skipped, count=max(count, other_count))
-    return filled, [each for each in (blank, skipped) if each.count]
+    return filled, [choice for choice in (blank, skipped) if choice.count]
 
 
 def exclude_bare_trees(
@@ -61,10 +61,10 @@ def exclude_bare_trees(
     since: dict[int, date] = {}
     for visit in group_visits(block):
         clusters = visit.clusters.difference(since)
-        judged = (each for each in block.fruitlets if each.tag_id in clusters)
-        hanging = [each for each in judged if _was_hanging(each, visit)]
-        left = {each.tag_id for each in hanging if not _has_fallen(each, visit)}
-        if left and (emptied := {each.tag_id for each in hanging} - left):
+        judged = (fruitlet for fruitlet in block.fruitlets if fruitlet.tag_id in clusters)
+        hanging = [fruitlet for fruitlet in judged if _was_hanging(fruitlet, visit)]
+        left = {fruitlet.tag_id for fruitlet in hanging if not _has_fallen(fruitlet, visit)}
+        if left and (emptied := {fruitlet.tag_id for fruitlet in hanging} - left):
             tags = _find_skipped_trees(_list_losses(hanging, visit), emptied, block.tree_of)
             since |= {tag: visit.get_day(tag) for tag in tags}
     trees = sorted({block.tree_of[tag] for tag in since})
@@ -85,8 +85,11 @@ def exclude_bare_trees(
         for day, tags in block.visited.items()
     }
     fruitlets = tuple(
-        replace(each, sightings={day: s for day, s in each.seen_on if is_kept(each.tag_id, day)})
-        for each in block.fruitlets
+        replace(
+            fruitlet,
+            sightings={day: s for day, s in fruitlet.seen_on if is_kept(fruitlet.tag_id, day)},
+        )
+        for fruitlet in block.fruitlets
     )
     return replace(block, visited=visited, fruitlets=fruitlets), trees, choice
 
@@ -104,20 +107,22 @@ def _fill(
     none = Assumption.SKIPPED_NONE
     visited = dict(block.visited)
     fruitlets = list(block.fruitlets)
-    unused = block.table.clusters - {tag for each in visits for tag in each.clusters}
+    unused = block.table.clusters - {tag for visit in visits for tag in visit.clusters}
     on_trees = set[int]()
     scattered = set[int]()
     chi2 = 0.0
     seen = Sighting(Presence.FALLEN if means_fallen else Presence.NOT_SEEN)
     for visit in visits:
-        hanging = [k for k, each in enumerate(fruitlets) if _was_hanging(each, visit)]
+        hanging = [k for k, fruitlet in enumerate(fruitlets) if _was_hanging(fruitlet, visit)]
         blanks = [k for k in hanging if _is_blank(fruitlets[k], visit)]
         vanished = {fruitlets[k].tag_id for k in blanks if means_fallen} - visit.clusters
         vanished -= {fruitlets[k].tag_id for k in set(hanging).difference(blanks)}
         if vanished:
             losses = _list_losses([fruitlets[k] for k in hanging], visit)
             on_trees |= _find_skipped_trees(losses, vanished, block.tree_of)
-            others = {tag: each for tag, each in losses.items() if tag not in on_trees}
+            others = {
+                tag: cluster_losses for tag, cluster_losses in losses.items() if tag not in on_trees
+            }
             excess, statistic = _find_skipped_clusters(others, vanished - on_trees)
             if answer is Assumption.SKIPPED_ALL:
                 scattered |= vanished
@@ -144,12 +149,12 @@ def _choose_meaning(
 ) -> Choice:
     """Choose what blanks mean. This is open only if some losses are marked in another way."""
     marked = sum(
-        any(seen.presence is Presence.FALLEN for seen in each.sightings.values())
-        for each in block.fruitlets
+        any(seen.presence is Presence.FALLEN for seen in fruitlet.sightings.values())
+        for fruitlet in block.fruitlets
     )
     blank = sum(
-        any(_is_blank(each, visit) and _was_hanging(each, visit) for visit in visits)
-        for each in block.fruitlets
+        any(_is_blank(fruitlet, visit) and _was_hanging(fruitlet, visit) for visit in visits)
+        for fruitlet in block.fruitlets
     )
     meanings = [Assumption.BLANK_FALLEN]
     if marked:
@@ -175,10 +180,12 @@ def _find_last_size(fruitlet: FruitletRecord, before: date = date.max) -> tuple[
 
 def _list_losses(fruitlets: Sequence[FruitletRecord], visit: BlockVisit) -> Hanging:
     clusters: dict[int, list[tuple[float, bool]]] = {}
-    for each in fruitlets:
-        day = visit.get_day(each.tag_id)
-        is_gone = _find_last_size(each)[0] < day
-        clusters.setdefault(each.tag_id, []).append((_find_last_size(each, day)[1], is_gone))
+    for fruitlet in fruitlets:
+        day = visit.get_day(fruitlet.tag_id)
+        is_gone = _find_last_size(fruitlet)[0] < day
+        clusters.setdefault(fruitlet.tag_id, []).append(
+            (_find_last_size(fruitlet, day)[1], is_gone)
+        )
     return clusters
 
 
@@ -229,8 +236,12 @@ class _Drops:
     """Independent drops, with one rate for each third of the sizes because small fruit drops."""
 
     def __init__(self, hanging: Hanging) -> None:
-        sizes_mm, self._gone = np.array([each for tag in hanging for each in hanging[tag]]).T
-        self._cluster = np.repeat(np.arange(len(hanging)), [len(each) for each in hanging.values()])
+        sizes_mm, self._gone = np.array(
+            [fruitlet for tag in hanging for fruitlet in hanging[tag]]
+        ).T
+        self._cluster = np.repeat(
+            np.arange(len(hanging)), [len(fruitlets) for fruitlets in hanging.values()]
+        )
         self._thirds = np.searchsorted(np.quantile(sizes_mm, [1 / 3, 2 / 3]), sizes_mm)
 
     def fit(self, weights: Floats) -> tuple[Floats, Floats]:

@@ -39,7 +39,7 @@ def make_rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
 
     `noise` sets the spacing, and so the number G of candidates.
     """
-    rates = np.array([each.rate_mm_per_day for each in growth])
+    rates = np.array([fruit.rate_mm_per_day for fruit in growth])
     sds, fractions = _rate_errors(growth, noise)
     steps = int(np.clip(2.0 * np.ptp(rates) / np.median(sds @ fractions), MIN_RATES, MAX_RATES))
     return np.linspace(rates.min(), rates.max(), steps)
@@ -47,7 +47,7 @@ def make_rate_grid(growth: Sequence[Growth], noise: SizingNoise) -> Floats:
 
 def compute_likelihoods(growth: Sequence[Growth], noise: SizingNoise, grid: Floats) -> F32:
     """Return the (N, G) likelihood of each measured rate per true rate, scaled to peak at 1."""
-    off = np.array([each.rate_mm_per_day for each in growth])[:, None] - grid
+    off = np.array([fruit.rate_mm_per_day for fruit in growth])[:, None] - grid
     sds, fractions = _rate_errors(growth, noise)
     total = np.zeros(off.shape)
     for sd, fraction in zip(sds.T[:, :, None], fractions, strict=True):
@@ -62,12 +62,12 @@ def _rate_errors(growth: Sequence[Growth], noise: SizingNoise) -> tuple[Floats, 
     For sizes that have their own standard deviation, all components are equal.
     """
     fractions = np.array(noise.weights)
-    before = noise.component_sds_mm(np.array([each.start_mm for each in growth]))
-    after = noise.component_sds_mm(np.array([each.end_mm for each in growth]))
+    before = noise.component_sds_mm(np.array([fruit.start_mm for fruit in growth]))
+    after = noise.component_sds_mm(np.array([fruit.end_mm for fruit in growth]))
     fitted = np.hypot(before[:, :, None], after[:, None, :]).reshape(len(growth), -1)
-    own = np.array([[np.nan if each.sd_mm is None else each.sd_mm] for each in growth])
+    own = np.array([[np.nan if fruit.sd_mm is None else fruit.sd_mm] for fruit in growth])
     sds = np.where(np.isnan(own), fitted, np.maximum(own, MIN_SD_MM))
-    days = np.array([[each.days] for each in growth])
+    days = np.array([[fruit.days] for fruit in growth])
     return sds / days, np.outer(fractions, fractions).ravel()
 
 
@@ -136,7 +136,7 @@ def impute_true_rates(
     rates = np.empty(weights.shape)
     # Large fruitlets grow faster and have larger errors, so each size class has a distribution of
     # its own. The error of the sum of two sizes is independent of that of their difference.
-    order = np.argsort([each.start_mm + each.end_mm for each in growth], kind="stable")
+    order = np.argsort([fruit.start_mm + fruit.end_mm for fruit in growth], kind="stable")
     for part in np.array_split(order, np.clip(len(order) // MIN_CLASS_RATES, 1, MAX_CLASSES)):
         own = weights[:, part]
         likelihood = likelihoods[part]
@@ -151,11 +151,11 @@ def draw_shared_errors(
 ) -> Floats:
     """Draw the (IMPUTATIONS, N) errors of rates, in mm/day, from each visit's scale error."""
     # All rates end on the same visit, so their number of days identifies their first visit.
-    spans, first_visit = np.unique([each.days for each in growth], return_inverse=True)
+    spans, first_visit = np.unique([fruit.days for fruit in growth], return_inverse=True)
     half = rng.normal(size=(IMPUTATIONS // 2, len(spans) + 1))
     half /= np.sqrt((half**2).mean(axis=0))
     scales = noise.visit_scale_sd * np.concatenate([half, -half])  # Pairs keep the mean at zero.
-    start_mm, end_mm = np.array([(each.start_mm, each.end_mm) for each in growth]).T
+    start_mm, end_mm = np.array([(fruit.start_mm, fruit.end_mm) for fruit in growth]).T
     errors_mm = scales[:, -1:] * end_mm - scales[:, first_visit] * start_mm
     return np.asarray(errors_mm / spans[first_visit])
 

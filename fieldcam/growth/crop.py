@@ -45,7 +45,7 @@ class CropPlan:
         typical = [dict(tree) for tree in trees]
         for setting, values in unusual.items():
             usual = median_low(filter(None, _get_values(trees, setting)))
-            for tree in (each for each in typical if each.get(setting) in values):
+            for tree in (tree for tree in typical if tree.get(setting) in values):
                 tree[setting] = usual
         return replace(plan, unusual=unusual, typical=cls._average(typical, wanted))
 

@@ -110,7 +110,7 @@ class FruitletForecast:
     @property
     def flags(self) -> tuple[GrowthFlag, ...]:
         """The kinds of those reasons."""
-        return tuple(each.flag for each in self.flagged)
+        return tuple(size.flag for size in self.flagged)
 
     @property
     def rate_mm_per_day(self) -> float | None:
@@ -132,7 +132,7 @@ class Counts:
 
 def count_states(fruitlets: Sequence[FruitletForecast]) -> Counts:
     """Count fruitlets by state, excluding new ones."""
-    states = Counter(each.state for each in fruitlets)
+    states = Counter(fruitlet.state for fruitlet in fruitlets)
     fallen = states[FruitletState.FALLEN]
     not_seen = states[FruitletState.NOT_SEEN]
     abscise = states[FruitletState.ABSCISE] + fallen
@@ -154,12 +154,12 @@ class _Sample:
         end: BlockVisit,
     ) -> None:
         clusters: dict[int, list[FruitletInterval]] = {tag: [] for tag in baseline.clusters}
-        for each in sorted(fruitlets, key=lambda each: each.rank):
-            clusters.setdefault(each.fruitlet.tag_id, []).append(each)
+        for interval in sorted(fruitlets, key=lambda interval: interval.rank):
+            clusters.setdefault(interval.fruitlet.tag_id, []).append(interval)
         tags = sorted(
             clusters, key=lambda tag: (tag in baseline.clusters, [f.rank for f in clusters[tag]])
         )
-        self.fruitlets = ordered = [each for tag in tags for each in clusters[tag]]
+        self.fruitlets = ordered = [interval for tag in tags for interval in clusters[tag]]
         self.cluster = np.repeat(np.arange(len(tags)), [len(clusters[tag]) for tag in tags])
         self.later_source = find_source(block, end)
         self.weight_of = dict.fromkeys(baseline.clusters, 1.0)
@@ -169,14 +169,14 @@ class _Sample:
         else:
             self.size_classes += classify_unseen(ordered)
         self.cluster_weights = np.array([self.weight_of.get(tag, 0.0) for tag in tags])
-        self.is_present = np.array([each.is_present for each in ordered])
+        self.is_present = np.array([interval.is_present for interval in ordered])
         self.count_check = None
         if self.later_source.is_camera:
             self.count_check = check_counts(list_scanned_clusters(block, ordered, baseline, end))
-        self.is_rated = np.array([each.growth is not None for each in ordered])
-        self.missed_visits = np.array([each.missed_visits or 0 for each in ordered])
-        self.growth = [each.growth for each in ordered if each.growth is not None]
-        self.rates = np.array([each.rate_mm_per_day for each in self.growth])
+        self.is_rated = np.array([interval.growth is not None for interval in ordered])
+        self.missed_visits = np.array([interval.missed_visits or 0 for interval in ordered])
+        self.growth = [interval.growth for interval in ordered if interval.growth is not None]
+        self.rates = np.array([growth.rate_mm_per_day for growth in self.growth])
         self.source = block.source
         self.true_rates: Floats = np.zeros((bootstrap.IMPUTATIONS, 0))
         if self.growth:
@@ -185,7 +185,7 @@ class _Sample:
                 rng, self.growth, self.cluster[self.is_rated], NOISE[self.source]
             )
         # The fastest 20 of all fruitlets on the tree are faster than those of the rated ones.
-        on_tree = sum(not (each.has_fallen or each.missed_visits) for each in ordered)
+        on_tree = sum(not (interval.has_fallen or interval.missed_visits) for interval in ordered)
         self.reference_weight = on_tree / max(len(self.growth), 1)
 
     def compute_reference(self, rule: Assumption) -> Reference | None:
@@ -222,10 +222,12 @@ class _Sample:
         """
         probabilities = np.zeros(weights.shape)
         probabilities[:, self.is_rated] = persists
-        for each in self.size_classes:
-            donor_weights = weights[:, each.donors]
-            persisting = (donor_weights * probabilities[:, each.donors]).sum(axis=1)
-            probabilities[:, each.recipients] = (persisting / donor_weights.sum(axis=1))[:, None]
+        for size_class in self.size_classes:
+            donor_weights = weights[:, size_class.donors]
+            persisting = (donor_weights * probabilities[:, size_class.donors]).sum(axis=1)
+            probabilities[:, size_class.recipients] = (persisting / donor_weights.sum(axis=1))[
+                :, None
+            ]
         probabilities[:, self.missed_visits > 0] *= unseen
         return probabilities
 
@@ -300,22 +302,22 @@ class Forecast:
         """The median number of days between a fruitlet's two sizes, or else between the visits."""
         if not self.growth:
             return (self.end.first - self.start.first).days
-        return median(each.days for each in self.growth)
+        return median(growth.days for growth in self.growth)
 
     @cached_property
     def by_tag(self) -> Mapping[int, Sequence[FruitletForecast]]:
         """The fruitlets of each cluster, including the baseline's clusters without any."""
         clusters: dict[int, list[FruitletForecast]] = {tag: [] for tag in self.baseline.clusters}
-        for each in self.fruitlets:
-            clusters.setdefault(each.fruitlet.tag_id, []).append(each)
+        for fruitlet in self.fruitlets:
+            clusters.setdefault(fruitlet.fruitlet.tag_id, []).append(fruitlet)
         return dict(sorted(clusters.items()))
 
     @cached_property
     def judged_clusters(self) -> int:
         """The number of the baseline's clusters that have a growth rate or no fruit left."""
         return sum(
-            any(each.growth for each in self.by_tag[tag])
-            or all(each.state is FruitletState.FALLEN for each in self.by_tag[tag])
+            any(fruitlet.growth for fruitlet in self.by_tag[tag])
+            or all(fruitlet.state is FruitletState.FALLEN for fruitlet in self.by_tag[tag])
             for tag in self.baseline.clusters
         )
 
@@ -335,7 +337,7 @@ class Forecast:
         initial = []
         for tag_id in tags:
             fruitlets = self.by_tag[tag_id]
-            persisting += [each.persistence for each in fruitlets if each.persistence]
+            persisting += [fruitlet.persistence for fruitlet in fruitlets if fruitlet.persistence]
             initial.append(self.cluster_weights[tag_id] * len(fruitlets))
         factor, _ = self._weigh_difference(self._difference.chosen)
         return factor * math.fsum(persisting), math.fsum(initial)
@@ -350,7 +352,7 @@ class Forecast:
     @cached_property
     def persisting(self) -> float | None:
         """The expected number of persisting fruitlets, or None if none can be judged."""
-        rated = (each.fruitlet for each in self.fruitlets if each.growth is not None)
+        rated = (fruitlet.fruitlet for fruitlet in self.fruitlets if fruitlet.growth is not None)
         if self.reference is None or not any(map(self.baseline.sighting, rated)):
             return None
         persisting, _ = self.sum_fruit(self.baseline.clusters)
@@ -374,18 +376,22 @@ class Forecast:
         if self.reference is not None:
             is_setting[sample.is_rated] = sample.rates > self.reference.cutoff_mm_per_day
             visits = group_visits(self.block)
-            for each in sample.size_classes:
-                count = int(is_counted[each.recipients].sum())
-                sized_on = None if each.sizes is None else visits[each.sizes.visit].first
-                setting = int(is_setting[each.donors].sum())
+            for size_class in sample.size_classes:
+                count = int(is_counted[size_class.recipients].sum())
+                sized_on = (
+                    None if size_class.sizes is None else visits[size_class.sizes.visit].first
+                )
+                setting = int(is_setting[size_class.donors].sum())
                 unrated.append(
-                    UnratedFruitlets(count, each.sizes, sized_on, len(each.donors), setting)
+                    UnratedFruitlets(
+                        count, size_class.sizes, sized_on, len(size_class.donors), setting
+                    )
                 )
         return Tally(
             listed=int(is_counted[sample.is_present].sum()),
             rated=int(is_counted[sample.is_rated].sum()),
             setting=int(is_counted[is_setting].sum()),
-            unrated=tuple(each for each in unrated if each.count),
+            unrated=tuple(group for group in unrated if group.count),
             not_seen=int(is_counted[sample.missed_visits > 0].sum()),
             source=sample.later_source,
             unscanned=list(self.cluster_weights.values()).count(0.0),
@@ -497,9 +503,9 @@ def compute_forecast(
     baseline = select_baseline(block, before, assumptions.baseline)
     block, typos, trees, suspect = _exclude_suspect_sizes(block, before, after, assumptions)
     summary = summarize_interval(block, before, after)
-    flags = {flagged.flag for each in summary for flagged in each.flags}
+    flags = {flagged.flag for interval in summary for flagged in interval.flags}
     # A forecast without any rate has no figures, but it lists the matches that a person can settle.
-    if GrowthFlag.MATCH not in flags and not any(each.growth for each in summary):
+    if GrowthFlag.MATCH not in flags and not any(interval.growth for interval in summary):
         raise InputError(_explain_no_growth(block, summary, before, after))
     sample = _Sample(summary, block, baseline, after)
     unseen = _choose_unseen(sample, choices, assumptions)
@@ -540,13 +546,13 @@ def _exclude_suspect_sizes(
     trees = find_suspect_trees(block, start, end)
     on_trees = [size for sizes in trees.values() for size in sizes]
     typos = find_typos(exclude_sizes(block, on_trees), start, end)
-    possible = len(on_trees) + sum(not each.is_certain for each in typos)
+    possible = len(on_trees) + sum(not typo.is_certain for typo in typos)
     choice = assumptions.choose([Assumption.SUSPECT_EXCLUDE, Assumption.SUSPECT_KEEP], possible)
     if choice.chosen is Assumption.SUSPECT_KEEP:
         trees = {}
         on_trees = []
-        typos = [each for each in typos if each.is_certain]
-    cleaned = exclude_sizes(block, [*on_trees, *(each.size for each in typos)])
+        typos = [typo for typo in typos if typo.is_certain]
+    cleaned = exclude_sizes(block, [*on_trees, *(typo.size for typo in typos)])
     return cleaned, typos, sorted(trees), choice
 
 
@@ -554,7 +560,7 @@ def _choose_unseen(sample: _Sample, blanks: Sequence[Choice], assumptions: Assum
     """Choose how often fruitlets persist that a visit with calipers failed to find."""
     count = int(np.count_nonzero(sample.missed_visits))
     plausible = [Assumption.UNSEEN_AVERAGE, Assumption.UNSEEN_FALLEN]
-    repeats_blanks = any(each.chosen is Assumption.BLANK_UNMEASURED for each in blanks)
+    repeats_blanks = any(choice.chosen is Assumption.BLANK_UNMEASURED for choice in blanks)
     if sample.later_source.is_camera or repeats_blanks:
         count = 0
     return assumptions.choose(plausible, count)
@@ -577,17 +583,17 @@ def _predict_fruitlets(
         ).tolist()
         persistence = dict(zip(map(id, sample.fruitlets), probabilities, strict=True))
     fruitlets = []
-    for each in summary:
-        is_left_out = sample.weight_of.get(each.fruitlet.tag_id) == 0
-        probability = None if is_left_out else persistence.get(id(each))
-        if each.fruitlet.tag_id not in baseline.clusters:
+    for interval in summary:
+        is_left_out = sample.weight_of.get(interval.fruitlet.tag_id) == 0
+        probability = None if is_left_out else persistence.get(id(interval))
+        if interval.fruitlet.tag_id not in baseline.clusters:
             state = FruitletState.NEW
-        elif each.growth is not None and probability is not None:
+        elif interval.growth is not None and probability is not None:
             state = FruitletState.PERSIST if probability else FruitletState.ABSCISE
         else:
-            state = FruitletState.FALLEN if each.has_fallen else FruitletState.NOT_SEEN
+            state = FruitletState.FALLEN if interval.has_fallen else FruitletState.NOT_SEEN
         fruitlets.append(
-            FruitletForecast(each.fruitlet, each.growth, each.flags, state, probability)
+            FruitletForecast(interval.fruitlet, interval.growth, interval.flags, state, probability)
         )
     return tuple(fruitlets)
 
@@ -596,13 +602,13 @@ def _explain_no_growth(
     block: BlockRecord, summary: Sequence[FruitletInterval], start: BlockVisit, end: BlockVisit
 ) -> str:
     """Return an error message on why no fruitlet has a usable rate between two visits."""
-    if any(each.flags for each in summary):
+    if any(interval.flags for interval in summary):
         return (
             f"All fruitlets of block {block.name} with sizes on both {start} and {end} grew"
             f" more than {MAX_MM_PER_DAY} mm/day. Check that the sizes are in mm and the"
             " dates are right."
         )
-    fallen = sum(each.has_fallen for each in summary)
+    fallen = sum(interval.has_fallen for interval in summary)
     all_fell = f"all {fallen} have dropped"
     some = f"{fallen} of {len(summary)} have dropped, and the others have no usable size"
     return (
@@ -632,11 +638,11 @@ class UncertainMatch:
 def find_uncertain_matches(forecast: Forecast) -> tuple[UncertainMatch, ...]:
     """List the fruitlets that may be mismatched between visits, least certain first."""
     matches = []
-    for each in forecast.fruitlets:
-        tag_id = each.fruitlet.tag_id
+    for fruitlet in forecast.fruitlets:
+        tag_id = fruitlet.fruitlet.tag_id
         tree = forecast.block.tree_of.get(tag_id)
-        for flagged in each.flagged:
+        for flagged in fruitlet.flagged:
             if flagged.flag is GrowthFlag.MATCH:
-                name = each.fruitlet.fruitlet
+                name = fruitlet.fruitlet.fruitlet
                 matches.append(UncertainMatch(tag_id, tree, name, flagged.value, flagged.day))
-    return tuple(sorted(matches, key=lambda each: each.rank))
+    return tuple(sorted(matches, key=lambda match: match.rank))

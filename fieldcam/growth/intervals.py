@@ -53,7 +53,7 @@ def summarize_interval(
     block: BlockRecord, start: BlockVisit, end: BlockVisit
 ) -> list[FruitletInterval]:
     """Return the growth, flags and status of each fruitlet that was seen on or before `end`."""
-    visits = [each for each in group_visits(block) if each.first <= end.first]
+    visits = [visit for visit in group_visits(block) if visit.first <= end.first]
     between = visits_between(block, start, end)
     summary = []
     for fruitlet in block.fruitlets:
@@ -90,5 +90,5 @@ def visits_between(block: BlockRecord, start: BlockVisit, end: BlockVisit) -> Se
     """
     if block.source is SizeSource.CALIPERS:
         return start, end
-    middle = (each for each in group_visits(block) if start.first < each.first < end.first)
+    middle = (visit for visit in group_visits(block) if start.first < visit.first < end.first)
     return start, *middle, end

@@ -69,7 +69,7 @@ def find_endpoints(
     If no visit before the last has a size, the first visit's sighting is the start.
     """
     seen = [visit.sighting(fruitlet) for visit in visits]
-    sized = (each for each in seen[:-1] if each is not None and each[1].diameter_mm is not None)
+    sized = (dated for dated in seen[:-1] if dated is not None and dated[1].diameter_mm is not None)
     return next(sized, seen[0]), seen[-1]
 
 

@@ -159,8 +159,10 @@ def recommend(
         return _compute_excess(others[answer]) - _compute_excess(best)
 
     best = decide(estimate(assumptions))
-    choices = {each.chosen.question: each for each in best.evidence.choices}
-    others = {other: decide_if(other) for each in choices.values() for other in each.alternatives}
+    choices = {choice.chosen.question: choice for choice in best.evidence.choices}
+    others = {
+        other: decide_if(other) for choice in choices.values() for other in choice.alternatives
+    }
     is_spray = best.code.is_thinning
     # Only a lighter crop can take the spray away, and only a heavier one can add it.
     ranked = sorted(others, key=compute_shift, reverse=not is_spray)
@@ -226,7 +228,7 @@ def check_spray(evidence: CropEvidence) -> Iterator[ForecastWarning]:
     if not evidence.sprays:
         return
     start, end = evidence.visits
-    sprayed_on = max(each.sprayed_on for each in evidence.sprays)
+    sprayed_on = max(spray.sprayed_on for spray in evidence.sprays)
     if abs(end - sprayed_on) > MAX_SEASON:
         yield ForecastWarning(WarningCode.SPRAY_IN_OTHER_SEASON, (sprayed_on, end))
         return
@@ -251,7 +253,7 @@ def plan_next_visit(
     first = _add_days(last_visit, MIN_DAYS)
     if advice is not None:  # It names the day, if a spray has not acted yet.
         pending = (w for w in check_spray(advice.evidence) if w.code is WarningCode.SPRAY_PENDING)
-        first = max([first, *(cast(date, each.items[1]) for each in pending)])
+        first = max([first, *(cast(date, warning.items[1]) for warning in pending)])
     elif sprayed_on is not None:
         first = max(first, _add_days(sprayed_on, SPRAY_ACTS_AFTER_DAYS))
     return first, _add_days(first, VISIT_SLACK_DAYS)

@@ -60,7 +60,7 @@ def compute_reference_rates(
         NaN if no fruitlet qualifies, so that none is above the cutoff.
     """
     order = np.argsort(-rates, axis=-1, kind="stable")[..., :_CANDIDATES]
-    rates, weights = (np.take_along_axis(each, order, axis=-1) for each in (rates, weights))
+    rates, weights = (np.take_along_axis(values, order, axis=-1) for values in (rates, weights))
     if rule is Assumption.REFERENCE_GROWING:
         leading = np.maximum(_average_first(rates, weights, LEADERS)[0], NORMAL_MM_PER_DAY)
         weights = weights * (rates > GROUP_FRACTION * leading[..., None])

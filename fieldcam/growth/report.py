@@ -68,8 +68,8 @@ class GrowthReport:
         evidence = self.recommendation.evidence
         explained = self.recommendation.obstacle
         obstacles = [*evidence.obstacles, *check_spray(evidence)]
-        found = [*self.problems, *(each for each in obstacles if each != explained)]
-        return sorted(found, key=lambda each: list(WarningCode).index(each.code))
+        found = [*self.problems, *(warning for warning in obstacles if warning != explained)]
+        return sorted(found, key=lambda warning: list(WarningCode).index(warning.code))
 
     @property
     def last_spray(self) -> SprayRecord | None:
@@ -119,9 +119,9 @@ def compute_growth_report(
 
     forecast = estimate(assumptions)
     readings: list[Forecast | None] = []
-    for each in block.table.readings:
+    for record in block.table.readings:
         try:
-            readings.append(compute_forecast(each, *between, plan, assumptions))
+            readings.append(compute_forecast(record, *between, plan, assumptions))
         except InputError:
             readings.append(None)
     unread = _compare_readings(forecast, readings)
@@ -142,7 +142,7 @@ def compute_growth_report(
         recommend(collect_evidence, assumptions),
         tuple(problems),
         forecast,
-        tuple(each for each in trend if each.set_pct is not None),
+        tuple(forecast for forecast in trend if forecast.set_pct is not None),
     )
 
 
@@ -172,14 +172,14 @@ def _compare_readings(
         return None
     verdict = _judge_crop(forecast)
     code = None
-    for each in readings:
-        if each is None or _judge_crop(each) is not verdict:
+    for alternative in readings:
+        if alternative is None or _judge_crop(alternative) is not verdict:
             return WarningCode.UNREAD
-        if forecast.crop and each.crop:
-            value = each.crop.fruit
+        if forecast.crop and alternative.crop:
+            value = alternative.crop.fruit
             interval = forecast.crop.interval90_fruit
         else:
-            value = each.set_pct or 0.0
+            value = alternative.set_pct or 0.0
             interval = forecast.interval90_pct
         if interval is None or not interval[0] <= value <= interval[1]:
             code = WarningCode.UNREAD_FIGURES
@@ -209,7 +209,7 @@ def _check_sample(forecast: Forecast) -> Iterator[ForecastWarning]:
     elif len(rated) < REFERENCE_COUNT and _could_reach_target(forecast):
         yield ForecastWarning(WarningCode.TOO_FEW_FRUITLETS, (), len(rated), REFERENCE_COUNT)
     if rated:
-        start_mm = fmean(each.start_mm for each in rated)
+        start_mm = fmean(growth.start_mm for growth in rated)
         yield from check_growth(forecast.days, start_mm, forecast.reference_mm_per_day)
 
 
@@ -226,10 +226,10 @@ def _could_reach_target(forecast: Forecast) -> bool:
 def _find_thinning_window(forecast: Forecast) -> ThinningWindow | None:
     """Estimate how long thinners will still work, or return None if no fruitlet persists."""
     persisting = [f for f in forecast.fruitlets if f.state is FruitletState.PERSIST]
-    if not (growth := [each.growth for each in persisting if each.growth]):
+    if not (growth := [fruitlet.growth for fruitlet in persisting if fruitlet.growth]):
         return None
     return ThinningWindow.extrapolate(
-        median_low(forecast.end.get_day(each.fruitlet.tag_id) for each in persisting),
-        median(each.end_mm for each in growth),
-        median(each.rate_mm_per_day for each in growth),
+        median_low(forecast.end.get_day(fruitlet.fruitlet.tag_id) for fruitlet in persisting),
+        median(fruit.end_mm for fruit in growth),
+        median(fruit.rate_mm_per_day for fruit in growth),
     )

@@ -34,8 +34,8 @@ class SizeClass:
 
 def classify_present(fruitlets: Sequence[FruitletInterval]) -> list[SizeClass]:
     """Return the classes of the unrated fruitlets on the tree, whose donors are the rated ones."""
-    is_rated = np.array([each.growth is not None for each in fruitlets])
-    is_present = np.array([each.is_present for each in fruitlets])
+    is_rated = np.array([interval.growth is not None for interval in fruitlets])
+    is_present = np.array([interval.is_present for interval in fruitlets])
     return list(_classify(fruitlets, is_present & ~is_rated, is_rated))
 
 
@@ -46,10 +46,10 @@ def classify_unseen(fruitlets: Sequence[FruitletInterval]) -> list[SizeClass]:
     recipients of `classify_present`. A skipped cluster has no donors: only its losses are known,
     and counting them without its survivors would lower the fruit set.
     """
-    is_rated = np.array([each.growth is not None for each in fruitlets])
-    is_unseen = np.array([each.missed_visits is not None for each in fruitlets])
-    tags = np.array([each.fruitlet.tag_id for each in fruitlets])
-    is_skipped = np.isin(tags, tags[[each.missed_visits == 0 for each in fruitlets]])
+    is_rated = np.array([interval.growth is not None for interval in fruitlets])
+    is_unseen = np.array([interval.missed_visits is not None for interval in fruitlets])
+    tags = np.array([interval.fruitlet.tag_id for interval in fruitlets])
+    is_skipped = np.isin(tags, tags[[interval.missed_visits == 0 for interval in fruitlets]])
     return list(_classify(fruitlets, is_unseen, is_rated | ~(is_unseen | is_skipped)))
 
 
@@ -57,7 +57,7 @@ def _classify(
     fruitlets: Sequence[FruitletInterval], is_recipient: BoolMask, is_donor: BoolMask
 ) -> Iterator[SizeClass]:
     """Group the recipients by their size on the last visit that sized both them and a donor."""
-    sizes_mm: Floats = np.array([each.sizes_mm for each in fruitlets])
+    sizes_mm: Floats = np.array([interval.sizes_mm for interval in fruitlets])
     is_left = is_recipient.copy()
     for visit in reversed(range(sizes_mm.shape[1])):
         size_mm = sizes_mm[:, visit]

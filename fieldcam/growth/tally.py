@@ -59,7 +59,7 @@ class Tally:
     @property
     def expected(self) -> float:
         """The number of listed fruitlets that are expected to persist."""
-        return self.setting + sum(each.expected for each in self.unrated)
+        return self.setting + sum(group.expected for group in self.unrated)
 
     @property
     def sought(self) -> int:
@@ -127,7 +127,11 @@ def weigh_clusters(
     cluster that was already bare. Those count in the same proportion as the others were scanned, so
     that skipping either kind leaves the mean per cluster as it is.
     """
-    bearing = {each.fruitlet.tag_id for each in fruitlets if each.is_present or each.was_present}
+    bearing = {
+        interval.fruitlet.tag_id
+        for interval in fruitlets
+        if interval.is_present or interval.was_present
+    }
     bearing |= {
         tag for (tag, day), count in block.counts.items() if count.fruitlets and day in end.days
     }

@@ -53,7 +53,7 @@ def compute_tree_forecasts(
         tags_of.setdefault(forecast.block.tree_of[tag], []).append(tag)
     trees = []
     for label, tags in tags_of.items():
-        fruitlets = [each for tag in tags for each in forecast.by_tag[tag]]
+        fruitlets = [fruitlet for tag in tags for fruitlet in forecast.by_tag[tag]]
         counts = count_states(fruitlets)
         persisting, initial = forecast.sum_fruit(tags)
         weights = [forecast.cluster_weights[tag] for tag in tags]
@@ -70,7 +70,7 @@ def compute_tree_forecasts(
                 set_pct = min(100 * persisting / initial, 100.0)
                 scale = 100 / initial
                 interval_pct = min(scale * low, 100.0), min(scale * high, 100.0)
-        ends = filter(None, (forecast.end.sighting(each.fruitlet) for each in fruitlets))
+        ends = filter(None, (forecast.end.sighting(fruitlet.fruitlet) for fruitlet in fruitlets))
         sizes_mm = tuple(sorted(seen.diameter_mm for _, seen in ends if seen.diameter_mm))
         location = locations.get(label)
         trees.append(

@@ -117,7 +117,9 @@ def find_season_typos(block: BlockRecord) -> list[Typo]:
     """Return the suspect sizes of all visits of a block, each once."""
     intervals = combinations(group_visits(block), 2)
     return list(
-        {typo.size: typo for each in intervals for typo in find_typos(block, *each)}.values()
+        {
+            typo.size: typo for interval in intervals for typo in find_typos(block, *interval)
+        }.values()
     )
 
 
@@ -131,8 +133,8 @@ def find_suspect_trees(
     """
     rated = [
         (round((b.diameter_mm - a.diameter_mm) / (b.day - a.day).days, 9), tree, b)
-        for each, a, b in pair_sizes(block, start, end)
-        if (tree := block.tree_of.get(each.tag_id)) is not None
+        for fruitlet, a, b in pair_sizes(block, start, end)
+        if (tree := block.tree_of.get(fruitlet.tag_id)) is not None
     ]
     slowest = min(sorted(rate for rate, _, _ in rated)[-REFERENCE_COUNT:], default=0.0)
     counts = Counter(tree for _, tree, _ in rated)
@@ -152,14 +154,14 @@ def exclude_sizes(block: BlockRecord, sizes: Iterable[Size]) -> BlockRecord:
     for size in sizes:
         excluded.setdefault((size.tag_id, size.fruitlet), []).append(size.day)
     fruitlets = []
-    for each in block.fruitlets:
-        sightings = dict(each.sightings)
-        for day in excluded.get((each.tag_id, each.fruitlet), ()):
+    for fruitlet in block.fruitlets:
+        sightings = dict(fruitlet.sightings)
+        for day in excluded.get((fruitlet.tag_id, fruitlet.fruitlet), ()):
             # The sighting remains a link between the days before and after it.
             sightings[day] = replace(
                 sightings[day], presence=Presence.SEEN, diameter_mm=None, sd_mm=None
             )
-        fruitlets.append(replace(each, sightings=sightings))
+        fruitlets.append(replace(fruitlet, sightings=sightings))
     return replace(block, fruitlets=tuple(fruitlets))
 
 
@@ -171,17 +173,17 @@ def pair_sizes(
     Those with an uncertain match are left out, because their sizes may be of two fruitlets.
     """
     pairs = []
-    for each in block.fruitlets:
+    for fruitlet in block.fruitlets:
         sizes = [
-            Size(each.tag_id, each.fruitlet, seen[0], seen[1].diameter_mm)
-            for seen in (start.sighting(each), end.sighting(each))
+            Size(fruitlet.tag_id, fruitlet.fruitlet, seen[0], seen[1].diameter_mm)
+            for seen in (start.sighting(fruitlet), end.sighting(fruitlet))
             if seen is not None and seen[1].diameter_mm is not None
         ]
         if len(sizes) < 2 or sizes[0].day >= sizes[1].day:
             continue
-        confidence, _ = find_weakest_link(each.sightings, sizes[0].day, sizes[1].day)
+        confidence, _ = find_weakest_link(fruitlet.sightings, sizes[0].day, sizes[1].day)
         if confidence >= MIN_MATCH_CONFIDENCE:
-            pairs.append((each, sizes[0], sizes[1]))
+            pairs.append((fruitlet, sizes[0], sizes[1]))
     return pairs
 
 

@@ -91,8 +91,10 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
     schedules = _list_rounds(block)
     counts = Counter(schedules.values())
     visits: list[dict[Schedule, Days]] = []
-    for schedule in sorted(counts, key=lambda each: (-counts[each], -len(each), each)):
-        spans = [sorted({day for days in each.values() for day in days}) for each in visits]
+    for schedule in sorted(
+        counts, key=lambda schedule: (-counts[schedule], -len(schedule), schedule)
+    ):
+        spans = [sorted({day for days in visit.values() for day in days}) for visit in visits]
         paired = _pair_days([days[0] for days in schedule], spans)
         for days in schedule:
             day = days[0]
@@ -101,13 +103,13 @@ def group_visits(block: BlockRecord) -> tuple[BlockVisit, ...]:
             if (index := paired.get(day, [*during, len(visits)][0])) == len(visits):
                 visits.append({})
             visits[index][schedule] = (*visits[index].get(schedule, ()), *days)
-        visits.sort(key=lambda each: min(each.values()))
+        visits.sort(key=lambda visit: min(visit.values()))
     return tuple(
         BlockVisit(
-            tuple(sorted({day for days in each.values() for day in days})),
-            {tag: each[schedule] for tag, schedule in schedules.items() if schedule in each},
+            tuple(sorted({day for days in visit.values() for day in days})),
+            {tag: visit[schedule] for tag, schedule in schedules.items() if schedule in visit},
         )
-        for each in visits
+        for visit in visits
     )
 
 
@@ -115,15 +117,15 @@ def _list_rounds(block: BlockRecord) -> dict[int, Schedule]:
     """Return each cluster's days, joining those on which calipers sized its other fruit."""
     sized: dict[tuple[int, date], set[str]] = {}
     if block.source is SizeSource.CALIPERS:
-        for each in block.fruitlets:
-            for day, seen in each.sightings.items():
+        for fruitlet in block.fruitlets:
+            for day, seen in fruitlet.sightings.items():
                 if seen.diameter_mm is not None:
-                    sized.setdefault((each.tag_id, day), set()).add(each.fruitlet)
+                    sized.setdefault((fruitlet.tag_id, day), set()).add(fruitlet.fruitlet)
     rounds: dict[int, Schedule] = {}
     for day in block.visits:
         for tag in block.visited.get(day, ()):
             *earlier, last = rounds.get(tag, ((),))
-            before = set[str]().union(*(sized.get((tag, each), ()) for each in last))
+            before = set[str]().union(*(sized.get((tag, last_day), ()) for last_day in last))
             now = sized.get((tag, day))
             is_rest = last and now and not before & now and (day - last[0]).days <= MIN_DAYS
             rounds[tag] = (
@@ -142,7 +144,7 @@ def _pair_days(days: Sequence[date], visits: Sequence[Sequence[date]]) -> dict[d
     costs = np.full((len(days), len(visits)), float(too_far))
     for row, day in enumerate(days):
         for column, visit in enumerate(visits):
-            nearest = min(abs((day - each).days) for each in visit)
+            nearest = min(abs((day - visit_day).days) for visit_day in visit)
             span = (max(day, visit[-1]) - min(day, visit[0])).days
             # A cluster with only one day may be a new tag, or one that was given up.
             if span <= MAX_SPAN_DAYS and (len(days) > 1 or nearest <= MIN_DAYS):
@@ -178,7 +180,7 @@ def select_interval(
         )
     last = visits[-1] if end is None else find_visit(block, end)
     earliest = visits[0] if baseline is None else find_visit(block, baseline)
-    earlier = [each for each in visits if earliest.first <= each.first < last.first]
+    earlier = [visit for visit in visits if earliest.first <= visit.first < last.first]
     if start is not None:
         first = find_visit(block, start)
         if first.first >= last.first:
@@ -187,7 +189,7 @@ def select_interval(
     if not earlier:
         since = "" if baseline is None else f" since its baseline on {earliest}"
         raise InputError(f"Block {block.name} has no visit before {last}{since}.")
-    long_ago = [each for each in earlier if _count_days(each, last) >= MIN_DAYS]
+    long_ago = [visit for visit in earlier if _count_days(visit, last) >= MIN_DAYS]
     first = _drop_short_visits(block, long_ago or earlier)[-1]
     return _lengthen_intervals(first, last, earlier), last
 
@@ -209,8 +211,8 @@ def _lengthen_intervals(
         return start
     days_of = dict(start.days_of)
     for tag in start.clusters & end.clusters:
-        known = [each.days_of.get(tag, ()) for each in earlier if each.first < start.first]
-        days = (day for each in (*known, days_of[tag]) for day in each)
+        known = [visit.days_of.get(tag, ()) for visit in earlier if visit.first < start.first]
+        days = (day for visit_days in (*known, days_of[tag]) for day in visit_days)
         in_time = [day for day in days if (end.days_of[tag][-1] - day).days >= MIN_DAYS]
         if in_time[-1:] != [days_of[tag][-1]]:
             days_of[tag] = tuple(in_time[-1:])
@@ -226,7 +228,7 @@ def select_baseline(block: BlockRecord, start: BlockVisit, day: date | None = No
         InputError: If `day`, which overrides the choice, has no visit or is later than `start`.
     """
     if day is None:
-        earlier = [each for each in group_visits(block) if each.first <= start.first]
+        earlier = [visit for visit in group_visits(block) if visit.first <= start.first]
         return _drop_short_visits(block, earlier)[0]
     if (visit := find_visit(block, day)).first > start.first:
         raise InputError(
@@ -238,7 +240,7 @@ def select_baseline(block: BlockRecord, start: BlockVisit, day: date | None = No
 
 def _drop_short_visits(block: BlockRecord, visits: Sequence[BlockVisit]) -> list[BlockVisit]:
     """Drop the visits with under half the clusters of the largest, or too few for advice."""
-    bearing = {each.tag_id for each in block.fruitlets}
+    bearing = {fruitlet.tag_id for fruitlet in block.fruitlets}
     counts = [len(visit.clusters & bearing) for visit in visits]
     enough = max(max(counts) / 2, MIN_CLUSTERS if max(counts) >= MIN_CLUSTERS else 0)
     return [visit for visit, count in zip(visits, counts, strict=True) if count >= enough]

@@ -162,23 +162,23 @@ def check_measurements(forecast: Forecast) -> Iterator[ForecastWarning]:
     yield from warn_of(WarningCode.MIXED_UP_CLUSTERS, mixed_up)
     earlier = {tag for v in group_visits(block) if v.first < end.first for tag in v.clusters}
     is_replaced = 2 * len(end.clusters - earlier) >= len(earlier)
-    is_missing = any(_was_emptied(each, forecast) for each in clusters.values())
+    is_missing = any(_was_emptied(fruitlets, forecast) for fruitlets in clusters.values())
     if is_replaced or is_missing or start.clusters - end.clusters:
         yield from warn_of(WarningCode.TAGS_CHANGED, sorted(end.clusters - earlier))
     visits = visits_between(block, start, end)
     mixed = set()
-    for each in forecast.fruitlets:
-        if each.growth and any(seen.source for seen in each.fruitlet.sightings.values()):
-            ends = filter(None, find_endpoints(each.fruitlet, visits))
+    for fruitlet in forecast.fruitlets:
+        if fruitlet.growth and any(seen.source for seen in fruitlet.fruitlet.sightings.values()):
+            ends = filter(None, find_endpoints(fruitlet.fruitlet, visits))
             if len({seen.source or block.source for _, seen in ends}) > 1:
-                mixed.add(each.fruitlet.tag_id)
+                mixed.add(fruitlet.fruitlet.tag_id)
     yield from warn_of(WarningCode.MIXED_INSTRUMENTS, sorted(mixed))
 
 
 def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
     """Return whether a cluster's fruitlets shrank too much to be the same fruitlets."""
-    grown_mm = [each.growth.grown_mm for each in fruitlets if each.growth is not None]
-    shrunk = sum(GrowthFlag.SHRUNK in each.flags for each in fruitlets)
+    grown_mm = [fruitlet.growth.grown_mm for fruitlet in fruitlets if fruitlet.growth is not None]
+    shrunk = sum(GrowthFlag.SHRUNK in fruitlet.flags for fruitlet in fruitlets)
     if len(grown_mm) < MIN_FRUITLETS:
         return False
     return shrunk >= max(MIN_FRUITLETS, len(grown_mm) / 2) or median(grown_mm) < -MAX_SHRUNK_MM
@@ -187,7 +187,11 @@ def _has_shrunk(fruitlets: Sequence[FruitletForecast]) -> bool:
 def _shows_other_fruit(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
     """Return whether a cluster's two visits share no more fruitlets than chance matches would."""
     before, after = (
-        {each.fruitlet.fruitlet for each in fruitlets if is_present(visit.sighting(each.fruitlet))}
+        {
+            fruitlet.fruitlet.fruitlet
+            for fruitlet in fruitlets
+            if is_present(visit.sighting(fruitlet.fruitlet))
+        }
         for visit in (forecast.start, forecast.end)
     )
     fewer = min(len(before), len(after))
@@ -195,5 +199,7 @@ def _shows_other_fruit(fruitlets: Sequence[FruitletForecast], forecast: Forecast
 
 
 def _was_emptied(fruitlets: Sequence[FruitletForecast], forecast: Forecast) -> bool:
-    before = [each for each in fruitlets if is_present(forecast.start.sighting(each.fruitlet))]
+    before = [
+        fruitlet for fruitlet in fruitlets if is_present(forecast.start.sighting(fruitlet.fruitlet))
+    ]
     return len(before) >= MIN_FRUITLETS and all(f.state is FruitletState.FALLEN for f in before)
