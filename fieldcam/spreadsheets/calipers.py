@@ -165,14 +165,17 @@ def read_calipers(
             notes.append(note)
         with problems.collect():
             cells += _account_for(table, parsed, ledgers[table.sheet.title], given, questions)
-    read_mm = Counter(each.size.diameter_mm for each in cells)
-    for title in [each for each in ledgers if all(each != k.sheet.title for k in tables)]:
+    read_mm = Counter(cell.size.diameter_mm for cell in cells)
+    for title in [title for title in ledgers if all(title != k.sheet.title for k in tables)]:
         questions.add(*ledgers[title].close_sheet(read_mm))
     questions.raise_if_any()
-    titles = [name, *(text for each in tables for text in (each.sheet.title or "", *each.titles))]
+    titles = [
+        name,
+        *(text for table in tables for text in (table.sheet.title or "", *table.titles)),
+    ]
     calendar = parse_dates((cell.day for cell in cells), problems, date.today(), titles)
     sizes, tree_note = resolve_cells(cells, _correct_dates(calendar, given, problems))
-    impossible = tuple(each.location for each in sizes if is_impossible(each.diameter_mm))
+    impossible = tuple(fruit.location for fruit in sizes if is_impossible(fruit.diameter_mm))
     numbered, renumbering = make_clusters_unique(name, check_sizes(name, sizes, problems), problems)
     if by_tag and renumbering:
         raise InputError(
@@ -183,26 +186,26 @@ def read_calipers(
         numbered, note = _prepare_for_trial(numbered)
         notes.append(note)
     if given.get(FRUIT_NUMBERS) == IGNORE:
-        numbered = [replace(each, fruit="") for each in numbered]
+        numbered = [replace(fruit, fruit="") for fruit in numbered]
     named = name_by_size_rank(numbered, problems)
     if not named:
         problems.raise_if_any()
     title = block or group or escape_surrogates(path.stem)
-    record = build_record(title, named, all(each.fruit for each in numbered), impossible)
+    record = build_record(title, named, all(fruit.fruit for fruit in numbered), impossible)
     if problems:
         # Typos alone only cause a warning, but list them since the file needs editing anyway.
-        problems.add(*(InputError(format_typo(each)) for each in find_season_typos(record)))
+        problems.add(*(InputError(format_typo(typo)) for typo in find_season_typos(record)))
         listed = impossible[:MAX_PER_PART]  # In another unit, every size is impossible.
-        problems.add(*(InputError(f"{each}: no fruitlet has this size.") for each in listed))
+        problems.add(*(InputError(f"{name}: no fruitlet has this size.") for name in listed))
     problems.raise_if_any()
     notes += [*calendar.notes, tree_note, renumbering, *_collect_notes(name, numbered)]
     marks = ((k.cluster, k.fruit, k.day, k.text) for k in named if k.text and not k.diameter_mm)
-    parts = [part for each in ledgers.values() for part in each.left_out]
+    parts = [part for ledger in ledgers.values() for part in ledger.left_out]
     parts += check_fruit_numbers(named)
     summary = TableSummary(
         summarize_days(record),
         summarize_marks(record, marks),
-        tuple(sorted(parts, key=lambda each: not each.is_prominent)),
+        tuple(sorted(parts, key=lambda omission: not omission.is_prominent)),
     )
     read = CaliperTable(
         record,
@@ -223,7 +226,7 @@ def list_parts(path: Path) -> list[str]:
         table = find_any_table(sheet)
         filled = {k for row in sheet.rows for k, text in enumerate(row.cells) if text}
         parts += [name_column(table, index)[0] for index in sorted(filled)]
-    return [*dict.fromkeys(parts), *(f"sheet {each.title}" for each in sheets if each.title)]
+    return [*dict.fromkeys(parts), *(f"sheet {sheet.title}" for sheet in sheets if sheet.title)]
 
 
 def _ignore_beside_tags(ledgers: Ledgers) -> dict[str, str]:
@@ -347,11 +350,11 @@ def _account_for(
     formats = table.sheet.formats
     header = [table.sheet.rows[k].number for k in table.header]
     columns = {table.columns[name] for name in list_size_columns(table)}
-    sized = {each.address[1] for each in cells} or columns
+    sized = {cell.address[1] for cell in cells} or columns
     unused = {index for index in columns if not ledger.find(rows, index)}
     labels = [*list_label_columns(table), *filter(is_group_heading, table.columns)]
     labeled = {table.columns[name] for name in labels} - sized
-    ledger.claim(each.address for each in cells)
+    ledger.claim(cell.address for cell in cells)
     for index in labeled:  # Any label can be a name, but one may also carry a remark.
         is_free = table.names[index] in (*FRUIT, *TREE)
         texts = ((cell, ledger.get_text(cell)) for cell in ledger.find(rows, index))
@@ -424,23 +427,23 @@ def _correct_dates(calendar: Calendar, roles: Roles, problems: Problems) -> Cale
 
 def _collect_notes(name: str, sizes: Sequence[FruitOnDay]) -> Iterator[str]:
     """Yield notes on decimal commas, camera sizes and unnamed fruit in the file `name`."""
-    if comma := next((each for each in sizes if "," in each.text), None):
+    if comma := next((fruit for fruit in sizes if "," in fruit.text), None):
         yield (f"{name} uses decimal commas: {comma.text} was read as {comma.diameter_mm} mm.")
-    if any(each.source is SizeSource.CAMERA for each in sizes):
+    if any(fruit.source is SizeSource.CAMERA for fruit in sizes):
         yield (
             f"{name} contains sizes measured by the camera, so the camera's error model is used."
         )
-    if any(not each.fruit for each in sizes):
+    if any(not fruit.fruit for fruit in sizes):
         yield (
             "The fruit have no names, so they were matched by size order within each"
             " cluster. This method cannot detect one fruit outgrowing another."
         )
-    sized = {each.day for each in sizes if each.diameter_mm is not None}
-    if unused := sorted({each.day for each in sizes} - sized):
+    sized = {fruit.day for fruit in sizes if fruit.diameter_mm is not None}
+    if unused := sorted({fruit.day for fruit in sizes} - sized):
         yield (
             f"These dates have no sizes and were skipped: {', '.join(map(str, unused))}."
             " The forecast uses the other dates."
         )
-    days = list(dict.fromkeys(each.day for each in sizes if each.cluster == sizes[0].cluster))
+    days = list(dict.fromkeys(fruit.day for fruit in sizes if fruit.cluster == sizes[0].cluster))
     if days != sorted(days):
         yield f"The dates in {name} were out of order and have been sorted."

@@ -130,10 +130,10 @@ def parse_dates(
         caller look for further problems.
     """
     first: dict[str, DateCell] = {}
-    for each in written:
-        first.setdefault(each.text, each)
+    for cell in written:
+        first.setdefault(cell.text, cell)
     parsed = {text: candidates for text in first if (candidates := _parse_candidates(text))}
-    problems.add(*(_make_date_error(each) for text, each in first.items() if text not in parsed))
+    problems.add(*(_make_date_error(cell) for text, cell in first.items() if text not in parsed))
     order = _infer_order(first, parsed, problems)
     parsed = {text: candidates for text, candidates in parsed.items() if order in candidates}
     days = {text: candidates[order] for text, candidates in parsed.items()}
@@ -160,7 +160,7 @@ def _add_years(
         # In the southern hemisphere a season may include New Year.
         years = range(max(anchor.year - 1, MINYEAR), min(anchor.year + 1, MAXYEAR) + 1)
         options = ([day.replace(year=year) for year in years] for day in days)
-        return [min(each, key=lambda day: abs(day - anchor)) for each in options]
+        return [min(days, key=lambda day: abs(day - anchor)) for days in options]
 
     if dated:
         return nearest(dated[0]), "to match the dates that have one"
@@ -185,7 +185,9 @@ def _infer_order(
     ]
     if not possible:
         problems.add(_make_mixed_order_error(first, parsed))
-        return max(DateOrder, key=lambda order: sum(order in each for each in parsed.values()))
+        return max(
+            DateOrder, key=lambda order: sum(order in by_order for by_order in parsed.values())
+        )
     numeric = filter(None, (_NUMBERS.fullmatch(strip_time(text)) for text in parsed))
     if any(len(found[4]) == 2 for found in numeric):  # The year may have two digits.
         possible = _filter_single_season(possible, parsed)
@@ -212,8 +214,8 @@ def _filter_single_season(
     near = [
         order
         for order in orders
-        if max(each[order] for each in parsed.values())
-        - min(each[order] for each in parsed.values())
+        if max(by_order[order] for by_order in parsed.values())
+        - min(by_order[order] for by_order in parsed.values())
         < _ONE_SEASON
     ]
     return near or orders
@@ -253,9 +255,9 @@ def _reject_swapped(
 
     Such a program leaves the dates that it cannot parse as text and swaps the rest.
     """
-    taken = [text for text, each in first.items() if not each.typed]
+    taken = [text for text, cell in first.items() if not cell.typed]
     left = [
-        text for text, each in first.items() if each.typed and len(parsed[text]) < len(DateOrder)
+        text for text, cell in first.items() if cell.typed and len(parsed[text]) < len(DateOrder)
     ]
     if not taken or not left:
         return

@@ -95,9 +95,9 @@ def read_xlsx_inline_formats(archive: ZipFile, part: str) -> dict[Address, set[s
 def read_xlsx_comments(archive: ZipFile, part: str) -> dict[Address, str]:
     """Read the comments that are attached to a sheet's cells."""
     return {
-        _parse_address(each.attrib["ref"]): join_text(each)
+        _parse_address(element.attrib["ref"]): join_text(element)
         for root in _iter_linked(archive, part, "comments")
-        for each in root.iterfind(".//{*}comment")
+        for element in root.iterfind(".//{*}comment")
     }
 
 
@@ -113,8 +113,8 @@ def read_xlsx_texts(archive: ZipFile, part: str) -> tuple[str, ...]:
     if b"Header>" in xml or b"Footer>" in xml or b" prompt=" in xml:
         root = fromstring(xml)
         margins = map(join_text, root.iterfind("{*}headerFooter/*"))
-        texts += [_PAGE_FIELD.sub("", each).strip() for each in margins]
-        texts += [each.get("prompt", "") for each in root.iterfind(".//{*}dataValidation")]
+        texts += [_PAGE_FIELD.sub("", margin).strip() for margin in margins]
+        texts += [element.get("prompt", "") for element in root.iterfind(".//{*}dataValidation")]
     return tuple(filter(None, texts))
 
 
@@ -144,7 +144,9 @@ def join_text(element: Element) -> str:
 
 def name_ods_formats(style: Element) -> set[str]:
     """Return the formats of an OpenDocument style."""
-    values = {key.rpartition("}")[2]: text for each in style.iter() for key, text in each.items()}
+    values = {
+        key.rpartition("}")[2]: text for element in style.iter() for key, text in element.items()
+    }
     styles = {
         STRUCK: "text-line-through-style",
         "bold": "font-weight",

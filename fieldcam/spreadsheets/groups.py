@@ -55,7 +55,7 @@ def select_group(
         list(_row_groups(table, sheet_group, wanted))
         for table, sheet_group in zip(tables, _sheet_groups(tables), strict=True)
     ]
-    groups = {_key(group): group for each in row_groups for group in each}
+    groups = {_key(group): group for of_row in row_groups for group in of_row}
     if not groups:
         return list(tables), None
     distinct = list(groups.values())
@@ -182,13 +182,13 @@ def _sheet_groups(tables: Sequence[HeadedTable]) -> list[Group]:
 
     Titles are not used if the sheets are visits or trees of one block.
     """
-    titles = ["" if each.sheet.day else _without_date(each.sheet.title or "") for each in tables]
+    titles = ["" if table.sheet.day else _without_date(table.sheet.title or "") for table in tables]
     titles = ["" if _PART_OF_BLOCK.fullmatch(title) else title for title in titles]
     visits: dict[str, set[str]] = {}
     for title, table in zip(titles, tables, strict=True):
         if table.rows:
             visits.setdefault(title, set()).update(_visit_texts(table))
-    one_visit_each = all(len(each) == 1 for each in visits.values())
+    one_visit_each = all(len(values) == 1 for values in visits.values())
     if len(visits.keys() - {""}) < 2 or (
         one_visit_each and len(set().union(*visits.values())) == len(visits)
     ):

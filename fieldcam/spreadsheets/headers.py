@@ -341,21 +341,21 @@ def make_tree_names(trees: Sequence[TreeRef]) -> tuple[list[str], str]:
         InputError: If the `row` column could be either orchard rows or line numbers.
     """
     rows_of: dict[str, set[str]] = {}
-    for each in trees:
-        rows_of.setdefault(each.tree, set()).add(each.row)
+    for ref in trees:
+        rows_of.setdefault(ref.tree, set()).add(ref.row)
     again = next((tree for tree, rows in rows_of.items() if tree and len(rows) > 1), None)
     if again is None:
-        return [each.tree for each in trees], ""
-    lines = list({each.location: each for each in trees}.values())
-    if len({each.row for each in lines}) == len(lines) > 2:
-        _, second, *_ = (each for each in lines if each.tree == again)
+        return [ref.tree for ref in trees], ""
+    lines = list({ref.location: ref for ref in trees}.values())
+    if len({ref.row for ref in lines}) == len(lines) > 2:
+        _, second, *_ = (ref for ref in lines if ref.tree == again)
         raise InputError(
             f"{second.location}: the row column differs on every line. It could be a line"
             f" number, or tree {again} could be a different tree in each row.",
             "Remove the column if it is a line number. Otherwise use tree names such as 2-1.",
         )
-    names = [f"{each.row}-{each.tree}" if each.row and each.tree else each.tree for each in trees]
-    example = next(each for each in trees if each.tree == again and each.row)
+    names = [f"{ref.row}-{ref.tree}" if ref.row and ref.tree else ref.tree for ref in trees]
+    example = next(ref for ref in trees if ref.tree == again and ref.row)
     note = (
         f"Tree numbers restart in each row, so tree {again} of row {example.row} was"
         f" renamed {example.row}-{again}."

@@ -332,13 +332,15 @@ def get_other_trait(row: TableRow) -> str | None:
 def is_summary_row(row: TableRow) -> bool:
     """Return whether a row has a label such as "Average" instead of a cluster or fruitlet."""
     keys = " ".join(filter(None, map(row.cells.get, (*CLUSTER, *FRUIT))))
-    is_southeast = any(row.cells.get(each, "").upper() == "SE" for each in FRUIT)
+    is_southeast = any(row.cells.get(header, "").upper() == "SE" for header in FRUIT)
     return not is_southeast and SUMMARY.search(keys or " ".join(row.cells.values())) is not None
 
 
 def is_stray_row(table: HeadedTable, row: TableRow) -> bool:
     """Return whether a row is about no fruitlet, like a note or a total without a label."""
-    cluster, fruit = (row.cells.get(table.column(each) or "", "") for each in (CLUSTER, FRUIT))
+    cluster, fruit = (
+        row.cells.get(table.column(headers) or "", "") for headers in (CLUSTER, FRUIT)
+    )
     if _parse_cluster(cluster) is not None or len(fruit.split()) == 1:
         return False
     if not (cluster or fruit) and table.column(FRUIT) and visit_columns(table):
@@ -347,8 +349,8 @@ def is_stray_row(table: HeadedTable, row: TableRow) -> bool:
     known = FALLEN | NOT_MEASURED | PLACEHOLDERS.keys() - {""}
     has_entry = any(_DECIMAL.fullmatch(text) or text.lower() in known for text in texts)
     # A row with only a tree or a date passes it on to the rows below.
-    labels = [row.cells.get(table.column(each) or "", "") for each in (ROW, TREE, DATE)]
-    is_label = any(is_date_like(each) or 0 < len(each.split()) <= 2 for each in labels)
+    labels = [row.cells.get(table.column(headers) or "", "") for headers in (ROW, TREE, DATE)]
+    is_label = any(is_date_like(label) or 0 < len(label.split()) <= 2 for label in labels)
     return not has_entry and (bool(cluster or fruit) or not is_label)
 
 
@@ -641,7 +643,7 @@ def _make_cell(
     location = row.cell_location(column.name)
     address = (row.number, row.columns[column.name])
     stated = row.cells.get(MEASURED_BY, "")
-    source = next((each for each in SizeSource if each == stated), SizeSource.CALIPERS)
+    source = next((source for source in SizeSource if source == stated), SizeSource.CALIPERS)
     return CaliperCell(
         location, address, tree, cluster, column.fruit, column.day, text, size, source, certainty
     )

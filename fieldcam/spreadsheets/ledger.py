@@ -423,7 +423,7 @@ def _name_code(text: str, column: str) -> str:
 def _parse_numbers(texts: Iterable[str]) -> list[float]:
     """Return the numbers among some texts, except 0, which marks a fallen fruitlet."""
     matches = filter(None, map(_NUMBER.fullmatch, texts))
-    return list(filter(None, (float(each[1].replace(",", ".")) for each in matches)))
+    return list(filter(None, (float(match[1].replace(",", ".")) for match in matches)))
 
 
 def _is_likely(number: float) -> bool:
@@ -434,17 +434,17 @@ def _may_be_sizes(texts: Sequence[str], heading: str) -> bool:
     """Return whether a column could hold diameters: in mm, in another unit, or among words."""
     numbers = _parse_numbers(texts)
     likely = list(filter(_is_likely, numbers))
-    enough = 1 if any(each % 1 for each in likely) else MIN_SAMPLE
+    enough = 1 if any(number % 1 for number in likely) else MIN_SAMPLE
     if len(likely) >= max(len(numbers) / 2, enough) and "%" not in heading:
         return not _are_labels(numbers)
     found = (_ANY_NUMBER.findall(text) for text in texts if not is_date_like(text))
-    others = _parse_numbers(each[-1] for each in found if each)
+    others = _parse_numbers(matches[-1] for matches in found if matches)
     return len(others) >= MIN_SAMPLE and not (_NOT_A_SIZE.search(heading) or _are_labels(others))
 
 
 def _are_labels(numbers: Sequence[float]) -> bool:
     """Return whether numbers mostly repeat, like a tree's trunk size, or count up."""
     steps = [after - before for before, after in pairwise(numbers)]
-    if any(each % 1 for each in numbers):
+    if any(number % 1 for number in numbers):
         return steps.count(0) > 0.8 * len(steps)
     return steps.count(0) + steps.count(1) >= 0.6 * len(steps)

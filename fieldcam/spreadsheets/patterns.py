@@ -39,10 +39,10 @@ class RowPatterns:
     def __init__(self, cells: Iterable[SizeLabels]) -> None:
         self._rows: dict[int, list[SizeLabels]] = {}
         self._sizes_mm: dict[Hashable, dict[str, float]] = {}
-        for each in cells:
-            self._rows.setdefault(each.row, []).append(each)
-            sizes_mm = self._sizes_mm.setdefault((each.cluster, each.fruit), {})
-            sizes_mm[each.day] = each.diameter_mm or 0.0
+        for labels in cells:
+            self._rows.setdefault(labels.row, []).append(labels)
+            sizes_mm = self._sizes_mm.setdefault((labels.cluster, labels.fruit), {})
+            sizes_mm[labels.day] = labels.diameter_mm or 0.0
         self._firsts = [cells[0] for cells in self._rows.values()]
 
     def locate(self, rows: Iterable[int], column: int | None = None) -> frozenset[str]:
@@ -50,8 +50,8 @@ class RowPatterns:
         found: set[str] = set()
         for row in rows:
             cells = self._rows.get(row, [])
-            own = [each for each in cells if each.column == column]
-            found.update(each.location for each in own or cells)
+            own = [labels for labels in cells if labels.column == column]
+            found.update(labels.location for labels in own or cells)
         return frozenset(found)
 
     def is_constant(self, values: Mapping[int, str]) -> bool:
@@ -61,8 +61,8 @@ class RowPatterns:
     def follows_labels(self, values: Mapping[int, str]) -> bool:
         """Return whether values are constant, or only repeat a fruitlet's name or the date."""
         listed = self._list(values)
-        fruit = [each.fruit for each in self._firsts]
-        days = [each.day for each in self._firsts]
+        fruit = [labels.fruit for labels in self._firsts]
+        days = [labels.day for labels in self._firsts]
         # A value for one rare name, as for "2 (yellow)", singles out those fruitlets.
         is_common = MAX_PERIOD * sum(map(bool, listed)) >= len(listed)
         is_by_name = is_common and 2 * len(set(fruit)) <= len(fruit) and _is_function(fruit, listed)
@@ -80,7 +80,7 @@ class RowPatterns:
             if len(runs) < MIN_STRIPES:
                 continue
             stripes = [set(run) for run in runs]
-            if all(len(each) == 1 for each in stripes) and stripes[2:] == stripes[:-2]:
+            if all(len(stripe) == 1 for stripe in stripes) and stripes[2:] == stripes[:-2]:
                 return True
             if all(run[0] and not any(run[1:]) for run in runs):
                 return True
@@ -92,7 +92,7 @@ class RowPatterns:
         if not all(listed) or len(set(listed)) < MIN_LABELS:
             return False
         rows: list[Hashable] = list(self._rows)
-        fruitlets: list[Hashable] = [(each.cluster, each.fruit) for each in self._firsts]
+        fruitlets: list[Hashable] = [(labels.cluster, labels.fruit) for labels in self._firsts]
         return any(
             _is_function(labels, listed) and _is_function(listed, labels)
             for labels in (rows, fruitlets, *self._list_labels())
@@ -100,14 +100,14 @@ class RowPatterns:
 
     def is_computed(self, values: Mapping[int, str]) -> bool:
         """Return whether values are numbers that follow from their fruitlets' sizes."""
-        days = sorted({day for each in self._sizes_mm.values() for day in each})
+        days = sorted({day for by_day in self._sizes_mm.values() for day in by_day})
         by_day: dict[str, list[list[float]]] = {}
-        for each in self._firsts:
-            sizes_mm = self._sizes_mm[each.cluster, each.fruit]
+        for labels in self._firsts:
+            sizes_mm = self._sizes_mm[labels.cluster, labels.fruit]
             with suppress(ValueError):  # A formula may give an error for a fallen fruitlet.
-                number = float(values.get(each.row, "").replace(",", ".").removesuffix("%"))
+                number = float(values.get(labels.row, "").replace(",", ".").removesuffix("%"))
                 row = [number, *(sizes_mm.get(day, 0.0) for day in days)]
-                by_day.setdefault(each.day, []).append(row)
+                by_day.setdefault(labels.day, []).append(row)
         words = {text for text in values.values() if not any(map(str.isdigit, text))}
         if not by_day or any(not text.startswith(("#", "-")) for text in words):
             return False
@@ -132,7 +132,10 @@ class RowPatterns:
         return [values.get(row, "") for row in self._rows]
 
     def _list_labels(self) -> list[list[Hashable]]:
-        return [[each.cluster for each in self._firsts], [each.tree for each in self._firsts]]
+        return [
+            [labels.cluster for labels in self._firsts],
+            [labels.tree for labels in self._firsts],
+        ]
 
 
 def _is_function(keys: Sequence[Hashable], values: Sequence[Hashable]) -> bool:

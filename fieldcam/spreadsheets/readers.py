@@ -138,7 +138,7 @@ def _detect_separator(lines: Sequence[str]) -> str:
     first = [line for line in lines if line.strip()][:MAX_TITLE_ROWS]
     if not first:
         return ","
-    return max(_SEPARATORS, key=lambda each: median(line.count(each) for line in first))
+    return max(_SEPARATORS, key=lambda separator: median(line.count(separator) for line in first))
 
 
 def _decode_text(name: str, data: bytes) -> str:
@@ -252,11 +252,13 @@ def _convert_strict(data: bytes) -> bytes:
     converted = BytesIO()
     with ZipFile(BytesIO(data)) as archive, ZipFile(converted, "w") as copy:
         names = set(archive.namelist())
-        if not any(_STRICT.search(archive.read(each)) for each in names if each.endswith(".rels")):
+        if not any(
+            _STRICT.search(archive.read(member)) for member in names if member.endswith(".rels")
+        ):
             return data
-        for each in names:
+        for member in names:
             ordinary = rb"http://schemas.openxmlformats.org/\1/2006/"
-            copy.writestr(each, _STRICT.sub(ordinary, archive.read(each)))
+            copy.writestr(member, _STRICT.sub(ordinary, archive.read(member)))
     return converted.getvalue()
 
 
@@ -415,10 +417,14 @@ class _OdsRows:
         """Return the formats of a cell and of its characters."""
         run = bisect_right(self._column_ends, index)
         default = self._column_styles[run] if run < len(self._column_styles) else None
-        spans = (each.get(f"{_TEXT}style-name") for each in cell.iterfind(f"{_TEXT}p//{_TEXT}span"))
+        spans = (
+            element.get(f"{_TEXT}style-name") for element in cell.iterfind(f"{_TEXT}p//{_TEXT}span")
+        )
         names = {cell.get(f"{_TABLE}style-name", default), *spans} - {None, "Default"}
         # The styles that this file does not define are the program's, such as "Bad" and "Good".
-        found = {each for name in names for each in self._styles.get(str(name), [f"style {name}"])}
+        found = {
+            style for name in names for style in self._styles.get(str(name), [f"style {name}"])
+        }
         if f"{_TABLE}formula" in cell.attrib:
             found.add(FORMULA)
         return found
@@ -441,7 +447,7 @@ def _ods_cell_text(cell: Element, dates: set[str]) -> str:
         return day
     if kind == "float" and (value := cell.get(f"{_OFFICE}value")):
         return _hide_linked_zero(value, is_formula=f"{_TABLE}formula" in cell.attrib)
-    return " ".join("".join(each.itertext()) for each in cell.findall(f"{_TEXT}p")).strip()
+    return " ".join("".join(element.itertext()) for element in cell.findall(f"{_TEXT}p")).strip()
 
 
 def _repeat_count(element: Element, what: str) -> int:

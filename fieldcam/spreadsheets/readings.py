@@ -42,19 +42,19 @@ def list_readings(
     def build(changed: Sequence[FruitOnDay]) -> BlockRecord:
         return build_record(block.name, changed, block.table.is_numbered, ())
 
-    readings = [build(each) for each in _iter_singled_out(cells, unread)]
-    if any(each.is_text for each in unread):
+    readings = [build(subset) for subset in _iter_singled_out(cells, unread)]
+    if any(omission.is_text for omission in unread):
         readings.append(build(_restate(cells, _is_mark, Presence.FALLEN)))
         unmeasured = build(_restate(cells, _is_mark, Presence.NOT_SEEN))
         blanks_too = NO_ASSUMPTIONS.with_answers(Assumption.BLANK_UNMEASURED)
         readings.append(fill_blanks(unmeasured, blanks_too)[0])
-    if any(each.part == FRUIT_NUMBERS for each in unread):
+    if any(omission.part == FRUIT_NUMBERS for omission in unread):
         readings.append(build(match_by_size(cells)))
     as_read, _ = fill_blanks(block, NO_ASSUMPTIONS)
     return tuple(
-        each
-        for each in readings
-        if fill_blanks(each, NO_ASSUMPTIONS)[0].fruitlets != as_read.fruitlets
+        record
+        for record in readings
+        if fill_blanks(record, NO_ASSUMPTIONS)[0].fruitlets != as_read.fruitlets
     )
 
 
@@ -64,32 +64,32 @@ def _iter_singled_out(
     """Yield the cells of each separate group, and all cells with the other ones reinterpreted."""
     singled = set[str]()
     groups = 0
-    for locations in dict.fromkeys(each for part in unread for each in part.singled_out):
-        inside = [each for each in cells if each.location in locations]
-        outside = [each for each in cells if each.location not in locations]
-        clusters = {each.cluster for each in inside}
-        is_whole = clusters.isdisjoint(each.cluster for each in outside)
+    for locations in dict.fromkeys(subset for part in unread for subset in part.singled_out):
+        inside = [fruit for fruit in cells if fruit.location in locations]
+        outside = [fruit for fruit in cells if fruit.location not in locations]
+        clusters = {fruit.cluster for fruit in inside}
+        is_whole = clusters.isdisjoint(fruit.cluster for fruit in outside)
         is_group = is_whole and len(clusters) >= MIN_GROUP_CLUSTERS and groups < MAX_GROUPS
         if is_group and outside:
             groups += 1
             yield inside
             yield outside
         # A tree hardly loses all of its fruit, but any number of clusters may.
-        trees = {each.tree for each in inside}
-        if not (is_group and outside and trees.isdisjoint(each.tree for each in outside)):
+        trees = {fruit.tree for fruit in inside}
+        if not (is_group and outside and trees.isdisjoint(fruit.tree for fruit in outside)):
             singled |= locations
     if latest := _choose_latest(cells, singled):
         for presence in (Presence.FALLEN, Presence.NOT_SEEN):
-            yield _restate(cells, lambda each: each.location in latest, presence)
+            yield _restate(cells, lambda fruit: fruit.location in latest, presence)
 
 
 def _choose_latest(cells: Sequence[FruitOnDay], locations: Set[str]) -> set[str]:
     """Return each fruitlet's latest cell among some, of the days on which its tree was measured."""
-    measured = {(each.tree, each.day) for each in cells if each.diameter_mm}
+    measured = {(fruit.tree, fruit.day) for fruit in cells if fruit.diameter_mm}
     latest = {}
-    for each in sorted(cells, key=lambda each: each.day):
-        if each.location in locations and (each.tree, each.day) in measured:
-            latest[each.cluster, each.fruit] = each.location
+    for fruit in sorted(cells, key=lambda fruit: fruit.day):
+        if fruit.location in locations and (fruit.tree, fruit.day) in measured:
+            latest[fruit.cluster, fruit.fruit] = fruit.location
     return set(latest.values())
 
 
@@ -103,24 +103,24 @@ def _restate(
 ) -> list[FruitOnDay]:
     """Give some cells another state, unless a word or a role has given them theirs."""
     restated = []
-    for each in cells:
-        is_stated = each.presence is not None and not each.text.lstrip("-")[:1].isdigit()
-        if is_meant(each) and not is_stated:
-            restated.append(replace(each, diameter_mm=None, presence=presence))
+    for fruit in cells:
+        is_stated = fruit.presence is not None and not fruit.text.lstrip("-")[:1].isdigit()
+        if is_meant(fruit) and not is_stated:
+            restated.append(replace(fruit, diameter_mm=None, presence=presence))
         else:
-            restated.append(each)
+            restated.append(fruit)
     return restated
 
 
 def match_by_size(cells: Sequence[FruitOnDay]) -> list[FruitOnDay]:
     """Rename the fruitlets by their size rank in the cluster on each day."""
-    return name_by_size_rank([replace(each, fruit="") for each in cells], Problems(""))
+    return name_by_size_rank([replace(fruit, fruit="") for fruit in cells], Problems(""))
 
 
 def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:
     """Yield a part to confirm if many fruitlets shrink, and matching them by size cures that."""
     shrunk = _count_shrunk(cells)
-    fruitlets = len({(each.cluster, each.fruit) for each in cells})
+    fruitlets = len({(fruit.cluster, fruit.fruit) for fruit in cells})
     if shrunk < max(MIN_SHRUNK, MIN_SHRUNK_FRACTION * fruitlets):
         return
     if 2 * _count_shrunk(match_by_size(cells)) <= shrunk:
@@ -130,8 +130,8 @@ def check_fruit_numbers(cells: Sequence[FruitOnDay]) -> Iterator[LeftOut]:
 
 def _count_shrunk(cells: Sequence[FruitOnDay]) -> int:
     sizes_mm: dict[tuple[int, str], list[float]] = {}
-    for each in sorted(cells, key=lambda each: each.day):
-        if each.diameter_mm is not None:
-            sizes_mm.setdefault((each.cluster, each.fruit), []).append(each.diameter_mm)
+    for fruit in sorted(cells, key=lambda fruit: fruit.day):
+        if fruit.diameter_mm is not None:
+            sizes_mm.setdefault((fruit.cluster, fruit.fruit), []).append(fruit.diameter_mm)
     steps = (before - after for own in sizes_mm.values() for before, after in pairwise(own))
     return sum(step > MAX_SHRUNK_MM for step in steps)

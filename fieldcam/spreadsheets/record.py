@@ -33,13 +33,13 @@ def build_record(
     `TableCells` describes the last two arguments.
     """
     by_fruit: dict[Fruit, dict[date, FruitOnDay]] = {}
-    for each in cells:
-        by_fruit.setdefault((each.cluster, each.fruit), {})[each.day] = each
-    has_states = any(each.presence is Presence.SIZED for each in cells)
+    for fruit in cells:
+        by_fruit.setdefault((fruit.cluster, fruit.fruit), {})[fruit.day] = fruit
+    has_states = any(fruit.presence is Presence.SIZED for fruit in cells)
     sightings = _read_states(by_fruit) if has_states else _read_sizes(by_fruit)
-    trees = {each.cluster: each.tree for each in cells if each.tree}
+    trees = {fruit.cluster: fruit.tree for fruit in cells if fruit.tree}
     table = TableCells(
-        {(each.cluster, each.fruit, each.day): each.location for each in cells},
+        {(fruit.cluster, fruit.fruit, fruit.day): fruit.location for fruit in cells},
         frozenset(() if has_states else (cluster for cluster, _ in by_fruit)),
         is_numbered,
         impossible,
@@ -87,7 +87,7 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
     bearing = {cluster for (cluster, _), sized in sightings.items() if sized}
     for fruit, found in sightings.items():
         first, last = min(found, default=date.max), max(found, default=date.min)
-        for visit in (each for each in visits if fruit[0] in each.clusters):
+        for visit in (visit for visit in visits if fruit[0] in visit.clusters):
             days = visit.days_of[fruit[0]]
             if first < days[0] <= last and found.keys().isdisjoint(days):
                 found[days[-1]] = Sighting(Presence.NOT_SEEN)
@@ -105,7 +105,7 @@ def _find_ending(
     """Return a fruitlet's cells on the visits after the one with its last size."""
     cluster = next(iter(cells.values())).cluster
     days = set[date]()
-    for visit in (each for each in visits if each.get_day(cluster) > last_sized):
+    for visit in (visit for visit in visits if visit.get_day(cluster) > last_sized):
         # A mark in the column of the other trees' day says nothing more.
         own = [day for day in visit.days_of.get(cluster, ()) if day in cells and cells[day].text]
         days.update(own or (day for day in visit.days if day > last_sized))

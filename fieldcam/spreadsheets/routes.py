@@ -41,9 +41,9 @@ def read_route(path: Path) -> PlannedRoute:
     if not rows:
         raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
     trees = [parse_tree(table, row) for row in rows]
-    if unnamed := next((each for each in trees if not each.tree), None):
+    if unnamed := next((ref for ref in trees if not ref.tree), None):
         raise InputError(f"{unnamed.location}: the tree is missing.")
-    if not any(each.row for each in trees):
+    if not any(ref.row for ref in trees):
         _check_trees_contiguous(trees)
     names, renamed = make_tree_names(trees)
     tags = _parse_tags(table, rows)
@@ -77,16 +77,16 @@ def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:
     """Reject a tree number that recurs, since it could be a tree in another row."""
     left: dict[str, str] = {}
     before = ""
-    for each in trees:
-        if each.tree != before and each.tree in left:
+    for ref in trees:
+        if ref.tree != before and ref.tree in left:
             raise InputError(
-                f"{each.location}: tree {each.tree} appears again after tree {before}. It"
+                f"{ref.location}: tree {ref.tree} appears again after tree {before}. It"
                 " could be the same tree, or a different one if the numbering restarts in"
                 " each row.",
                 "Add a column named row with each tree's row number.",
             )
-        left[each.tree] = each.location
-        before = each.tree
+        left[ref.tree] = ref.location
+        before = ref.tree
 
 
 def _parse_tags(table: HeadedTable, rows: Sequence[TableRow]) -> list[int]:

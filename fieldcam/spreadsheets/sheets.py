@@ -144,14 +144,14 @@ class Problems:
         for error in errors:
             parts = error.parts if isinstance(error, OpenPartsError) else {}
             of_part.update(parts.keys())
-            if len(lines) <= MAX_LISTED and all(of_part[each] <= MAX_PER_PART for each in parts):
+            if len(lines) <= MAX_LISTED and all(of_part[part] <= MAX_PER_PART for part in parts):
                 text = error.message if error.hint in hints_given else str(error)
                 hints_given.add(error.hint)
                 lines.append(f"  {text.removeprefix(f'{self._file_name}, ')}")
         if unlisted := len(errors) + 1 - len(lines):
             lines.append(f"  ... and {unlisted:,} more.")
-        asking = (each for each in reversed(errors) if isinstance(each, OpenPartsError))
-        if parts := {name: text for each in asking for name, text in each.parts.items()}:
+        asking = (error for error in reversed(errors) if isinstance(error, OpenPartsError))
+        if parts := {name: text for error in asking for name, text in error.parts.items()}:
             raise OpenPartsError("\n".join(lines), parts=parts)
         raise InputError("\n".join([*lines, "Correct them and try again."]))
 

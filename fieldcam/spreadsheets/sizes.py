@@ -47,8 +47,8 @@ class FruitOnDay:
 def resolve_cells(cells: Sequence[CaliperCell], calendar: Calendar) -> tuple[list[FruitOnDay], str]:
     """Resolve the dates and tree names of the cells, and return a note on the tree names."""
     cells = [cell for cell in cells if cell.day.text in calendar.days]
-    trees, note = make_tree_names([each.tree for each in cells])
-    if any(each.code for each in cells):
+    trees, note = make_tree_names([cell.tree for cell in cells])
+    if any(cell.code for cell in cells):
         cells = _apply_codes(cells, trees, calendar)
     sizes = [
         FruitOnDay(
@@ -91,16 +91,16 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
     Returns:
         The cells, with each impossible size replaced by "not measured".
     """
-    if len({(each.tree, each.cluster, each.fruit) for each in sizes}) > MAX_FRUITS:
+    if len({(fruit.tree, fruit.cluster, fruit.fruit) for fruit in sizes}) > MAX_FRUITS:
         raise make_table_size_error(name, f"more than {MAX_FRUITS:,} fruits")
     by_day: dict[date, list[FruitOnDay]] = {}
-    for each in sizes:
-        if each.diameter_mm is not None:
-            by_day.setdefault(each.day, []).append(each)
+    for fruit in sizes:
+        if fruit.diameter_mm is not None:
+            by_day.setdefault(fruit.day, []).append(fruit)
     if not by_day and not problems:
         raise InputError(f"{name} contains no sizes.")
     for day, sized in sorted(by_day.items()):
-        median_mm = median(each.diameter_mm or 0.0 for each in sized)
+        median_mm = median(fruit.diameter_mm or 0.0 for fruit in sized)
         if not MIN_MEDIAN_MM <= median_mm <= SIZES_MM[1]:
             message = f"the median size on {day} is {median_mm:.3g}. Are the sizes in cm or inches?"
             problems.add(
@@ -111,15 +111,15 @@ def check_sizes(name: str, sizes: Sequence[FruitOnDay], problems: Problems) -> l
                 )
             )
     problems.add(*_stray_dates(by_day))
-    if len({each.source for each in sizes}) > 1:
+    if len({fruit.source for fruit in sizes}) > 1:
         message = f"{name} mixes camera and caliper sizes, which have different errors."
         problems.add(InputError(message, "Put them into separate tables."))
     problems.add(*_sizes_after_falling(sizes), *_repeated_sizes(sizes))
     return [
-        replace(each, diameter_mm=None, presence=Presence.NOT_SEEN)
-        if is_impossible(each.diameter_mm)
-        else each
-        for each in sizes
+        replace(fruit, diameter_mm=None, presence=Presence.NOT_SEEN)
+        if is_impossible(fruit.diameter_mm)
+        else fruit
+        for fruit in sizes
     ]
 
 
@@ -133,12 +133,12 @@ def _stray_dates(by_day: Mapping[date, Sequence[FruitOnDay]]) -> Iterator[InputE
     for day, sized in by_day.items():
         has_neighbor = any(abs((day - other).days) == 1 for other in by_day)
         if len(sized) <= STRAY_FRACTION * most and not has_neighbor:
-            for each in sized:
+            for fruit in sized:
                 message = (
                     f"{day} has only {format_count(len(sized), 'size')}; other dates have {most}."
                 )
                 yield InputError(
-                    f"{each.location}: {message}", "Correct the date, or delete the size."
+                    f"{fruit.location}: {message}", "Correct the date, or delete the size."
                 )
 
 
@@ -150,15 +150,15 @@ def is_impossible(diameter_mm: float | None) -> bool:
 def _sizes_after_falling(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
     """Yield an error for each size recorded after its fruit was written down as fallen."""
     fell: dict[tuple[str, int, str], FruitOnDay] = {}
-    for each in sorted(sizes, key=lambda each: each.day):
-        key = each.tree, each.cluster, each.fruit
-        if each.fruit and each.placeholder is Placeholder.FALLEN_TEXT:
-            fell.setdefault(key, each)
-        elif each.diameter_mm is not None and (before := fell.get(key)):
+    for fruit in sorted(sizes, key=lambda fruit: fruit.day):
+        key = fruit.tree, fruit.cluster, fruit.fruit
+        if fruit.fruit and fruit.placeholder is Placeholder.FALLEN_TEXT:
+            fell.setdefault(key, fruit)
+        elif fruit.diameter_mm is not None and (before := fell.get(key)):
             yield InputError(
-                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} has a size on"
-                f" {each.day}, but is {before.text!r} on {before.day}"
-                f" ({_shorten_location(before.location, each.location)})."
+                f"{fruit.location}: fruit {fruit.fruit} of cluster {fruit.cluster} has a size on"
+                f" {fruit.day}, but is {before.text!r} on {before.day}"
+                f" ({_shorten_location(before.location, fruit.location)})."
             )
 
 
@@ -166,17 +166,18 @@ def _repeated_sizes(sizes: Sequence[FruitOnDay]) -> Iterator[InputError]:
     """Yield one error for each fruitlet that has two cells for one visit."""
     locations: dict[tuple[str, int, str, date], str] = {}
     reported = set()
-    for each in sizes:
-        fruit = each.tree, each.cluster, each.fruit
-        key = *fruit, each.day
-        if each.fruit and key in locations and fruit not in reported:
+    for fruitlet in sizes:
+        fruit = fruitlet.tree, fruitlet.cluster, fruitlet.fruit
+        key = *fruit, fruitlet.day
+        if fruitlet.fruit and key in locations and fruit not in reported:
             reported.add(fruit)
             yield InputError(
-                f"{each.location}: fruit {each.fruit} of cluster {each.cluster} on {each.day}"
-                f" is already in {_shorten_location(locations[key], each.location)}.",
-                "" if each.tree else 'If a column names the tree, pass --role "column A=tree".',
+                f"{fruitlet.location}: fruit {fruitlet.fruit} of cluster {fruitlet.cluster}"
+                f" on {fruitlet.day}"
+                f" is already in {_shorten_location(locations[key], fruitlet.location)}.",
+                "" if fruitlet.tree else 'If a column names the tree, pass --role "column A=tree".',
             )
-        locations[key] = each.location
+        locations[key] = fruitlet.location
 
 
 def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[FruitOnDay]:
@@ -185,17 +186,17 @@ def name_by_size_rank(sizes: Sequence[FruitOnDay], problems: Problems) -> list[F
     An unnamed fruitlet in a cluster whose other fruitlets have names is recorded as a problem.
     """
     groups: dict[tuple[int, date], list[FruitOnDay]] = {}
-    named = {each.cluster for each in sizes if each.fruit}
-    for each in sizes:
-        if not each.fruit and each.cluster in named:
-            message = f"this fruit of cluster {each.cluster} has no name, but the others do."
-            problems.add(InputError(f"{each.location}: {message}"))
-        elif not each.fruit:
-            groups.setdefault((each.cluster, each.day), []).append(each)
-    found = [each for each in sizes if each.fruit]
+    named = {fruit.cluster for fruit in sizes if fruit.fruit}
+    for fruit in sizes:
+        if not fruit.fruit and fruit.cluster in named:
+            message = f"this fruit of cluster {fruit.cluster} has no name, but the others do."
+            problems.add(InputError(f"{fruit.location}: {message}"))
+        elif not fruit.fruit:
+            groups.setdefault((fruit.cluster, fruit.day), []).append(fruit)
+    found = [fruit for fruit in sizes if fruit.fruit]
     for group in groups.values():
-        group.sort(key=lambda each: -(each.diameter_mm or 0.0))
-        found += [replace(each, fruit=str(rank)) for rank, each in enumerate(group, start=1)]
+        group.sort(key=lambda fruit: -(fruit.diameter_mm or 0.0))
+        found += [replace(fruit, fruit=str(rank)) for rank, fruit in enumerate(group, start=1)]
     return found
 
 
@@ -207,8 +208,8 @@ def make_clusters_unique(
     If only a few cluster numbers occur on two trees, each is recorded as a problem instead.
     """
     trees: dict[int, dict[str, str]] = {}
-    for each in sizes:
-        trees.setdefault(each.cluster, {}).setdefault(each.tree, each.location)
+    for fruit in sizes:
+        trees.setdefault(fruit.cluster, {}).setdefault(fruit.tree, fruit.location)
     twice = {cluster: locations for cluster, locations in trees.items() if len(locations) > 1}
     if not twice:
         return list(sizes), ""
@@ -227,8 +228,8 @@ def make_clusters_unique(
 
 def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[FruitOnDay], str]:
     """Make cluster numbers unique with a prefix per tree; return the sizes and a note."""
-    order = list(dict.fromkeys(each.tree for each in sizes))
-    width = 10 ** len(str(max(each.cluster for each in sizes)))
+    order = list(dict.fromkeys(fruit.tree for fruit in sizes))
+    width = 10 ** len(str(max(fruit.cluster for fruit in sizes)))
     numbers = {tree: location * width for location, tree in enumerate(order, start=1)}
     first = sizes[0]
     note = (
@@ -236,7 +237,7 @@ def _renumber_clusters(name: str, sizes: Sequence[FruitOnDay]) -> tuple[list[Fru
         f" of tree {first.tree} was renamed {numbers[first.tree] + first.cluster}, and so"
         " on."
     )
-    return [replace(each, cluster=numbers[each.tree] + each.cluster) for each in sizes], note
+    return [replace(fruit, cluster=numbers[fruit.tree] + fruit.cluster) for fruit in sizes], note
 
 
 def _shorten_location(location: str, here: str) -> str:

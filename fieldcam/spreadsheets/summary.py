@@ -44,14 +44,16 @@ class TableSummary:
     @property
     def unread(self) -> list[LeftOut]:
         """The parts that the user has neither confirmed nor explained."""
-        return [each for each in self.left_out if each.reason is Omission.UNREAD]
+        return [omission for omission in self.left_out if omission.reason is Omission.UNREAD]
 
 
 def summarize_marks(
     block: BlockRecord, marks: Iterable[tuple[int, str, date, str]]
 ) -> tuple[MarkSummary, ...]:
     """Count what each mark was read as, given its cluster, fruitlet, day and text."""
-    sightings = {(each.tag_id, each.fruitlet): each.sightings for each in block.fruitlets}
+    sightings = {
+        (fruitlet.tag_id, fruitlet.fruitlet): fruitlet.sightings for fruitlet in block.fruitlets
+    }
     seen = ((text, sightings.get((tag, name), {}), day) for tag, name, day, text in marks)
     counts = Counter((text, k[day].presence if day in k else None) for text, k, day in seen if k)
     return tuple(MarkSummary(*key, count) for key, count in counts.most_common())
@@ -60,10 +62,10 @@ def summarize_marks(
 def summarize_days(block: BlockRecord) -> tuple[DaySummary, ...]:
     """Count the trees, clusters and sizes of each date that has sizes."""
     sizes: dict[date, list[tuple[int, float]]] = {}
-    for each in block.fruitlets:
-        for day, seen in each.seen_on:
+    for fruitlet in block.fruitlets:
+        for day, seen in fruitlet.seen_on:
             if seen.diameter_mm is not None:
-                sizes.setdefault(day, []).append((each.tag_id, seen.diameter_mm))
+                sizes.setdefault(day, []).append((fruitlet.tag_id, seen.diameter_mm))
     days = []
     for day, sized in sorted(sizes.items()):
         tags = {tag for tag, _ in sized}
