@@ -175,7 +175,9 @@ def _read_old_pass(paths: tuple[Path, ...]) -> dict[Path, FittedView]:
         with suppress(CorruptResultError):  # That view is reported when it is asked for.
             readable[path] = read_result_file(path)
     try:
-        return convert_old_pass({k: e for k, e in readable.items() if e.whole_pass is None})
+        return convert_old_pass(
+            {k: result for k, result in readable.items() if result.whole_pass is None}
+        )
     except msgspec.DecodeError as error:
         raise CorruptResultError("The fit of a pass cannot be read.", REPAIR_HINT) from error
 

@@ -269,7 +269,7 @@ def _resolve_folder(named: Path) -> Path:
 def _require_folder(path: Path) -> Path:
     """Return the path, or raise StorageError if it or an ancestor is a file."""
     with suppress(PermissionError):  # Later reads and writes report this.
-        existing = next(each for each in (path, *path.parents) if each.exists())
+        existing = next(ancestor for ancestor in (path, *path.parents) if ancestor.exists())
         if not existing.is_dir():
             raise StorageError(
                 f"{existing} is a file, not a folder.", "Specify a folder with --data."

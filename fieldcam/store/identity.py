@@ -135,5 +135,5 @@ def find_last_pushed(folder: Path, device: EntryId) -> int:
     for path in folder.glob(f"{SYNC_STATE_FOLDER}/*.json"):
         with suppress(OSError, msgspec.DecodeError, UnicodeDecodeError):
             sent = msgspec.json.decode(path.read_bytes(), type=_PushedLogs).sent
-            last = max([last, *(int(each[1]) for each in map(name.search, sent) if each)])
+            last = max([last, *(int(match[1]) for match in map(name.search, sent) if match)])
     return last

@@ -194,7 +194,7 @@ class Journal:
 
     def count_missing(self) -> int:
         """Count the entries that are absent although later ones of their device are here."""
-        return sum(each.last_seq - each.entries for each in self.list_devices().values())
+        return sum(device.last_seq - device.entries for device in self.list_devices().values())
 
     def was_cut(self, blocks: Iterable[EntryId]) -> bool:
         """Return whether any of some blocks was in a damaged log from which this was rebuilt."""
@@ -218,7 +218,9 @@ class Journal:
     def find_last_time(self, device: EntryId) -> datetime | None:
         """Return the time of a device's last entry by its own clock, or None if it has none."""
         last = self.list_devices()[device].last_seq if device in self.list_devices() else 0
-        return next((each.entry.moment.at for each in self.read_range(device, last, last)), None)
+        return next(
+            (verified.entry.moment.at for verified in self.read_range(device, last, last)), None
+        )
 
     def list_records(self) -> list[tuple[EntryId, int]]:
         """Return the device and sequence number of each entry that holds somebody's work."""
@@ -333,7 +335,7 @@ def store_entries(database: Database, log: Path, entries: Iterable[VerifiedEntry
 
     Call this within a write transaction, whose lock also guards the log.
     """
-    new = [each.signed for each in entries if _insert(database, each)]
+    new = [verified.signed for verified in entries if _insert(database, verified)]
     if new:
         _append(database, log, new)
     return len(new)
@@ -405,7 +407,7 @@ def _insert(database: Database, verified: VerifiedEntry) -> bool:
         [entry.device, entry.seq, entry.logical_time, bool(same_seq)],
     )
     for event in entry.events:
-        files: list[tuple[str, int | None]] = [(each.name, each.bytes) for each in event.files]
+        files: list[tuple[str, int | None]] = [(file.name, file.bytes) for file in event.files]
         if isinstance(event, events.Analyzed) and event.replaces:
             files.append((event.replaces, None))
         for file in files:
@@ -421,7 +423,7 @@ def _append(database: Database, log: Path, entries: Sequence[SignedEntry]) -> No
             stream.seek(max(stream.seek(0, os.SEEK_END) - 1, 0))
             is_cut = stream.read(1) not in (b"", b"\n")
             line_break = b"\n" if is_cut else b""
-            stream.write(line_break + b"".join(each.line for each in entries))
+            stream.write(line_break + b"".join(signed.line for signed in entries))
             stream.flush()
             system.flush_file(stream.fileno())
         if is_new:

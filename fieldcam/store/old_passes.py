@@ -66,19 +66,19 @@ def _convert_fit(stored: list[tuple[EncodedResult, _Copy]]) -> PassResult:
     for index, (encoded, copy) in enumerate(stored):
         result = encoded.decoded
         outlines = tuple(
-            replace(each, diameter_mm=None, sd_mm=None, range_mm=None, centroid_mm=None)
-            for each in result.fruitlets
+            replace(fruitlet, diameter_mm=None, sd_mm=None, range_mm=None, centroid_mm=None)
+            for fruitlet in result.fruitlets
         )
         fit = copy.joint_fit
         place = None if fit is None else CameraPose(fit.rotation, fit.translation_mm)
         views.append(PassView(result.tag, outlines, place))
-        for each, said in zip(result.fruitlets, copy.fruitlets, strict=True):
+        for detection, said in zip(result.fruitlets, copy.fruitlets, strict=True):
             if said.link is not None:
-                linked.setdefault(said.link, {})[OutlineRef(index, each.id)] = each
+                linked.setdefault(said.link, {})[OutlineRef(index, detection.id)] = detection
 
     fruit = []
     for track in linked.values():
-        ref, shown = max(track.items(), key=lambda each: each[1].diameter_mm is not None)
+        ref, shown = max(track.items(), key=lambda ref: ref[1].diameter_mm is not None)
         place = views[ref.view].place
         if place is not None and shown.centroid_mm is not None:
             bulge_mm = SURFACE_FRACTION * (shown.diameter_mm or TYPICAL_DIAMETER_MM) / 2

@@ -165,7 +165,7 @@ def _prepare(connection: Connection, kind: DataKind, server: str) -> None:
     existing = set(connection.execute(query, [SCHEMA]))
     for table, columns in TABLES.items():
         # Nothing is ever dropped, so the readers keep their grants and their own views.
-        for column in (each for each in columns if (table, each) not in existing):
+        for column in (column for column in columns if (table, column) not in existing):
             wanted = sql.SQL(_TIME_TYPES.get(column) or _TYPES[columns[column]])
             add = sql.SQL("CREATE TABLE IF NOT EXISTS {0} (); ALTER TABLE {0} ADD COLUMN {1} {2}")
             connection.execute(add.format(sql.Identifier(table), sql.Identifier(column), wanted))

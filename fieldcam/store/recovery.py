@@ -105,8 +105,8 @@ def check_file(store: StoreReader, name: str, entry: EntryId) -> FileProblem | N
 def format_file_problems(problems: Sequence[FileProblem]) -> Iterator[str]:
     """Yield a message for the corrupted files, and one for the missing ones."""
     for fault, heading in ((FileFault.CHANGED, "Corrupted"), (FileFault.MISSING, "Missing")):
-        if found := [each for each in problems if each.fault is fault]:
-            owners = list(dict.fromkeys(each.belongs_to for each in found))
+        if found := [problem for problem in problems if problem.fault is fault]:
+            owners = list(dict.fromkeys(problem.belongs_to for problem in found))
             more = f" and {len(owners) - MAX_NAMED} more" if len(owners) > MAX_NAMED else ""
             named = "; ".join(owners[:MAX_NAMED])
             yield f"{heading} files: {len(found)} ({named}{more}). {RESTORE_HINT}"
@@ -121,7 +121,9 @@ def check_images(path: Path) -> None:
         return
     with open_read_only(path) as store:
         newest = store.journal.read_newest(events.Captured, NEWEST)
-        images = [e.events[0].files[0].name for e in newest if e.device in store.own_devices]
+        images = [
+            entry.events[0].files[0].name for entry in newest if entry.device in store.own_devices
+        ]
         lost = sum(not store.objects.path(name).exists() for name in images)
     if lost > max(MAX_LOST, len(images) // 2):
         raise MissingImagesError(
@@ -147,7 +149,7 @@ def run_startup_check(store: Store, clock: Clock = now) -> list[str]:
     messages += format_file_problems(list(filter(None, found)))
     if store.identity.change is not None:
         messages.append(store.identity.change.message)
-    times = [each.moment.at for each in (*newest, *store.load_catalog().entries)]
+    times = [entry.moment.at for entry in (*newest, *store.load_catalog().entries)]
     if (behind := max(times) - clock().at) > CLOCK_TOLERANCE:
         messages.append(
             f"The clock is {behind.total_seconds() / 3600:.1f} h behind the time of the newest"
@@ -211,12 +213,12 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
     file = find_database(path)
     # Files are listed first, so that one that is being saved does not appear to be left over.
     present = sorted(objects.iter_paths())
-    broken = {each.name for each in progress(present) if not objects.is_intact(each.name)}
+    broken = {file.name for file in progress(present) if not objects.is_intact(file.name)}
     try:
         messages = _check_database(file) if file.is_file() else [f"{file.name} is missing."]
         with open_read_only(path) as store:
-            needed = {each.name: each.entry for each in store.journal.list_files()}
-            suspects = broken | (needed.keys() - {each.name for each in present})
+            needed = {file.name: file.entry for file in store.journal.list_files()}
+            suspects = broken | (needed.keys() - {file.name for file in present})
             found = [
                 check_file(store, name, needed[name]) for name in sorted(suspects & needed.keys())
             ]
@@ -241,7 +243,11 @@ def verify_folder(path: Path, progress: ProgressWrapper = iter) -> VerifyReport:
 
 
 def _format_spare(present: Iterable[Path], needed: Container[str]) -> Iterator[str]:
-    spare = [e for e in present if e.name not in needed and FileRole.of(e.name) is FileRole.IMAGE]
+    spare = [
+        path
+        for path in present
+        if path.name not in needed and FileRole.of(path.name) is FileRole.IMAGE
+    ]
     if spare:
         yield (
             f"Images that belong to no photo: {len(spare)}. An interrupted save leaves one or two."
@@ -305,7 +311,7 @@ def recover(path: Path) -> list[str]:
                 messages.append(f"Records that only the old database had: {salvaged:,}.")
         if store.reconciled == Reconciled():
             store.reconciled = store.reconcile()
-        if merged := store.ingest(each for _, each in store.list_unmerged()):
+        if merged := store.ingest(verified for _, verified in store.list_unmerged()):
             messages.append(f"Records from another version of {LOG_NAME}: {merged:,}. {CLOUD_HINT}")
         is_intact = not (messages or store.reconciled.into_database or store.reconciled.into_log)
         if is_intact and had_database:
@@ -313,12 +319,12 @@ def recover(path: Path) -> list[str]:
         messages += run_startup_check(store)
         if absent := store.journal.count_missing() + store.count_lost_pushes():
             messages.append(f"Records that are still missing: {absent:,}. {PULL_HINT}")
-        needed = {each.name for each in store.journal.list_files()}
+        needed = {file.name for file in store.journal.list_files()}
         messages += _format_spare(store.objects.iter_paths(), needed)
         mark_tables_stale(store)
-        found = (check_file(store, each.name, each.entry) for each in store.journal.list_files())
-        for each in dict.fromkeys(filter(None, found)):
-            messages.append(f"{each.name} ({each.belongs_to}) is {each.fault}.")
+        found = (check_file(store, file.name, file.entry) for file in store.journal.list_files())
+        for problem in dict.fromkeys(filter(None, found)):
+            messages.append(f"{problem.name} ({problem.belongs_to}) is {problem.fault}.")
     return messages
 
 
@@ -346,7 +352,7 @@ def _set_aside_if_corrupt(file: Path) -> Path | None:
         if not journal.get_log_bytes(file) or not _check_database(file):
             return None
     names = (file.with_name(f"{file.name}.old-{number}") for number in count(1))
-    old = next(each for each in names if not each.exists())
+    old = next(path for path in names if not path.exists())
     with translate_disk_errors(old):
         # The WAL goes first, because SQLite would apply it to the new file.
         if get_wal_path(file).exists():

@@ -82,7 +82,7 @@ class StoredSeason(Season):
         cls, season: Season, folder: DataFolder, corrupt: int, missing: int, is_cut: bool
     ) -> Self:
         """Add the folder and its problems to a season."""
-        parts = {each.name: getattr(season, each.name) for each in fields(season)}
+        parts = {field.name: getattr(season, field.name) for field in fields(season)}
         return cls(**parts, folder=folder, corrupt=corrupt, missing=missing, is_cut=is_cut)
 
     @property
@@ -109,7 +109,7 @@ class StoredSeason(Season):
         path = self.folder.objects.path
         frames = []
         loop = None
-        for taken in (each.taken for each in self.list_analyzed_with(capture)):
+        for taken in (view.taken for view in self.list_analyzed_with(capture)):
             if (frame := taken.frame) and frame.attitude_deg:
                 time_s = taken.exposure.taken_at.timestamp()
                 image = path(taken.left.name)
@@ -132,8 +132,8 @@ class StoredSeason(Season):
         result: Path | FittedView = own
         tag_size_mm = self.get_tag_size_mm(capture) or TAG_SIZE_MM
         if capture.taken.is_phone:
-            of_pass = (each.result for each in self.list_analyzed_with(capture))
-            files = tuple(path(each.file.name) for each in of_pass if each)
+            of_pass = (view.result for view in self.list_analyzed_with(capture))
+            files = tuple(path(result.file.name) for result in of_pass if result)
             result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
         is_kept = capture.is_kept and capture.result.status is Status.RETAKE
         stated = () if is_unaided else _list_corrections(capture)
@@ -164,7 +164,7 @@ class StoredSeason(Season):
         lists = self.load_lists(tag_id)
         if day in lists.all_by_day:
             return lists.all_by_day[day]
-        if all(each < day for each in lists.by_day):
+        if all(listed_on < day for listed_on in lists.by_day):
             return lists.upcoming
         return self.track(tag_id, after=day).upcoming
 
@@ -307,9 +307,9 @@ def get_code_version() -> str:
 
 def _list_corrections(capture: Capture) -> tuple[Statement[events.Event], ...]:
     return tuple(
-        each
-        for each in capture.facts.statements
-        if isinstance(each.event, ViewCorrection | events.Remeasured)
+        statement
+        for statement in capture.facts.statements
+        if isinstance(statement.event, ViewCorrection | events.Remeasured)
     )
 
 

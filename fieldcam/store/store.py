@@ -104,7 +104,7 @@ class StoreReader:
             return latest[1]
         if (found := self.load_catalog().get_block(block)) is None:
             raise StorageError(f"There is no block {block} in {self.folder.path}.")
-        parts = [self.journal.read(each) for each in (None, *found.members)]
+        parts = [self.journal.read(member) for member in (None, *found.members)]
         season = fold([*(entry for entries, _ in parts for entry in entries), *pending], block)
         corrupt = sum(count for _, count in parts)
         missing = self.journal.count_missing()
@@ -128,13 +128,15 @@ class StoreReader:
         if self._unmerged is None:  # The files are read only once.
             self._unmerged = list(journal.iter_log_copies(self.folder.path / LOG_NAME))
         self._unmerged = [
-            (path, each) for path, each in self._unmerged if not self.journal.find(each.entry.id)
+            (path, verified)
+            for path, verified in self._unmerged
+            if not self.journal.find(verified.entry.id)
         ]
         return self._unmerged
 
     @cached_property
     def _last_pushed(self) -> dict[EntryId, int]:
-        return {each: find_last_pushed(self.folder.path, each) for each in self.own_devices}
+        return {device: find_last_pushed(self.folder.path, device) for device in self.own_devices}
 
     def iter_seasons(self) -> Iterator[StoredSeason]:
         """Yield the season of every block, in order of their names."""
@@ -169,7 +171,7 @@ class StoreReader:
         catalog = self.load_catalog()
         blocks = self.list_recent_blocks() if name is None else [catalog.find_block(name)]
         if not blocks or blocks[0] is None:
-            names = ", ".join(f'"{each.label}"' for each in catalog.blocks) or "none"
+            names = ", ".join(f'"{block.label}"' for block in catalog.blocks) or "none"
             which = "" if name is None else f' "{name}"'
             raise InputError(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
         for season in (self.load_season(block.id) for block in blocks if block):
@@ -244,7 +246,7 @@ class Store(StoreReader):
             self._close()
 
     def _list_pending(self) -> list[Entry]:
-        return [each.entry for each in self._pending.get(threading.get_ident(), ())]
+        return [verified.entry for verified in self._pending.get(threading.get_ident(), ())]
 
     def transact(
         self, action: Callable[_Params, _Result], *args: _Params.args, **kwargs: _Params.kwargs
@@ -321,12 +323,12 @@ class Store(StoreReader):
         device = self.identity.device
         is_about_block = first.parent is None or isinstance(first, events.BlockEvent)
         devices = self.journal.list_devices()
-        seen = {key: each.last_seq for key, each in devices.items()}
-        times = [each.logical_time for each in devices.values()]
-        times += (each.logical_time for each in pending)
+        seen = {key: device.last_seq for key, device in devices.items()}
+        times = [device.logical_time for device in devices.values()]
+        times += (entry.logical_time for entry in pending)
         header = Header(
             device=device,
-            seq=seen.pop(device, 0) + sum(each.device == device for each in pending) + 1,
+            seq=seen.pop(device, 0) + sum(entry.device == device for entry in pending) + 1,
             logical_time=max(times, default=0) + 1,
             moment=at,
             seen=seen,
@@ -347,12 +349,12 @@ class Store(StoreReader):
 
         `log` is the path of the sync log that they complete, which then need not be read again.
         """
-        distinct = {each.entry.id: each for each in entries}
+        distinct = {verified.entry.id: verified for verified in entries}
 
         def add() -> int:
-            new = [each for key, each in distinct.items() if self.journal.find(key) is None]
+            new = [verified for key, verified in distinct.items() if self.journal.find(key) is None]
             self._pending[threading.get_ident()] += new
-            if any(each.entry.device in self.own_devices for each in new):
+            if any(verified.entry.device in self.own_devices for verified in new):
                 journal.forget_cut(self.database)
             if log:
                 self.database.execute("INSERT OR IGNORE INTO ingested_logs VALUES (?)", [log])
@@ -444,7 +446,7 @@ class Store(StoreReader):
             )
             stated.append(analyzed)
         self.append(*stated)
-        return next(each for each in stated if each.capture == capture)
+        return next(result for result in stated if result.capture == capture)
 
     def ensure_block(self, block: events.BlockCreated) -> EntryId:
         """Return the ID of the block that has this name, creating it if necessary."""

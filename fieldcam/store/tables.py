@@ -71,21 +71,21 @@ def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
     for day, listed in season.load_lists(tag_id).by_day.items():
         sheet = season.get_scan(tag_id, day).caliper_sheet
-        for each in listed.fruitlets:
-            by_hand = sheet.get(each.number)
+        for row in listed.fruitlets:
+            by_hand = sheet.get(row.number)
             yield _locate(season, day, tag_id) | {
-                "number": each.number,
-                "state": each.presence.value,
-                "diameter_mm": each.diameter_mm,
-                "sd_mm": each.sd_mm,
-                "rate_mm_per_day": each.rate_mm_per_day,
-                "measured_by": each.source and each.source.value,
-                "camera_mm": each.camera_mm,
+                "number": row.number,
+                "state": row.presence.value,
+                "diameter_mm": row.diameter_mm,
+                "sd_mm": row.sd_mm,
+                "rate_mm_per_day": row.rate_mm_per_day,
+                "measured_by": row.source and row.source.value,
+                "camera_mm": row.camera_mm,
                 "calipers_mm": by_hand and by_hand.diameter_mm,
-                "match_confidence": each.confidence if each.before and each.refs else None,
-                "found_as": each.found_as,
-                "answer": each.answer and each.answer.value,
-                "marks": LIST_SEPARATOR.join(each.marks),
+                "match_confidence": row.confidence if row.before and row.refs else None,
+                "found_as": row.found_as,
+                "answer": row.answer and row.answer.value,
+                "marks": LIST_SEPARATOR.join(row.marks),
             }
 
 
@@ -99,20 +99,20 @@ def build_detection_rows(
     """
     view = season.load_view(capture)
     numbers = listed.numbers
-    for each in view.result.fruitlets:
+    for fruitlet in view.result.fruitlets:
         yield _locate(season, capture.day, capture.tag_id) | {
             "view": capture.taken.view,
-            "number": numbers.get(DetectionRef(capture.id, each.id)),
-            "diameter_mm": round_optional(each.diameter_mm, 3),
-            "sd_mm": round_optional(each.sd_mm, 3),
-            "is_struck": each.id in view.struck_out,
-            "flags": LIST_SEPARATOR.join(each.flags),
-            "visible_fraction": round_optional(each.visible_fraction, 3),
-            "score": round_optional(each.score, 3),
-            "range_mm": round_optional(each.range_mm, 1),
-            "x_px": round_optional(each.center_px[0], 1),
-            "y_px": round_optional(each.center_px[1], 1),
-            "detection": each.id,
+            "number": numbers.get(DetectionRef(capture.id, fruitlet.id)),
+            "diameter_mm": round_optional(fruitlet.diameter_mm, 3),
+            "sd_mm": round_optional(fruitlet.sd_mm, 3),
+            "is_struck": fruitlet.id in view.struck_out,
+            "flags": LIST_SEPARATOR.join(fruitlet.flags),
+            "visible_fraction": round_optional(fruitlet.visible_fraction, 3),
+            "score": round_optional(fruitlet.score, 3),
+            "range_mm": round_optional(fruitlet.range_mm, 1),
+            "x_px": round_optional(fruitlet.center_px[0], 1),
+            "y_px": round_optional(fruitlet.center_px[1], 1),
+            "detection": fruitlet.id,
             "capture": capture.id,
         }
 
@@ -128,7 +128,7 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
         "taken_at": taken.exposure.taken_at.isoformat(),
         "operator": capture.entry.operator or None,
         "decision": capture.action and capture.action.value,
-        "notes": LIST_SEPARATOR.join(each.text for each in capture.facts.all(events.PhotoNoted)),
+        "notes": LIST_SEPARATOR.join(event.text for event in capture.facts.all(events.PhotoNoted)),
         "tag_expected": taken.tag_expected,
         "failure": capture.failure or None,
         "retake_of": taken.retake_of,
@@ -152,16 +152,16 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
 
 def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
     """Yield a row for each statement by an operator that was not undone, oldest first."""
-    for each in season.iter_corrections():
-        event = each.statement.event
-        entry = each.statement.entry
-        yield _locate(season, each.day, each.tag_id) | {
+    for correction in season.iter_corrections():
+        event = correction.statement.event
+        entry = correction.statement.entry
+        yield _locate(season, correction.day, correction.tag_id) | {
             "at": entry.moment.at.isoformat(),
             "operator": entry.operator or None,
             "reason": entry.reason or None,
             "kind": type(event).__name__,
             "text": event.describe(),
-            "capture": each.capture,
+            "capture": correction.capture,
         }
 
 
@@ -211,7 +211,7 @@ def update_tables(
 
 
 def _compute_stamp(store: Store, block: Block) -> str:
-    versions = [store.journal.get_block_version(each) for each in block.members]
+    versions = [store.journal.get_block_version(member) for member in block.members]
     return _hash(block, versions, get_code_version())
 
 
@@ -274,7 +274,7 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
 
 def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[Capture]) -> str:
     lists = None if tag_id is None else (season.compute_key(tag_id), season.tree_of.get(tag_id))
-    stated = [(c.day, [each.entry.id for each in c.facts.statements]) for c in captures]
+    stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
     return _hash(season.block, lists, stated, get_code_version())
 
 

@@ -42,7 +42,7 @@ def back_up(store: StoreReader, target: Path) -> Iterator[tuple[int, int]]:
             transport.quarantine(path)
     for _ in push_folder(store, transport, str(target)):
         pass
-    paths = list(dict.fromkeys(get_object_path(each.name) for each in store.journal.list_files()))
+    paths = list(dict.fromkeys(get_object_path(file.name) for file in store.journal.list_files()))
     left = set(paths)
     for verified, path in enumerate(transport.put(store.folder.path, paths), 1):
         left.remove(path)
@@ -104,8 +104,8 @@ def _read_logs(transport: FolderTransport) -> _LogContents:
         except (InvalidLogError, InputError) as error:
             found.messages.append(f"{name.path} cannot be restored: {error}.")
             continue
-        stated = [event for each in log.entries for event in each.entry.events]
-        found.entries.update(each.entry.id for each in log.entries)
+        stated = [event for verified in log.entries for event in verified.entry.events]
+        found.entries.update(verified.entry.id for verified in log.entries)
         found.objects.update(file.name for event in stated for file in event.files)
         replaced.update(event.replaces for event in stated if isinstance(event, Analyzed))
         if log.skipped:

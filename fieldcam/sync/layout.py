@@ -109,7 +109,7 @@ class SeqRanges:
         """Return whether a (device, sequence number) pair is in the set."""
         device, seq = entry
         ranges = self.ranges.get(device, ())
-        index = bisect_right(ranges, seq, key=lambda each: each[0])
+        index = bisect_right(ranges, seq, key=lambda span: span[0])
         return index > 0 and seq <= ranges[index - 1][1]
 
     def find_gaps(self, device: EntryId) -> tuple[tuple[int, int], ...]:

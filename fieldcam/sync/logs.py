@@ -89,8 +89,8 @@ def dump_log(data: DataKind, entries: Sequence[VerifiedEntry]) -> LogFile:
     """Serialize consecutive entries of one device. `data` says whether they are simulated."""
     first, last = entries[0].entry, entries[-1].entry
     header = msgspec.json.encode(LogHeader(LOG_FORMAT, data, first.device)) + b"\n"
-    content = header + b"".join(each.signed.line for each in entries)
-    stated = [event for each in entries for event in each.entry.events]
+    content = header + b"".join(verified.signed.line for verified in entries)
+    stated = [event for verified in entries for event in verified.entry.events]
     return LogFile(
         LogName(first.device, first.seq, last.seq, sha256(content).hexdigest()),
         content,
@@ -137,7 +137,7 @@ def parse_log(name: LogName, content: bytes, data: DataKind) -> ParsedLog:
             parsed.rejected[Rejection.INVALID] += 1
         else:
             parsed.entries.append(VerifiedEntry(signed, entry))
-    seqs = {each.entry.seq for each in parsed.entries}
+    seqs = {verified.entry.seq for verified in parsed.entries}
     is_inside = all(name.first <= seq <= name.last for seq in seqs)
     is_full = len(seqs) + parsed.rejected.total() > name.last - name.first
     if header.device != name.device or not (is_inside and is_full):
@@ -168,10 +168,10 @@ def _iter_runs(
 ) -> Iterator[list[VerifiedEntry]]:
     """Yield a device's entries in a range, split at gaps so that no log claims what it lacks."""
     run: list[VerifiedEntry] = []
-    for each in journal.read_range(device, first, last):
-        step = each.entry.seq - run[-1].entry.seq if run else 0
+    for verified in journal.read_range(device, first, last):
+        step = verified.entry.seq - run[-1].entry.seq if run else 0
         if step > 1 or (step and len(run) >= MAX_ENTRIES):
             yield run
             run = []
-        run.append(each)
+        run.append(verified)
     yield from filter(None, [run])

@@ -115,12 +115,16 @@ def get_admitted_devices(store: StoreReader) -> frozenset[EntryId]:
     """Return a folder's own devices and those that it has named. Others' names do not count."""
     namings = store.load_catalog().facts.select(events.DeviceNamed)
     own = store.own_devices
-    return frozenset(own).union(each.event.device for each in namings if each.entry.device in own)
+    return frozenset(own).union(
+        statement.event.device for statement in namings if statement.entry.device in own
+    )
 
 
 def get_device_names(store: StoreReader) -> dict[EntryId, str]:
     """Return the latest name that any office has given to each device."""
-    return {each.device: each.name for each in store.load_catalog().facts.all(events.DeviceNamed)}
+    return {
+        event.device: event.name for event in store.load_catalog().facts.all(events.DeviceNamed)
+    }
 
 
 def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
@@ -133,7 +137,9 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
     result = pull_remote(store, inbox, admitted.__contains__)
     data = store.folder.path
     key = store.identity.key
-    earlier = (each.written_at for each in read_office_receipts(data).values() if each.written_at)
+    earlier = (
+        receipt.written_at for receipt in read_office_receipts(data).values() if receipt.written_at
+    )
     header = Receipt(
         office=gethostname(),
         folder=get_office_path(inbox, data),
@@ -145,7 +151,7 @@ def ingest_inbox(store: Store, inbox: Inbox) -> PullResult:
             if format_fingerprint(path.split("/")[1]) in retired
         ),
         written_at=max(
-            [datetime.now(UTC), *(each + timedelta(microseconds=1) for each in earlier)]
+            [datetime.now(UTC), *(issued_at + timedelta(microseconds=1) for issued_at in earlier)]
         ),
     )
     receipts = {}
@@ -187,7 +193,7 @@ def name_device(store: Store, typed: str, name: str) -> EntryId:
     fingerprint = parse_fingerprint(typed)
     seen = read_office_receipts(store.folder.path)
     known = *seen, *store.journal.list_devices().keys() - set(store.own_devices)
-    device = next((each for each in known if format_fingerprint(each) == fingerprint), None)
+    device = next((key for key in known if format_fingerprint(key) == fingerprint), None)
     if device is None:
         raise InputError(
             f"No device with the fingerprint {fingerprint} has synced to this office.",
@@ -215,7 +221,7 @@ def retire_device(store: Store, typed: str) -> list[str]:
         raise InputError(f"{fingerprint} is this machine.", "Retire it on another one.")
     namings = store.load_catalog().facts.select(events.DeviceNamed)
     admitted = get_admitted_devices(store)
-    offices = (each for state in load_all_states(data) for each in state.unknown_offices)
+    offices = (office for state in load_all_states(data) for office in state.unknown_offices)
     known = *store.journal.list_devices(), *admitted, *read_office_receipts(data), *offices
     if fingerprint not in {
         *map(format_fingerprint, known),
@@ -229,15 +235,17 @@ def retire_device(store: Store, typed: str) -> list[str]:
     retire(data, {fingerprint})
     retired = read_retired(data)
     adopted = {
-        each.event.device: each.event.name
-        for each in namings
-        if format_fingerprint(each.entry.device) == fingerprint
-        and each.event.device not in admitted
-        and format_fingerprint(each.event.device) not in retired
+        statement.event.device: statement.event.name
+        for statement in namings
+        if format_fingerprint(statement.entry.device) == fingerprint
+        and statement.event.device not in admitted
+        and format_fingerprint(statement.event.device) not in retired
     }
     # Revoking its name keeps the laptop out of an office that is restored from a backup.
     revoked = (
-        each.entry.id for each in namings if format_fingerprint(each.event.device) == fingerprint
+        statement.entry.id
+        for statement in namings
+        if format_fingerprint(statement.event.device) == fingerprint
     )
     for event in (*map(events.Undone, revoked), *starmap(events.DeviceNamed, adopted.items())):
         store.append(event, why="a device was retired")
@@ -257,7 +265,7 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
     # Rejected logs are reported with their reason and not as gaps.
     refused = (path for receipt in receipts.values() for path in receipt.refused)
     numbers = SeqRanges.from_logs({*journal.list_ingested_logs(), *refused})
-    missing = {(each.device, each.name) for each in find_missing_objects(store)}
+    missing = {(file.device, file.name) for file in find_missing_objects(store)}
     missed = Counter(device for device, _ in missing)
     return tuple(
         DeviceStatus(
@@ -272,7 +280,9 @@ def list_device_statuses(store: StoreReader) -> tuple[DeviceStatus, ...]:
             is_retired=format_fingerprint(device) in read_retired(data),
             earlier_name="" if device in names else given.get(device, ""),
         )
-        for device in sorted({*names, *receipts}, key=lambda each: (names.get(each, ""), each))
+        for device in sorted(
+            {*names, *receipts}, key=lambda device: (names.get(device, ""), device)
+        )
     )
 
 
@@ -310,7 +320,7 @@ def _build_receipts(
     # Do not confirm entries that a laptop pulled without admitting their device.
     logs = [log for log in map(LogName.parse, store.journal.list_ingested_logs()) if log]
     taken = [log for log in logs if log.device in admitted]
-    missing = frozenset(each.name for each in find_missing_objects(store))
+    missing = frozenset(file.name for file in find_missing_objects(store))
     return {
         device: replace(
             header,

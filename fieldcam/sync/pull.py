@@ -57,7 +57,7 @@ def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
     season takes minutes. Suspect files are hashed every time, so that they are no longer confirmed
     and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
     """
-    changed = [each.name for each in problems if each.fault is FileFault.CHANGED]
+    changed = [problem.name for problem in problems if problem.fault is FileFault.CHANGED]
     if changed and (data / STAGING_FOLDER).is_dir():
         with suppress(StorageError):
             write_durably(data / _SUSPECTS_FILE, "\n".join(changed).encode(errors="replace"))
@@ -148,7 +148,7 @@ def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
         return (has_size and name not in suspect_names) or objects.is_intact(name)
 
     stored = store.journal.list_files()
-    return tuple(each for each in stored if not is_present(each.name, each.bytes))
+    return tuple(file for file in stored if not is_present(file.name, file.bytes))
 
 
 def _list_new_logs(
@@ -222,8 +222,8 @@ def _pull_objects(store: Store, transport: Transport, folder: Path, result: Pull
                 is_partial = (folder / path).read_bytes().endswith(ZERO_TAIL)
                 (result.incomplete if is_partial else result.corrupt).add(name)
                 (folder / path).unlink()
-        for each in folders:
-            system.flush_folder(each)
+        for parent in folders:
+            system.flush_folder(parent)
     except OSError as error:
         raise to_storage_error(Path(error.filename2 or data), error) from error
 
@@ -234,9 +234,9 @@ def _select_by_size(store: Store, transport: Transport, result: PullResult) -> l
     The others are incomplete, corrupted or could fill the disk.
     """
     expected_sizes = dict[str, set[int]]()
-    for each in find_missing_objects(store):
-        if each.bytes <= IMAGE.max_bytes:
-            expected_sizes.setdefault(get_object_path(each.name), set()).add(each.bytes)
+    for file in find_missing_objects(store):
+        if file.bytes <= IMAGE.max_bytes:
+            expected_sizes.setdefault(get_object_path(file.name), set()).add(file.bytes)
     sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
     available = [path for path in expected_sizes if path in sizes]
     matching = [path for path in available if sizes[path] in expected_sizes[path]]

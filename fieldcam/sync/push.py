@@ -58,9 +58,9 @@ class StoredCapture(NamedTuple):
 def list_stored_captures(journal: Journal) -> list[StoredCapture]:
     """Return the captures of all blocks, without reading their entries."""
     images: dict[tuple[EntryId, EntryId, int], set[str]] = {}
-    for each in journal.list_files():
-        if FileRole.of(each.name) is FileRole.IMAGE:
-            images.setdefault((each.entry, each.device, each.seq), set()).add(each.name)
+    for file in journal.list_files():
+        if FileRole.of(file.name) is FileRole.IMAGE:
+            images.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
     return [StoredCapture(*key, frozenset(names)) for key, names in images.items()]
 
 
@@ -78,7 +78,7 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     if not any(path.startswith(LOG_FOLDER) for path in listing):
         check_remote_format(transport, target)
     # If two machines share a key, a pulled log may have the numbers of unsent entries.
-    ambiguous = {*own[-1:], *(key for key, each in devices.items() if each.is_cloned)}
+    ambiguous = {*own[-1:], *(key for key, device in devices.items() if device.is_cloned)}
     pulled = (p for p in store.journal.list_ingested_logs() if p.split("/")[1] not in ambiguous)
     expected = {path: listing.get(path) for path in pulled} | state.log_bytes
     log_bytes = {
@@ -89,7 +89,7 @@ def refresh_remote_state(store: StoreReader, transport: Transport, target: str) 
     names = [
         name
         for name in map(
-            ReceiptName.parse, sorted(each for each in listing if each.startswith(RECEIPT_FOLDER))
+            ReceiptName.parse, sorted(path for path in listing if path.startswith(RECEIPT_FOLDER))
         )
         if name and name.office not in own and name.device in devices
     ]
@@ -135,9 +135,9 @@ def _find_lacking(journal: Journal, sizes: Mapping[str, int], sent: SeqRanges) -
     if not sent.ranges:
         return frozenset()
     return frozenset(
-        each.name
-        for each in journal.list_files()
-        if (each.device, each.seq) in sent and sizes.get(get_object_path(each.name)) != each.bytes
+        file.name
+        for file in journal.list_files()
+        if (file.device, file.seq) in sent and sizes.get(get_object_path(file.name)) != file.bytes
     )
 
 
@@ -236,8 +236,8 @@ def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> in
     """Count the captures whose entry and both images are on the remote."""
     sent = state.seqs
     return sum(
-        (each.device, each.seq) in sent and state.lacking.isdisjoint(each.files)
-        for each in captures
+        (capture.device, capture.seq) in sent and state.lacking.isdisjoint(capture.files)
+        for capture in captures
     )
 
 
@@ -245,9 +245,9 @@ def _count_remaining_bytes(journal: Journal, state: RemoteState, uploaded: set[s
     """Return the size of the files still to be pushed, excluding the `uploaded` paths."""
     sent = state.seqs
     left = {
-        each.name: each.bytes
-        for each in journal.list_files()
-        if (each.device, each.seq) not in sent or each.name in state.lacking
+        file.name: file.bytes
+        for file in journal.list_files()
+        if (file.device, file.seq) not in sent or file.name in state.lacking
     }
     return sum(size for name, size in left.items() if get_object_path(name) not in uploaded)
 
@@ -260,7 +260,7 @@ def _iter_batches(
         whole = replace(state, lacking=frozenset())
         again = _count_complete(captures, whole) - _count_complete(captures, state)
         yield _Batch(tuple(state.lacking), again, None)
-    needed = {each.name for each in journal.list_files()}
+    needed = {file.name for file in journal.list_files()}
     for log in iter_unsent_logs(journal, kind, state.sent):
         yield _Batch(tuple(filter(needed.__contains__, log.objects)), log.captures, log)
 

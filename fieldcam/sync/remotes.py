@@ -92,7 +92,7 @@ def is_mounted(folder: Path) -> bool:
     """Return whether a folder is on a mounted removable or network drive."""
     # On Windows, the root of any drive letter is a mount point, even without a drive.
     present = filter(os.path.exists, (folder, *folder.parents))
-    return any(os.path.ismount(each) and is_media_path(each) for each in present)
+    return any(os.path.ismount(path) and is_media_path(path) for path in present)
 
 
 def read_remote_id(transport: Transport) -> str:

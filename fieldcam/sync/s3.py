@@ -56,9 +56,9 @@ class ObjectStoreTransport:
         import obstore
 
         with _translate_errors():
-            found = (obstore.list(self._store, prefix=each) for each in folders)
+            found = (obstore.list(self._store, prefix=folder) for folder in folders)
             return {
-                each["path"]: each["size"] for batch in chain.from_iterable(found) for each in batch
+                item["path"]: item["size"] for batch in chain.from_iterable(found) for item in batch
             }
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:

@@ -48,14 +48,14 @@ class SshTransport:
     def list(self, *folders: str) -> dict[str, int]:
         """Return the size of each file under these folders."""
         # List from the root, because naming a missing folder would be an error.
-        only = (*(f"--include=/{each}/***" for each in folders), "--exclude=*")
+        only = (*(f"--include=/{folder}/***" for folder in folders), "--exclude=*")
         lines = _run_rsync(
             "--recursive", "--list-only", *only, self._get_remote_path(""), missing_ok=True
         )
         # Lines look like `-rw-r--r-- 1,234 2026/05/21 09:00:00 log/name`. Folders start with d.
         columns = (line.split(maxsplit=4) for line in lines if line.startswith("-"))
-        files = (each for each in columns if len(each) == 5)
-        return {each[4]: int("".join(filter(str.isdigit, each[1]))) for each in files}
+        files = (fields for fields in columns if len(fields) == 5)
+        return {fields[4]: int("".join(filter(str.isdigit, fields[1]))) for fields in files}
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
         """Upload the files that are intact locally, yielding each path."""

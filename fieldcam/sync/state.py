@@ -93,14 +93,14 @@ def record_receipts(data: Path, receipts: Mapping[str, Receipt]) -> None:
     """Remember the trusted receipts that are newer than the known ones, and whom they retire."""
     known = load_newest_receipts(data)
     newer = {
-        path: each
-        for path, each in receipts.items()
-        if each.written_at and (path not in known or known[path].is_older_than(each))
+        path: receipt
+        for path, receipt in receipts.items()
+        if receipt.written_at and (path not in known or known[path].is_older_than(receipt))
     }
     for path in newer.keys() & known.keys():
         for fingerprint in known[path].retired - newer[path].retired:
             reinstate(data, fingerprint)
-    if retired := frozenset().union(*(each.retired for each in newer.values())):
+    if retired := frozenset().union(*(receipt.retired for receipt in newer.values())):
         retire(data, retired)
     if newer:
         write_durably(data / _NEWEST_FILE, msgspec.json.encode(known | newer))
@@ -149,7 +149,9 @@ def _read_fingerprints(path: Path) -> frozenset[str]:
 
 
 def _write_fingerprints(path: Path, fingerprints: Set[str]) -> None:
-    write_durably(path, "".join(f"{each}\n" for each in sorted(fingerprints)).encode())
+    write_durably(
+        path, "".join(f"{fingerprint}\n" for fingerprint in sorted(fingerprints)).encode()
+    )
 
 
 class RemoteState(msgspec.Struct, frozen=True):

@@ -91,7 +91,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
     *earlier, own = store.own_devices or ("",)
     files = {path.name for path in store.objects.iter_paths()}
     disk = identify_disk(data)
-    local = {each.id for each in captures if files.issuperset(each.files)}
+    local = {capture.id for capture in captures if files.issuperset(capture.files)}
     named: set[EntryId] = set()
     confirmed: set[EntryId] = set()
     safe: set[EntryId] = set()
@@ -110,7 +110,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
             confirmed_logs |= (taken := receipt.taken & state.sent)
             if identify_office_disk(state.target, receipt) not in (None, UNKNOWN_DISK, disk):
                 safe_logs |= taken
-        on_remote = {each.id for each in filter_in_logs(captures, state.sent, state.lacking)}
+        on_remote = {capture.id for capture in filter_in_logs(captures, state.sent, state.lacking)}
         offices = find_confirmations(state, captures)
         known = offices.keys()
         named |= on_remote | known
@@ -118,8 +118,8 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
         if not state.shares_disk:
             safe |= on_remote
         safe |= {
-            each
-            for each, by in offices.items()
+            fingerprint
+            for fingerprint, by in offices.items()
             if any(o.disk not in (None, UNKNOWN_DISK, disk) for o in by)
         }
         targets.append(
@@ -144,7 +144,7 @@ def compute_sync_status(store: StoreReader) -> SyncStatus:
         captures=len(captures),
         confirmed=len(confirmed),
         waiting=len(local - safe),
-        absent=len({each.id for each in captures} - local - named),
+        absent=len({capture.id for capture in captures} - local - named),
         targets=tuple(targets),
         fingerprint=format_fingerprint(own),
         earlier_fingerprints=tuple(map(format_fingerprint, earlier)),
@@ -168,7 +168,7 @@ def _limit_receipts(
 
 def _count_in_logs(records: Sequence[tuple[EntryId, int]], paths: Iterable[str]) -> int:
     numbers = SeqRanges.from_logs(paths)
-    return sum(each in numbers for each in records)
+    return sum(record in numbers for record in records)
 
 
 def find_confirmations(
@@ -178,8 +178,8 @@ def find_confirmations(
     found: dict[EntryId, set[ConfirmingOffice]] = {}
     for receipt in state.receipts.values():
         office = ConfirmingOffice(receipt.office, identify_office_disk(state.target, receipt))
-        for each in filter_in_logs(captures, receipt.taken & state.sent, receipt.missing):
-            found.setdefault(each.id, set()).add(office)
+        for capture in filter_in_logs(captures, receipt.taken & state.sent, receipt.missing):
+            found.setdefault(capture.id, set()).add(office)
     return found
 
 
@@ -192,7 +192,7 @@ def filter_in_logs(
     """
     on_remote = SeqRanges.from_logs(paths)
     return {
-        each
-        for each in captures
-        if (each.device, each.seq) in on_remote and without.isdisjoint(each.files)
+        capture
+        for capture in captures
+        if (capture.device, capture.seq) in on_remote and without.isdisjoint(capture.files)
     }

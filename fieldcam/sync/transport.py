@@ -112,7 +112,7 @@ class FolderTransport:
 
     def list(self, *folders: str) -> dict[str, int]:
         """Return the size of each file under these folders."""
-        found = chain.from_iterable(self._iter_files(each) for each in folders)
+        found = chain.from_iterable(self._iter_files(folder) for folder in folders)
         return dict(islice(found, MAX_FILES))
 
     def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
@@ -134,8 +134,8 @@ class FolderTransport:
     def quarantine(self, path: str) -> None:
         """Move a corrupted file to the `refused` folder."""
         target = self.folder / REFUSED_FOLDER / path
-        for each in (path, f"{REFUSED_FOLDER}/{path}"):
-            _check_inside(self.folder, each)
+        for relative in (path, f"{REFUSED_FOLDER}/{path}"):
+            _check_inside(self.folder, relative)
         try:
             make_folder(target.parent)
             system.rename(self.folder / path, target)
