@@ -72,11 +72,11 @@ def measure_balls(
     expectation = Expectation(UNTAGGED_ID)
     settings = Settings(whole_image=True)
     result = pipeline.analyze(pair, calibration, expectation, settings)
-    problems = [each for each in result.verdict.reasons if each.code in IMAGE_PROBLEMS]
+    problems = [reason for reason in result.verdict.reasons if reason.code in IMAGE_PROBLEMS]
     if pair.torn:
         return [], problems
-    found = [each for each in result.fruitlets if each.diameter_mm is not None]
-    unsized = [each.center_px for each in result.fruitlets if each.diameter_mm is None]
+    found = [fruitlet for fruitlet in result.fruitlets if fruitlet.diameter_mm is not None]
+    unsized = [fruitlet.center_px for fruitlet in result.fruitlets if fruitlet.diameter_mm is None]
     # Without its unsized detections, the result lets the network draw new outlines there.
     result = replace(result, fruitlets=tuple(found))
     for point_px in (*unsized, *result.faint_px)[:MAX_POINTS]:
@@ -84,10 +84,12 @@ def measure_balls(
             continue
         with suppress(InputError, ModelError):  # There is no depth, or the network is a custom one.
             new = pipeline.measure_at(pair, result, point_px)
-            if new is not None and not any(new.mask.iou(each.mask) > 0.3 for each in found):
+            if new is not None and not any(
+                new.mask.iou(detection.mask) > 0.3 for detection in found
+            ):
                 found.append(new)
-    spheres = filter(None, (fit_sphere(pair, calibration, each) for each in found))
-    return [BallSize(name, *each) for each in spheres], problems
+    spheres = filter(None, (fit_sphere(pair, calibration, detection) for detection in found))
+    return [BallSize(name, *sphere) for sphere in spheres], problems
 
 
 def fit_sphere(
@@ -128,7 +130,7 @@ def _fit_cone(
         x, y = (center_px + directions[:, None] * radii_px[:, None]).transpose(2, 0, 1)
         channels = np.atleast_3d(image).transpose(2, 0, 1)
         profiles = [
-            map_coordinates(each, [y, x], float, order=1, mode="nearest") for each in channels
+            map_coordinates(channel, [y, x], float, order=1, mode="nearest") for channel in channels
         ]
         slopes = gaussian_filter1d(profiles, 0.5 / EDGE_STEP_PX, order=1, mode="nearest")
         strength = np.square(slopes).sum(axis=0)
@@ -163,14 +165,14 @@ def compute_accuracy(sizes: Sequence[BallSize], true_diameter_mm: float) -> Accu
     """
     if not sizes:
         return AccuracyResult(true_diameter_mm, (), (), None, None, None)
-    ratios = np.array([each.diameter_mm for each in sizes]) / true_diameter_mm
+    ratios = np.array([size.diameter_mm for size in sizes]) / true_diameter_mm
     likely = ratios[np.abs(np.log(ratios)) < np.log(MAX_SCALE_ERROR)]
     median = np.quantile(likely if len(likely) else ratios, 0.5, method="lower")
     is_ball = np.abs(ratios / median - 1) <= MAX_DEVIATION
-    balls = tuple(each for each, keep in zip(sizes, is_ball, strict=True) if keep)
+    balls = tuple(size for size, keep in zip(sizes, is_ball, strict=True) if keep)
     errors_pct = 100 * (ratios[is_ball] - 1)
-    photos = [each.photo for each in balls]
-    ranges_mm = np.array([each.range_mm for each in balls])
+    photos = [size.photo for size in balls]
+    ranges_mm = np.array([size.range_mm for size in balls])
     trend = None
     if np.ptp(ranges_mm) > MIN_RANGE_SPAN * ranges_mm.mean():
         offsets = (ranges_mm - ranges_mm.mean()) / 100
@@ -178,7 +180,7 @@ def compute_accuracy(sizes: Sequence[BallSize], true_diameter_mm: float) -> Accu
     return AccuracyResult(
         true_diameter_mm,
         balls,
-        excluded=tuple(each for each, keep in zip(sizes, is_ball, strict=True) if not keep),
+        excluded=tuple(size for size, keep in zip(sizes, is_ball, strict=True) if not keep),
         bias_pct=_fit_coefficient(np.ones(len(balls)), errors_pct, photos, parameters=1),
         sd_pct=float(errors_pct.std(ddof=1)) if len(balls) > 1 else None,
         trend_pct_per_100mm=trend,

@@ -59,15 +59,15 @@ class Backbone:
         pixels = to_network_input(brighten(resized))
         with ThreadPoolExecutor(self._threads) as pool:
             tiles = [
-                [pool.submit(self._encode_tile, pixels, down, each) for each in _split(columns)]
+                [pool.submit(self._encode_tile, pixels, down, across) for across in _split(columns)]
                 for down in _split(rows)
             ]
         return np.block([[tile.result() for tile in row] for row in tiles])
 
     def _encode_tile(self, pixels: FloatMap, rows: range, columns: range) -> FloatMap:
         """Return the features of some patches, computed together with those around them."""
-        top, left = (max(each.start - OVERLAP_PATCHES, 0) for each in (rows, columns))
-        bottom, right = (each.stop + OVERLAP_PATCHES for each in (rows, columns))
+        top, left = (max(span.start - OVERLAP_PATCHES, 0) for span in (rows, columns))
+        bottom, right = (span.stop + OVERLAP_PATCHES for span in (rows, columns))
         tile = pixels[:, top * PATCH_PX : bottom * PATCH_PX, left * PATCH_PX : right * PATCH_PX]
         features = self.network.run({"image": np.ascontiguousarray(tile)})["features"]
         return features[:, rows.start - top :, columns.start - left :][

@@ -281,14 +281,14 @@ def reclaim_fruitlets(
         The communities in their original order. Some may have become empty.
     """
     members = list(communities[target])
-    others = [i for k, each in enumerate(communities) if k != target for i in each]
+    others = [i for k, community in enumerate(communities) if k != target for i in community]
     while fitting := [i for i in others if _is_compact(centroids_mm, [*members, i], limit_mm)]:
         distances_mm = np.linalg.norm(
             centroids_mm[fitting] - centroids_mm[members].mean(axis=0), axis=1
         )
         members.append(fitting[int(distances_mm.argmin())])
         others.remove(members[-1])
-    remaining = [tuple(i for i in each if i in others) for each in communities]
+    remaining = [tuple(i for i in community if i in others) for community in communities]
     remaining[target] = tuple(sorted(members))
     return tuple(remaining)
 

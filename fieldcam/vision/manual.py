@@ -44,7 +44,7 @@ def measure_manually(
     if len(at_px) == 4:
         window = task.compute_local_disparity(matcher, tag, known, at_px)
         return _measure_span(at_px, window, task.calibration, stages.parameters)
-    detected = next((each for each in fruitlets if each.mask.covers(at_px)), None)
+    detected = next((fruitlet for fruitlet in fruitlets if fruitlet.mask.covers(at_px)), None)
     if detected is not None and detected.diameter_mm is not None:
         return _as_manual(detected)
     new = stages.segmenter.outline_at(task.pair.left, at_px, task.estimate_px_per_mm(tag))
@@ -53,16 +53,25 @@ def measure_manually(
     window = task.compute_local_disparity(matcher, tag, known, at_px)
     # The other fruitlets show which part of the new outline is occluded.
     others = [
-        Instance(each.box_px, each.score, each.mask, each.mask.window.astype(np.float32), None)
-        for each in fruitlets
-        if each.mask.area_px and not _is_mostly_inside(each, new)
+        Instance(
+            fruitlet.box_px,
+            fruitlet.score,
+            fruitlet.mask,
+            fruitlet.mask.window.astype(np.float32),
+            None,
+        )
+        for fruitlet in fruitlets
+        if fruitlet.mask.area_px and not _is_mostly_inside(fruitlet, new)
     ]
     return _as_manual(stages.measure(task, [new, *others], window)[0])
 
 
 def insert_manual(fruitlets: Sequence[Detection], manual: Detection) -> tuple[Detection, ...]:
     """Put a manual fruitlet in place of the one at its center, or else after the others."""
-    is_same = (each.mask is manual.mask or each.mask.covers(manual.center_px) for each in fruitlets)
+    is_same = (
+        fruitlet.mask is manual.mask or fruitlet.mask.covers(manual.center_px)
+        for fruitlet in fruitlets
+    )
     index = next((k for k, same in enumerate(is_same) if same), len(fruitlets))
     return (*fruitlets[:index], replace(manual, id=index), *fruitlets[index + 1 :])
 
@@ -92,7 +101,7 @@ def _measure_span(
     region = Region.around([(x, y)], width_px / 2 + 1).intersect(window.region)
     rows, columns = np.mgrid[region.slices]
     radii = np.hypot(columns - x, rows - y) / (width_px / 2)
-    mask, inner = (Mask(region.x0, region.y0, radii <= each) for each in (1, SPAN_DEPTH_FRACTION))
+    mask, inner = (Mask(region.x0, region.y0, radii <= limit) for limit in (1, SPAN_DEPTH_FRACTION))
     surface = Surface.from_mask(inner, window)
     size = size_span(span_px, surface, calibration)
     cloud = compute_cloud(mask, window, calibration, parameters.clouds)

@@ -344,7 +344,7 @@ def _parse_segmentation(model: ModelFile) -> SegmentationModel:
 def _parse_uncertainty(model: ModelFile) -> Uncertainty:
     """Read the parameters of the diameter error model from a network's manifest entry."""
     parts = model.metadata.get("uncertainty", {})
-    known = [each.name for each in fields(Uncertainty)]
+    known = [field.name for field in fields(Uncertainty)]
     if not isinstance(parts, dict) or parts.keys() - known:
         raise ModelError(
             f"The {model.role} network's uncertainty may only contain {', '.join(known)}."

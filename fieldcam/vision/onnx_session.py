@@ -48,25 +48,25 @@ class Signature:
 
     def find_mismatch(self, session: onnxruntime.InferenceSession) -> str:
         """Describe how a network differs from this signature, or return "" if it matches."""
-        inputs = {each.name for each in session.get_inputs()}
-        outputs = {each.name for each in session.get_outputs()}
+        inputs = {node.name for node in session.get_inputs()}
+        outputs = {node.name for node in session.get_outputs()}
         if self.inputs != inputs or not self.outputs <= outputs:
             return (
                 f"it must take {_format_names(self.inputs)} and return"
                 f" {_format_names(self.outputs)}"
             )
         wanted = (*["1"] * self.channel_axis, "3", "h", "w")
-        for each in session.get_inputs():
-            shape = [str(side) for side in each.shape]
+        for node in session.get_inputs():
+            shape = [str(side) for side in node.shape]
             # A symbolic or unknown dimension matches any size.
             fits = len(shape) == len(wanted) and (
                 shape[self.channel_axis] == "3"
                 or not shape[self.channel_axis].isdecimal()
-                or each.name == FEATURES
+                or node.name == FEATURES
             )
-            if each.type != FLOAT32 or not fits:
+            if node.type != FLOAT32 or not fits:
                 return (
-                    f"its input {each.name} is {each.type} of shape {' x '.join(shape)},"
+                    f"its input {node.name} is {node.type} of shape {' x '.join(shape)},"
                     f" not {FLOAT32} of shape {' x '.join(wanted)}"
                 )
         return ""

@@ -160,7 +160,7 @@ class Pipeline:
             ModelError: If the network cannot measure from a point.
         """
         check_position(at_px, pair.size_px)
-        codes = (each.code for each in result.verdict.reasons)
+        codes = (reason.code for reason in result.verdict.reasons)
         if result.window is None or not INVALID_STEREO_REASONS.isdisjoint(codes):
             raise InputError("This photo has no reliable depth.", "Retake it.")
         task = AnalysisTask(pair, result.calibration, result.expectation, result.settings)

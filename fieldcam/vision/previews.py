@@ -99,7 +99,9 @@ def estimate_motion(
         return None
     scale = FLOW_WIDTH_PX / after.shape[1]
     for tag in tags:
-        radius_px = CARD_RADIUS * max(math.dist(tag.center_px, each) for each in tag.corners_px)
+        radius_px = CARD_RADIUS * max(
+            math.dist(tag.center_px, corner_px) for corner_px in tag.corners_px
+        )
         is_clear = np.linalg.norm(end / scale - tag.center_px, axis=1) > radius_px
         start = start[is_clear]
         end = end[is_clear]

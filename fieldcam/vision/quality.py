@@ -143,7 +143,7 @@ def match_patches(left: ImageU8, right: ImageU8, region: Region) -> PatchMatches
     for area, most in ((region, MAX_PATCHES), (middle, MAX_RETRY_PATCHES)):
         spots = _find_features(small[0], area, most)
         shifts = (_match_feature(left, right, small, spot) for spot in spots)
-        found = [each for each in shifts if each is not None]
+        found = [shift for shift in shifts if shift is not None]
         if len(found) >= MIN_FOUND * len(spots):
             break
     return PatchMatches(len(spots), np.array(found, np.float64).reshape(-1, 2))

@@ -176,7 +176,9 @@ class AnalysisTask:
         """
         if first.tag is None or self.searches_whole_image:
             return None
-        cut = [each.center_px for each in first.target if Flag.CUT_BY_BORDER in each.flags]
+        cut = [
+            fruitlet.center_px for fruitlet in first.target if Flag.CUT_BY_BORDER in fruitlet.flags
+        ]
         if self._locate_known_cluster(first.tag) is not None and (cut or not first.target):
             return replace(self, expectation=replace(self.expectation, cluster_mm=None))
         if not cut or first.verdict.status is Status.RETAKE:
@@ -215,7 +217,7 @@ class AnalysisTask:
         range_mm = None if tag is None or self.searches_whole_image else tag.range_mm
         if range_mm is None:
             guesses = known.crop_to(Region.around([center_px], 2 * px_per_mm)), known.disparity_px
-            seen = next((each for each in guesses if np.isfinite(each).any()), None)
+            seen = next((guess for guess in guesses if np.isfinite(guess).any()), None)
             if seen is None:
                 return DisparityWindow(region, known.crop_to(region))
             range_mm = self.calibration.range_mm(float(np.nanmedian(seen)))
@@ -230,7 +232,7 @@ class AnalysisTask:
     def _select_stereo_region(self, tag: TagPose | None, instances: Sequence[Instance]) -> Region:
         """Return the part of the search region that holds the detections, or all if none."""
         searched = self.select_region(tag)
-        corners = [each.box_px[k : k + 2] for each in instances for k in (0, 2)]
+        corners = [instance.box_px[k : k + 2] for instance in instances for k in (0, 2)]
         if not corners:
             return searched
         margin_px = STEREO_MARGIN_MM * self.estimate_px_per_mm(tag)
@@ -238,7 +240,7 @@ class AnalysisTask:
 
     def distance_from_center_px(self, instances: Sequence[Instance]) -> float:
         """Return the distance from the image center to the centroid of the given instances."""
-        centers = np.array([each.visible.center_px for each in instances])
+        centers = np.array([instance.visible.center_px for instance in instances])
         return float(np.linalg.norm(centers.mean(axis=0) - np.array(self.pair.size_px) / 2))
 
     def _refine_disparity(
@@ -248,7 +250,9 @@ class AnalysisTask:
 
         That fruitlet's depth in the `coarse` map substitutes for the tag's.
         """
-        for instance in sorted(instances, key=lambda each: self.distance_from_center_px([each])):
+        for instance in sorted(
+            instances, key=lambda instance: self.distance_from_center_px([instance])
+        ):
             seen = coarse.crop_to(instance.visible.region)[instance.visible.window]
             if np.isfinite(seen).any():
                 offset_px = round(float(np.nanmedian(seen)))

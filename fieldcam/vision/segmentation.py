@@ -128,7 +128,7 @@ class Segmenter:
         found = decode_instances(
             raw, region, self._score_threshold, self._max_faint_width_sd, px_per_mm
         )
-        found = tuple(_describe(each, inputs, region) for each in found)
+        found = tuple(_describe(instance, inputs, region) for instance in found)
         return Detections(found, find_faint_centers(raw, found, self._score_threshold))
 
     def outline_at(
@@ -157,19 +157,23 @@ class Segmenter:
             raw = self._run(inputs, region, boxes_px)
             indices = range(len(raw.scores) - len(boxes_px), len(raw.scores))
             decoded = (_decode_instance(raw, index, region) for index in indices)
-            candidates = [each for each in decoded if each and each.visible.area_px >= MIN_AREA_PX]
+            candidates = [
+                instance
+                for instance in decoded
+                if instance and instance.visible.area_px >= MIN_AREA_PX
+            ]
             if not candidates:
                 return None
-            tight = (each.visible.tight.region for each in candidates)
+            tight = (instance.visible.tight.region for instance in candidates)
             boxes_px = np.unique([(box.x0, box.y0, box.x1, box.y1) for box in tight], axis=0)
         fruit = [
-            each
-            for each in candidates
-            if each.score >= MIN_POINT_SCORE
-            and _has_fruit_outline(each, MAX_POINT_WIDTH_SD, px_per_mm)
-            and _covers(each, point_px)
+            instance
+            for instance in candidates
+            if instance.score >= MIN_POINT_SCORE
+            and _has_fruit_outline(instance, MAX_POINT_WIDTH_SD, px_per_mm)
+            and _covers(instance, point_px)
         ]
-        best = min(fruit, key=lambda each: each.width_sd or 0.0, default=None)
+        best = min(fruit, key=lambda instance: instance.width_sd or 0.0, default=None)
         return best and _describe(replace(best, is_detected=False), inputs, region)
 
     def make_inputs(self, crop: ImageU8, px_per_mm: float = USUAL_PX_PER_MM) -> Arrays:
@@ -214,7 +218,7 @@ def _describe(instance: Instance, inputs: Arrays, region: Region) -> Instance:
 
 
 def _has_detail(image: ImageU8, box_px: Floats) -> bool:
-    x0, y0, x1, y1 = (max(round(each), 0) for each in box_px)
+    x0, y0, x1, y1 = (max(round(edge_px), 0) for edge_px in box_px)
     patch = image[y0 : y1 + 1, x0 : x1 + 1]
     return bool((patch != patch[:1, :1]).any())
 

@@ -120,10 +120,10 @@ def _check_outputs(
     for name, wanted in shapes.items():
         values = output[name]
         fits = len(values.shape) == len(wanted) and all(
-            each in (ANY, side) for each, side in zip(wanted, values.shape, strict=True)
+            length in (ANY, side) for length, side in zip(wanted, values.shape, strict=True)
         )
         if not fits:
-            expected = " x ".join("any" if each is ANY else str(each) for each in wanted)
+            expected = " x ".join("any" if length is ANY else str(length) for length in wanted)
             given = " x ".join(map(str, values.shape)) or "scalar"
             raise _make_trial_error(
                 model, f"its output {name} has shape {given} instead of {expected}"

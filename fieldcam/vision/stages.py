@@ -95,7 +95,7 @@ class Stages:
         hint = task.hint_at_tag()
         tags = self.read_tags(task.pair.left, task.calibration, task.settings.tag_size_mm, hint)
         expected = task.expectation
-        own = [each for each in tags if each.id == expected.tag_id or not expected.is_followed]
+        own = [tag for tag in tags if tag.id == expected.tag_id or not expected.is_followed]
         return choose_tag(own, expected.tag_id, task.pair.size_px), tags
 
     def detect(self, task: AnalysisTask, tag: TagPose | None) -> Detections:
@@ -138,10 +138,10 @@ class Stages:
         because the paper's cannot refuse an uncertain outline.
         """
         return [
-            size_by_paper(each)
-            if method is Method.PAPER and each.instance.is_detected
-            else size_fruitlet(each, self.parameters.sizing)
-            for each in observed
+            size_by_paper(observation)
+            if method is Method.PAPER and observation.instance.is_detected
+            else size_fruitlet(observation, self.parameters.sizing)
+            for observation in observed
         ]
 
     def cluster(
@@ -161,10 +161,10 @@ class Stages:
         # A faint detection is only offered to the operator, because it is often a round leaf.
         placed = [
             fruitlet.id
-            for each, fruitlet in zip(instances, fruitlets, strict=True)
+            for instance, fruitlet in zip(instances, fruitlets, strict=True)
             if fruitlet.centroid_mm is not None
-            and each.is_detected
-            and (each.width_sd or 0.0) <= parameters.max_width_sd
+            and instance.is_detected
+            and (instance.width_sd or 0.0) <= parameters.max_width_sd
         ]
         centroids = np.array([fruitlets[k].centroid_mm for k in placed], np.float64).reshape(-1, 3)
         found = find_clusters(centroids, parameters.clustering)
@@ -188,8 +188,8 @@ class Stages:
         target = () if best is None else [placed[n] for n in found[best]]
         clusters = {placed[n]: k for k, group in enumerate(filter(None, found)) for n in group}
         return tuple(
-            replace(each, in_target=each.id in target, cluster=clusters.get(each.id))
-            for each in fruitlets
+            replace(fruitlet, in_target=fruitlet.id in target, cluster=clusters.get(fruitlet.id))
+            for fruitlet in fruitlets
         )
 
     def _get_parameters(self, method: Method) -> Parameters:

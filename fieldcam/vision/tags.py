@@ -264,7 +264,9 @@ def _shared_detector(decimation: float) -> SharedDetector:
 
 def _detect_clear(gray: ImageU8, decimation: float) -> list[Detection]:
     candidates = _shared_detector(decimation).detect(gray)
-    return [each for each in candidates if each.decision_margin >= LOWEST_DECISION_MARGIN]
+    return [
+        detection for detection in candidates if detection.decision_margin >= LOWEST_DECISION_MARGIN
+    ]
 
 
 def _search(gray: ImageU8) -> list[Detection]:
@@ -279,7 +281,7 @@ def _search(gray: ImageU8) -> list[Detection]:
         if _is_new(shaded, found):
             found.append(shaded)
     lifted = (np.asarray(cv2.LUT(gray, curve), np.uint8) for curve in SHADOW_CURVES)
-    return found or next(filter(None, (_detect_clear(each, 2.0) for each in lifted)), [])
+    return found or next(filter(None, (_detect_clear(variant, 2.0) for variant in lifted)), [])
 
 
 def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
@@ -291,9 +293,15 @@ def _search_by_hint(gray: ImageU8, hint: TagHint) -> list[Detection]:
         if _is_new(coarse, found):
             side_px = np.ptp(coarse.corners, axis=0).max()
             around = Region.around(coarse.corners.tolist(), side_px / 2)
-            found += [each for each in _search_region(gray, around) if _is_new(each, found)]
-    if not any(hint.id in (None, each.tag_id) for each in found):
-        found += [each for each in _search_region(gray, hint.region) if _is_new(each, found)]
+            found += [
+                detection for detection in _search_region(gray, around) if _is_new(detection, found)
+            ]
+    if not any(hint.id in (None, detection.tag_id) for detection in found):
+        found += [
+            detection
+            for detection in _search_region(gray, hint.region)
+            if _is_new(detection, found)
+        ]
     return found
 
 
@@ -302,17 +310,17 @@ def _search_region(gray: ImageU8, region: Region | None) -> list[Detection]:
     inside = (region or whole).intersect(whole)
     if min(inside.width, inside.height) < MIN_IMAGE_SIDE_PX:
         return []
-    x0, y0 = (each // ALIGNMENT_PX * ALIGNMENT_PX for each in (inside.x0, inside.y0))
+    x0, y0 = (start_px // ALIGNMENT_PX * ALIGNMENT_PX for start_px in (inside.x0, inside.y0))
     found = _search(np.ascontiguousarray(gray[y0 : inside.y1, x0 : inside.x1]))
-    for each in found:
-        each.center += (x0, y0)
-        each.corners += (x0, y0)
+    for detection in found:
+        detection.center += (x0, y0)
+        detection.corners += (x0, y0)
     return found
 
 
 def _is_new(detection: Detection, found: Iterable[Detection]) -> bool:
     reach_px = math.dist(detection.center, detection.corners[0]) / 2
-    return all(math.dist(detection.center, each.center) > reach_px for each in found)
+    return all(math.dist(detection.center, fruitlet.center) > reach_px for fruitlet in found)
 
 
 def detect_tags(
@@ -330,7 +338,7 @@ def detect_tags(
         return ()
     gray = np.ascontiguousarray(as_gray(image))
     found = _search(gray) if hint is None else _search_by_hint(gray, hint)
-    return tuple(_make_tag_pose(each, gray, calibration, tag_size_mm) for each in found)
+    return tuple(_make_tag_pose(detection, gray, calibration, tag_size_mm) for detection in found)
 
 
 def choose_tag(
@@ -467,9 +475,17 @@ def find_in_right(
     rows = None
     if expected is not None:
         in_crop = read_tags(np.ascontiguousarray(right[expected.slices]), None)
-        found = [_to_image_coordinates(each, expected) for each in in_crop if each.id == tag.id]
+        found = [
+            _to_image_coordinates(candidate, expected)
+            for candidate in in_crop
+            if candidate.id == tag.id
+        ]
         rows = replace(everywhere, y0=expected.y0, y1=expected.y1)
-    found = found or [e for e in read_tags(right, hint=TagHint(tag.id, rows)) if e.id == tag.id]
+    found = found or [
+        candidate
+        for candidate in read_tags(right, hint=TagHint(tag.id, rows))
+        if candidate.id == tag.id
+    ]
     return choose_tag(found, tag.id, (everywhere.width, everywhere.height))
 
 

@@ -145,7 +145,7 @@ class CaptureAnalyzer:
         from fieldcam.phone.analysis import analyze_pass
 
         read = content.get_pass_file
-        images = [decode_stored(read(each.image), each.image.name) for each in saved.frames]
+        images = [decode_stored(read(frame.image), frame.image.name) for frame in saved.frames]
         loop = decode_loop(read(saved.loop), saved.loop.name) if saved.loop else []
         settings = self._get_settings(content.saved.tag_size_mm)
         return analyze_pass(self._pipeline, saved, images, loop, settings)

@@ -83,10 +83,10 @@ class WorkerBundle:
         assert not isinstance(setup.camera, Path)  # Each pair brings its own calibration file.
         models = find_models(setup.data, named=setup.models).files
         entries = {
-            str(each.role): {**each.metadata, "file": f"{each.role}.onnx"} for each in models
+            str(model.role): {**model.metadata, "file": f"{model.role}.onnx"} for model in models
         }
         manifest = json.dumps({"schema": MANIFEST_SCHEMA, **entries}).encode()
-        files = ((f"{each.role}.onnx", each.path.read_bytes()) for each in models)
+        files = ((f"{model.role}.onnx", model.path.read_bytes()) for model in models)
         return cls(setup.camera, setup.settings, ((MANIFEST_NAME, manifest), *files))
 
 

@@ -126,7 +126,7 @@ def read_clip(
                 _release_photos(held)
             yield burst.time_s
         _check_single(path, seen)
-        has_tag = any(each.tags for each in seen)
+        has_tag = any(preview.tags for preview in seen)
         reading = VideoContents(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
         for found in find_passes(times_s, seen, np.array(thumbnails, np.float64)):
             if found.flaw is not None:
@@ -140,8 +140,8 @@ def read_clip(
 
 def _check_single(path: Path, seen: Sequence[PreviewResult]) -> None:
     """Raise VideoError if most of the previews with a tag show it twice."""
-    ids = [[tag.id for tag in each.tags] for each in seen if each.tags]
-    if 2 * sum(len(set(each)) < len(each) for each in ids) > len(ids):
+    ids = [[tag.id for tag in preview.tags] for preview in seen if preview.tags]
+    if 2 * sum(len(set(tag_ids)) < len(tag_ids) for tag_ids in ids) > len(ids):
         raise VideoError(
             f"{path.name} shows each tag twice, so it is a stereo camera's video.",
             "Leave out --phone, and give its calibration with --calibration.",
@@ -159,7 +159,7 @@ def _set_aside(burst: Burst, encoder: LoopEncoder, path: Path) -> _Waiting:
 
 def _release_photos(held: deque[_Waiting]) -> None:
     """Move the oldest photos to the disk, until the rest fit `MAX_HELD_BYTES`."""
-    while sum(each.held_bytes for each in held) > MAX_HELD_BYTES:
+    while sum(request.held_bytes for request in held) > MAX_HELD_BYTES:
         oldest = held.popleft()
         photo = oldest.frames.with_suffix(".jpg")
         photo.write_bytes(oldest.read_photo())
@@ -173,11 +173,12 @@ def _save_pass(
     first = min(found.attitudes_deg)
     moments = [waiting[index] for index in range(first, max(found.attitudes_deg) + 1)]
     kept = count_kept_frames(
-        [each.frame_bytes for each in moments], [index - first for index in found.attitudes_deg]
+        [request.frame_bytes for request in moments],
+        [index - first for index in found.attitudes_deg],
     )
     loop = b"".join(
-        each.frames.read_bytes()[: sum(each.frame_bytes[:length])]
-        for each, length in zip(moments, kept, strict=True)
+        request.frames.read_bytes()[: sum(request.frame_bytes[:length])]
+        for request, length in zip(moments, kept, strict=True)
     )
     starts = list(accumulate(kept, initial=0))
     shots = []
