@@ -71,7 +71,9 @@ def _marker_detector() -> cv2.aruco.ArucoDetector:
     """Return an ArUco detector for all known marker families, without error correction."""
     parameters = cv2.aruco.DetectorParameters()
     parameters.errorCorrectionRate = 0.0
-    dictionaries = [cv2.aruco.getPredefinedDictionary(each) for each in MARKER_FAMILIES.values()]
+    dictionaries = [
+        cv2.aruco.getPredefinedDictionary(family) for family in MARKER_FAMILIES.values()
+    ]
     return cv2.aruco.ArucoDetector(dictionaries, parameters)
 
 
@@ -232,10 +234,10 @@ def _spacing_px(board: Board, ids: Ids, positions: Pixels) -> float:
     at = dict(zip(ids.tolist(), positions.astype(np.float64), strict=True))
     columns = board.grid[0]
     gaps = [
-        float(np.linalg.norm(at[other] - at[each]))
-        for each in at
-        for other in (each + 1, each + columns)
-        if other in at and (other % columns or other == each + columns)
+        float(np.linalg.norm(at[other] - at[corner]))
+        for corner in at
+        for other in (corner + 1, corner + columns)
+        if other in at and (other % columns or other == corner + columns)
     ]
     return min(gaps, default=0.0)
 

@@ -235,11 +235,11 @@ def compute_coverage(
     `estimate_rough_pose`.
     """
     typical = Calibration(*size_px, TYPICAL_FOCAL_RATIO * size_px[0], 0, 0, TYPICAL_BASELINE_MM)
-    ranges_mm = [each.pose.range_mm for each in seen]
+    ranges_mm = [view.pose.range_mm for view in seen]
     return BoardCoverage(
-        left=_count_corners((each.left_px for each in seen), size_px),
-        right=_count_corners((each.right_px for each in seen), size_px),
-        tilts=frozenset(each.pose.tilt for each in seen if each.pose.tilt is not None),
+        left=_count_corners((view.left_px for view in seen), size_px),
+        right=_count_corners((view.right_px for view in seen), size_px),
+        tilts=frozenset(view.pose.tilt for view in seen if view.pose.tilt is not None),
         nearest_mm=min(ranges_mm, default=np.inf),
         farthest_mm=max(ranges_mm, default=0.0),
         working_range=(camera or typical).working_range,

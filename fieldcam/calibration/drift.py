@@ -114,8 +114,8 @@ class TagSizes:
 
 def collect_tag_sizes(results: Iterable[AnalysisResult]) -> TagSizes:
     """Collect tag size errors from results, newest first, that share the newest tag size."""
-    known = [each for each in results if each.tag_size_error is not None]
+    known = [result for result in results if result.tag_size_error is not None]
     printed_mm = known[0].settings.tag_size_mm if known else TAG_SIZE_MM
-    same = (each for each in known if each.settings.tag_size_mm == printed_mm)
-    errors = (each.tag_size_error for each in same)
+    same = (result for result in known if result.settings.tag_size_mm == printed_mm)
+    errors = (result.tag_size_error for result in same)
     return TagSizes(tuple(error for error in errors if error is not None), printed_mm)

@@ -25,7 +25,7 @@ def get_next_calibration_path(data: Path, day: date) -> Path:
 def find_current_calibration(data: Path) -> Path | None:
     """Return the newest stereo calibration file, or None if there is none."""
     files = ((number, path / CALIBRATION_NAMES[0]) for number, path in _iter_numbered_folders(data))
-    newest = max((each for each in files if each[1].is_file()), default=None)
+    newest = max((numbered for numbered in files if numbered[1].is_file()), default=None)
     return None if newest is None else newest[1]
 
 

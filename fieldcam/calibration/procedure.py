@@ -115,17 +115,17 @@ class CalibrationResult:
     @property
     def kept(self) -> tuple[ViewReport, ...]:
         """The views used in the solution."""
-        return tuple(each for each in self.views if not each.fit.drop_reason)
+        return tuple(view for view in self.views if not view.fit.drop_reason)
 
     @property
     def rms_px(self) -> float:
         """The median over views of the worse camera's RMS reprojection error."""
-        return median(each.fit.worst_px for each in self.kept)
+        return median(view.fit.worst_px for view in self.kept)
 
     @property
     def rows_px(self) -> float:
         """The median epipolar error over views."""
-        return median(each.rows_px for each in self.kept)
+        return median(view.rows_px for view in self.kept)
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -174,8 +174,8 @@ def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
     if size_px is None:
         raise CalibrationError("There are no image pairs.")
     return BoardDetections(
-        tuple(each for each in found if isinstance(each, BoardView)),
-        tuple(each for each in found if isinstance(each, FailedDetection)),
+        tuple(detection for detection in found if isinstance(detection, BoardView)),
+        tuple(detection for detection in found if isinstance(detection, FailedDetection)),
         size_px,
     )
 
@@ -199,14 +199,16 @@ def calibrate(
         ViewReport(fit, float(np.sqrt((compute_row_errors_px(rig, fit.view) ** 2).mean())))
         for fit in solution.views
     )
-    seen = [PosedView(each.view.left_px, each.view.right_px, each.pose) for each in solution.kept]
+    seen = [PosedView(fit.view.left_px, fit.view.right_px, fit.pose) for fit in solution.kept]
     covered = compute_coverage(seen, detections.size_px, rig.rectified)
     return CalibrationResult(board, solution.camera, rig, views, detections.unseen, covered)
 
 
 def _raise_no_views(board: Board, unseen: tuple[FailedDetection, ...]) -> None:
     """Raise CalibrationError explaining why no image pair showed a usable board."""
-    ever = FailedDetection("", any(e.by_left for e in unseen), any(e.by_right for e in unseen))
+    ever = FailedDetection(
+        "", any(failure.by_left for failure in unseen), any(failure.by_right for failure in unseen)
+    )
     raise CalibrationError(
         f"No pair can be used: {ever.reason}.", _format_board_hint(board, unseen)
     )
@@ -219,7 +221,7 @@ def _format_board_hint(board: Board, unseen: tuple[FailedDetection, ...]) -> str
         f"Expected a {kind} of {board.columns} x {board.rows} squares (not"
         " corners). Specify another with --board and --squares."
     )
-    families = {each.markers for each in unseen if each.markers}
+    families = {failure.markers for failure in unseen if failure.markers}
     if not families or families == {MARKER_FAMILY}:
         return wanted
     return (

@@ -183,7 +183,7 @@ def format_rectified_calibration(camera: Calibration) -> bytes:
     P holds the focal length, the principal point and -f b. The output is JSON, which is also valid
     YAML and needs no library. Values round-trip except for the baseline's last digit.
     """
-    focal, cx, cy = (float(each) for each in (camera.focal_px, camera.cx_px, camera.cy_px))
+    focal, cx, cy = (float(value_px) for value_px in (camera.focal_px, camera.cx_px, camera.cy_px))
     shift = -focal * float(camera.baseline_mm) / 1000
     document = {
         "height": int(camera.height_px),

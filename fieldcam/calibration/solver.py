@@ -155,7 +155,7 @@ class Solution:
     @property
     def kept(self) -> tuple[ViewFit, ...]:
         """The views used in the solution."""
-        return tuple(each for each in self.views if not each.drop_reason)
+        return tuple(fit for fit in self.views if not fit.drop_reason)
 
 
 def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
@@ -172,9 +172,7 @@ def solve(views: Sequence[BoardView], size_px: tuple[int, int]) -> Solution:
         if _is_fisheye(views, size_px):
             raise _make_fisheye_error() from error
         raise
-    if median(each.worst_px for each in found.kept) > SUSPECT_RMS_PX and _is_fisheye(
-        views, size_px
-    ):
+    if median(fit.worst_px for fit in found.kept) > SUSPECT_RMS_PX and _is_fisheye(views, size_px):
         raise _make_fisheye_error()
     return found
 
@@ -211,7 +209,7 @@ def _solve_without_outliers(views: Sequence[BoardView], size_px: tuple[int, int]
     for _ in range(MAX_ROUNDS):
         camera, fits = _solve_and_evaluate(views, kept, size_px)
         limit_px = max(FLOOR_PX, TIMES_MEDIAN * median(fits[i].worst_px for i in kept))
-        agreeing = tuple(i for i, each in enumerate(fits) if each.worst_px <= limit_px)
+        agreeing = tuple(i for i, fit in enumerate(fits) if fit.worst_px <= limit_px)
         if agreeing == kept:
             break
         _check_count(len(agreeing), len(views))
@@ -221,10 +219,10 @@ def _solve_without_outliers(views: Sequence[BoardView], size_px: tuple[int, int]
     return Solution(
         camera,
         tuple(
-            replace(each, drop_reason=_explain_outlier(camera, each.view, limit_px))
+            replace(fit, drop_reason=_explain_outlier(camera, fit.view, limit_px))
             if i in dropped
-            else each
-            for i, each in enumerate(fits)
+            else fit
+            for i, fit in enumerate(fits)
         ),
     )
 

@@ -131,7 +131,7 @@ def _find_uvc(settings: RigSettings, usb: Usb, last: UvcDevice | None = None) ->
             if usb.cameras():
                 return None
         # A camera that cannot be queried may be the stereo camera.
-        device = device or next((each for each in devices if each.error is not None), None)
+        device = device or next((device for device in devices if device.error is not None), None)
     if device is not None and device.error is not None:
         raise device.error
     return device

@@ -156,7 +156,9 @@ class FixBuilder:
             None if self.hdop is None else self.hdop * RANGE_ERROR_M,
             self.gpsd_error_m,
         )
-        return next((each for each in estimates if each is not None and each > 0), math.inf)
+        return next(
+            (estimate for estimate in estimates if estimate is not None and estimate > 0), math.inf
+        )
 
     def build(self, latitude_deg: object, longitude_deg: object, clock: object) -> Fix | None:
         """Return a fix, or None if a coordinate is missing or out of range."""

@@ -88,7 +88,10 @@ def _read_zed_lens(document: CalibrationDocument, side: str, name: str) -> tuple
     camera = lens = document.section(f"{side}_CAM_{name}")
     if document.has(f"{side}_DISTO"):  # The rational model, which fits the corners better.
         lens = document.section(f"{side}_DISTO")
-    if any(each.has("k4") and not each.has("p1") for each in (camera, lens)):
+    if any(
+        calibration_document.has("k4") and not calibration_document.has("p1")
+        for calibration_document in (camera, lens)
+    ):
         raise document.make_error(
             "has k1 to k4 without p1, which appears to be a fisheye model. fieldcam cannot use it.",
             CALIBRATE_HINT,

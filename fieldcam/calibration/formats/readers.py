@@ -206,7 +206,7 @@ def load_stereo_rig(path: Path, size_px: tuple[int, int] | None = None) -> Stere
         )
     if LEFT in documents and RIGHT in documents:
         return _camera_info_rig(documents[LEFT], documents[RIGHT], size_px)
-    whole = next((each for each in documents.values() if _is_opencv_rig(each)), None)
+    whole = next((document for document in documents.values() if _is_opencv_rig(document)), None)
     if whole is None and len(documents) == 1 and not path.is_dir():
         (whole,) = documents.values()
     if whole is None:
@@ -259,7 +259,9 @@ def _select_right_document(path: Path, documents: Documents) -> CalibrationDocum
         raise CalibrationError(
             f"{path} contains no calibration.", "It needs right.yaml or the right camera's ost.txt."
         )
-    return documents.get(RIGHT) or max(documents.values(), key=lambda each: each.has(*PROJECTION))
+    return documents.get(RIGHT) or max(
+        documents.values(), key=lambda document: document.has(*PROJECTION)
+    )
 
 
 def _find_left_document(path: Path) -> CalibrationDocument | None:
@@ -280,7 +282,9 @@ def _check_shared_intrinsics(document: CalibrationDocument, right: Array, left: 
             _SHARED_INTRINSICS_HINT,
         )
     if np.abs(left[:2, 2] - right[:2, 2]).max() > CENTER_TOLERANCE_PX:
-        right_px, left_px = (f"({each[0, 2]:g}, {each[1, 2]:g})" for each in (right, left))
+        right_px, left_px = (
+            f"({projection[0, 2]:g}, {projection[1, 2]:g})" for projection in (right, left)
+        )
         raise document.make_error(
             f"has its principal point at {right_px} px, but the left camera's is at"
             f" {left_px}, so distances would be wrong.",
@@ -428,7 +432,7 @@ def _compute_rectification(
     except cv2.error as error:
         raise document.make_error("describes a pair that cannot be rectified.") from error
     rotation1, rotation2, projection1, projection2 = (
-        np.asarray(each, np.float64) for each in found[:4]
+        np.asarray(matrix, np.float64) for matrix in found[:4]
     )
     if not np.isfinite((projection1, projection2)).all():
         raise document.make_error("describes a pair that cannot be rectified.")

@@ -166,8 +166,12 @@ class Evaluator:
         if isinstance(feature, genapi.IEnumeration):
             offered = feature.symbolics
             entry["entries"] = [
-                {"name": each.symbolic, "code": each.value, "available": each.symbolic in offered}
-                for each in feature.entries
+                {
+                    "name": entry.symbolic,
+                    "code": entry.value,
+                    "available": entry.symbolic in offered,
+                }
+                for entry in feature.entries
             ]
         return entry
 

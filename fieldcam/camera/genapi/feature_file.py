@@ -317,7 +317,7 @@ def extract_xml(data: bytes) -> bytes:
 
 def _build_feature_file(root: Element) -> FeatureFile:
     # The last declaration of a name wins, as in other implementations. Structures have no name.
-    declared = {each.get("Name", str(id(each))): each for each in _iter_ungrouped(root)}
+    declared = {element.get("Name", str(id(element))): element for element in _iter_ungrouped(root)}
     major, minor = (root.get(f"Schema{part}Version", "?") for part in ("Major", "Minor"))
     known_minor = "0" if minor == "0" else "1"
     namespace = f"http://www.genicam.org/GenApi/Version_1_{known_minor}"
@@ -333,8 +333,8 @@ def _build_feature_file(root: Element) -> FeatureFile:
     clean.text = "\n"
     for element in clean:
         element.tail = "\n"  # `remove_faults` splits the lines.
-    nodes = {name: each for name, each in declared.items() if each.tag != "StructReg"}
-    for structure in (each for each in declared.values() if each.tag == "StructReg"):
+    nodes = {name: element for name, element in declared.items() if element.tag != "StructReg"}
+    for structure in (element for element in declared.values() if element.tag == "StructReg"):
         access = structure.findall("AccessMode")[:1]
         for entry in structure.findall("StructEntry"):
             entry.extend(access if entry.find("AccessMode") is None else [])
@@ -342,7 +342,7 @@ def _build_feature_file(root: Element) -> FeatureFile:
     ports = (
         name
         for name, node in nodes.items()
-        if node.tag == "Port" and not any(each.tag.endswith("ID") for each in node)
+        if node.tag == "Port" and not any(element.tag.endswith("ID") for element in node)
     )
     vendor = root.get("VendorName", "")
     model = root.get("ModelName", "")

@@ -59,7 +59,7 @@ def _list_features(document: FeatureFile, describe: Callable[[str], Entry]) -> I
             "display_name": node.findtext("DisplayName", name),
             "description": node.findtext("Description") or node.findtext("ToolTip", ""),
             "visibility": node.findtext("Visibility", "Beginner"),
-            "selects": [each.text for each in node.findall("pSelected")],
+            "selects": [element.text for element in node.findall("pSelected")],
         }
         try:
             if name not in document.nodes:
@@ -94,15 +94,15 @@ def _describe_declared(document: FeatureFile, name: str) -> Entry:
         chain.append(document.nodes[name])
         name = chain[-1].findtext("pValue", "")
     node = chain[0]
-    children = [child for each in chain for child in each]
-    for each in children:
-        if each.tag.startswith("p") and each.text not in document.nodes:
-            raise MissingFeatureError(f"This feature refers to the missing node {each.text}.")
-    modes = {each.text for each in children if each.tag.endswith("AccessMode")}
+    children = [child for element in chain for child in element]
+    for element in children:
+        if element.tag.startswith("p") and element.text not in document.nodes:
+            raise MissingFeatureError(f"This feature refers to the missing node {element.text}.")
+    modes = {element.text for element in children if element.tag.endswith("AccessMode")}
     is_read_only = "RO" in modes or chain[-1].tag.endswith("SwissKnife")
     entry: Entry = {
         "access": "RO" if is_read_only else "WO" if "WO" in modes else "RW",
-        "conditional": any(each.tag.startswith("pIs") for each in children),
+        "conditional": any(element.tag.startswith("pIs") for element in children),
     }
     if node.tag != "Command":
         entry["value"] = node.findtext("Value") if node.tag == "String" else None
@@ -113,14 +113,16 @@ def _describe_declared(document: FeatureFile, name: str) -> Entry:
     if node.tag == "Enumeration":
         entry["entries"] = [
             {
-                "name": each.get("Name", ""),
-                "code": _find_constant(document, each),
+                "name": element.get("Name", ""),
+                "code": _find_constant(document, element),
                 "available": None,
             }
-            for each in node.findall("EnumEntry")
+            for element in node.findall("EnumEntry")
         ]
         if (code := _find_constant(document, node)) is not None:
-            entry["value"] = {each["code"]: each["name"] for each in entry["entries"]}.get(code)
+            entry["value"] = {choice["code"]: choice["name"] for choice in entry["entries"]}.get(
+                code
+            )
     return entry
 
 

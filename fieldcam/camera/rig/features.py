@@ -72,21 +72,23 @@ def adjust(features: NodeMap, wanted: Sequence[FeatureSetting]) -> AdjustmentRes
     CameraRefusedError.
     """
     done = AdjustmentResult()
-    for each in wanted:
-        if each.need is Need.IF_PRESENT and not features.is_available(each.name):
+    for setting in wanted:
+        if setting.need is Need.IF_PRESENT and not features.is_available(setting.name):
             continue
         try:
-            written, found = _set(features, each)
+            written, found = _set(features, setting)
         except (MissingFeatureError, FeatureAccessError, CameraRefusedError) as error:
-            if each.need is Need.MUST:
+            if setting.need is Need.MUST:
                 raise
-            warning = _prefix_entry(each, error.message)
+            warning = _prefix_entry(setting, error.message)
             if warning not in done.warnings:
                 done.warnings.append(warning)
             continue
-        done.values[each.label] = found
+        done.values[setting.label] = found
         if not _is_close(found, written):
-            done.warnings.append(f"{each.label} was set to {each.value} but reads back as {found}.")
+            done.warnings.append(
+                f"{setting.label} was set to {setting.value} but reads back as {found}."
+            )
     return done
 
 
@@ -102,7 +104,7 @@ def _set(features: NodeMap, wanted: FeatureSetting) -> tuple[Value, Value]:
     if wanted.selector is not None and features.is_available(wanted.selector[0]):
         selector, entry = wanted.selector
         offered = features.list_choices(selector)
-        usable = (each for each in (entry, *wanted.alternative_entries) if each in offered)
+        usable = (choice for choice in (entry, *wanted.alternative_entries) if choice in offered)
         features.write(selector, next(usable, entry))
     name = wanted.name
     value = wanted.value

@@ -85,7 +85,7 @@ def detect_by_event(camera: RigCamera, line: str) -> Pressed | None:
     name = f"{line}RisingEdge"
     if not _has_event(features, name):
         return None
-    others = [e for e in features.list_choices("EventSelector") if e != name]
+    others = [event for event in features.list_choices("EventSelector") if event != name]
     # Events left enabled by a crashed program would look like presses.
     wanted = [FeatureSetting(NOTIFICATION, False, ("EventSelector", other)) for other in others]
     wanted.append(FeatureSetting(NOTIFICATION, True, ("EventSelector", name)))

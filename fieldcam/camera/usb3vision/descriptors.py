@@ -43,7 +43,7 @@ def name_indices(extra: bytes) -> tuple[int, ...]:
     `extra` holds the descriptors that follow an interface. A missing index is 0, because some
     cameras truncate, zero or omit their class descriptor.
     """
-    own = (each for each in split_descriptors(extra) if each[1:3] == _DEVICE_INFO)
+    own = (descriptor for descriptor in split_descriptors(extra) if descriptor[1:3] == _DEVICE_INFO)
     padded = next(own, b"").ljust(max(_NAME_OFFSETS) + 1, b"\0")
     return tuple(padded[offset] for offset in _NAME_OFFSETS)
 
@@ -51,17 +51,19 @@ def name_indices(extra: bytes) -> tuple[int, ...]:
 def interface_classes(raw: bytes) -> frozenset[int]:
     """Return the class codes of all interfaces."""
     return frozenset(
-        each[_INTERFACE_CLASS_OFFSET]
-        for each in split_descriptors(raw)
-        if len(each) >= 9 and each[1] == INTERFACE
+        descriptor[_INTERFACE_CLASS_OFFSET]
+        for descriptor in split_descriptors(raw)
+        if len(descriptor) >= 9 and descriptor[1] == INTERFACE
     )
 
 
 def describe_descriptors(raw: bytes) -> Iterator[str]:
     """Yield one line per descriptor, indented by nesting."""
-    for each in split_descriptors(raw):
-        min_bytes, describe = _FORMATTERS.get(each[1] if len(each) > 1 else -1, (0, _format_bytes))
-        yield describe(each) if len(each) >= min_bytes else _format_bytes(each)
+    for descriptor in split_descriptors(raw):
+        min_bytes, describe = _FORMATTERS.get(
+            descriptor[1] if len(descriptor) > 1 else -1, (0, _format_bytes)
+        )
+        yield describe(descriptor) if len(descriptor) >= min_bytes else _format_bytes(descriptor)
 
 
 def _format_bytes(raw: bytes) -> str:

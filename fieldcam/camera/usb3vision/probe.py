@@ -173,10 +173,10 @@ def read_blocks(registers: Registers) -> Iterator[RegisterContent]:
         base = pointers.get(f"{block} address")
         if base is None:
             continue
-        for each in _read_block(registers, block, base, layout):
-            if each.number:
-                pointers.setdefault(each.name, each.number)
-            yield each
+        for content in _read_block(registers, block, base, layout):
+            if content.number:
+                pointers.setdefault(content.name, content.number)
+            yield content
 
 
 def _read_block(
@@ -306,7 +306,7 @@ def survey_bus(backend: IBackend | None = None) -> UsbInventory:
                 skipped += 1
             else:
                 found.append(_inspect_device(device, raw))
-    return UsbInventory(tuple(sorted(found, key=lambda each: (each.bus, each.port))), skipped)
+    return UsbInventory(tuple(sorted(found, key=lambda device: (device.bus, device.port))), skipped)
 
 
 def _inspect_device(device: usb.core.Device, raw: bytes) -> UsbDevice:

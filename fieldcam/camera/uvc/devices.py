@@ -80,10 +80,10 @@ class UvcDevice:
             UnsupportedCameraError: If the camera has no mode in a supported format.
         """
         # A camera that camera.toml names may have any shape.
-        shaped = [each for each in self.modes if _is_wide(each) or not self.is_stereo]
-        usable = [each for each in shaped if each.fourcc in FORMATS and each.width_px % 4 == 0]
+        shaped = [mode for mode in self.modes if _is_wide(mode) or not self.is_stereo]
+        usable = [mode for mode in shaped if mode.fourcc in FORMATS and mode.width_px % 4 == 0]
         if not usable:
-            offered = ", ".join(sorted({each.fourcc for each in shaped})) or "no format"
+            offered = ", ".join(sorted({mode.fourcc for mode in shaped})) or "no format"
             raise UnsupportedCameraError(
                 f"{self.name} offers {offered}, but fieldcam needs {' or '.join(FORMATS)}.",
                 "Run `fieldcam camera probe` to see its modes.",
@@ -126,10 +126,14 @@ def choose_device(
         name: The serial number or path in camera.toml. That camera is used whatever its shape.
         last: The camera that was in use before, which is preferred.
     """
-    wanted = [each for each in devices if (each.is_stereo if name is None else each.is_named(name))]
+    wanted = [
+        device
+        for device in devices
+        if (device.is_stereo if name is None else device.is_named(name))
+    ]
     if last is not None:  # Serial numbers can repeat, and a port can change.
-        wanted = [each for each in wanted if each.serial == last.serial]
-        wanted.sort(key=lambda each: each.path != last.path)
+        wanted = [device for device in wanted if device.serial == last.serial]
+        wanted.sort(key=lambda device: device.path != last.path)
     return next(iter(wanted), None)
 
 
