@@ -372,13 +372,13 @@ def _explain_no_pairs(images: Counter[str]) -> str:
     if len(images) == len(SIDES):
         return "left and right images, but none with matching names"
     (side,) = images
-    other = next(each for each in SIDES if each != side)
+    other = next(other for other in SIDES if other != side)
     return f"{format_count(images[side], 'image')} from the {side} camera and none from the {other}"
 
 
 def _score_naming(images: list[Image]) -> tuple[int, int]:
     """Score a naming scheme by its complete pairs, and then by its recognized images."""
-    names = [{name for name, each, _ in images if each == side} for side in SIDES]
+    names = [{name for name, image_side, _ in images if image_side == side} for side in SIDES]
     return len(names[0] & names[1]), len(images)
 
 
@@ -396,7 +396,9 @@ def _find_images(folder: Path, naming: Naming) -> Iterator[Image]:
             if is_image(path) and (parsed := naming.parse(path.stem)):
                 yield *parsed, path
     for side, path in folders.items():
-        yield from ((_get_pair_name(naming, each, side), side, each) for each in _list_images(path))
+        yield from (
+            (_get_pair_name(naming, image, side), side, image) for image in _list_images(path)
+        )
 
 
 def _get_pair_name(naming: Naming, path: Path, side: str) -> str:

@@ -40,8 +40,8 @@ def coco_files(captures: Iterable[tuple[ReviewedCapture, ImageU8]]) -> Iterator[
         file_name = f"{capture.name}.png"
         yield f"{IMAGES}/{file_name}", encode_png(left[capture.region.slices])
         images.append({"id": number, "file_name": file_name, **_image_entry(capture)})
-        for each in _annotations(capture):
-            annotations.append({"id": len(annotations) + 1, "image_id": number, **each})
+        for annotation in _annotations(capture):
+            annotations.append({"id": len(annotations) + 1, "image_id": number, **annotation})
     document = {
         "info": {"description": "Fruitlets sized by fieldcam", "version": __version__},
         "licenses": [],

@@ -48,7 +48,7 @@ def decode_loop(content: bytes, name: str) -> list[ImageU8]:
     try:
         packets = *codec.parse(content), *codec.parse(None), None
         frames = (frame for packet in packets for frame in codec.decode(packet))
-        converted = (reformatter.reformat(each, format="rgb24") for each in frames)
-        return [np.asarray(each.to_ndarray(), np.uint8) for each in converted]
+        converted = (reformatter.reformat(frame, format="rgb24") for frame in frames)
+        return [np.asarray(frame.to_ndarray(), np.uint8) for frame in converted]
     except av.FFmpegError as error:
         raise ImageReadError(f"The loop {name} cannot be decoded.") from error

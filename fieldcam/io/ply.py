@@ -61,7 +61,7 @@ def encode_ply(vertices: npt.NDArray[Any], comments: Iterable[str]) -> bytes:
     lines = [
         "ply",
         "format binary_little_endian 1.0",
-        *(f"comment {each}" for each in comments),
+        *(f"comment {comment}" for comment in comments),
         f"element vertex {len(vertices)}",
         *(f"property {_TYPES[VERTEX[name].str]} {name}" for name in VERTEX.names or ()),
         "end_header\n",
@@ -76,9 +76,9 @@ def _comments(capture: ReviewedCapture) -> Iterator[str]:
     if record.taken.exposure.simulated:
         yield "simulated"
     yield "millimeters from the left camera: x right, y down, z forward"
-    for each in capture.result.fruitlets:
-        size = "not sized" if each.diameter_mm is None else f"{each.diameter_mm:.2f} mm"
-        where = "target" if each.in_target else "other cluster"
-        number = capture.numbers.get(each.id)
+    for fruitlet in capture.result.fruitlets:
+        size = "not sized" if fruitlet.diameter_mm is None else f"{fruitlet.diameter_mm:.2f} mm"
+        where = "target" if fruitlet.in_target else "other cluster"
+        number = capture.numbers.get(fruitlet.id)
         tracked = "not tracked" if number is None else f"number {number}"
-        yield f"fruitlet {each.id} is {tracked}: {size}, {where}"
+        yield f"fruitlet {fruitlet.id} is {tracked}: {size}, {where}"

@@ -143,24 +143,26 @@ class VideoReader:
             self._next = next(self._frames, None)
         width, height = self.info.frame_px
         center = np.s_[height // 4 : 3 * height // 4, width // 8 : 3 * width // 8, 1]
-        time_s, sharpest = max(burst, key=lambda each: measure_sharpness(each[1][center]))
+        time_s, sharpest = max(
+            burst, key=lambda timed_image: measure_sharpness(timed_image[1][center])
+        )
         return time_s, encode_jpeg(sharpest, STEREO_QUALITY)
 
     def iter_bursts(self, step: int) -> Iterator[Burst]:
         """Yield up to `MAX_BURST_FRAMES` of each interval's frames, `step` times smaller."""
-        for _, group in groupby(self._iter_rest(), lambda each: _get_interval(each.time_s)):
+        for _, group in groupby(self._iter_rest(), lambda frame: _get_interval(frame.time_s)):
             frames = list(group)
             frames = frames[:: math.ceil(len(frames) / MAX_BURST_FRAMES)]
-            small = [self._to_rgb(each.pixels, step) for each in frames]
-            sharpest = int(np.argmax([self._measure_sharpness(each.pixels) for each in frames]))
+            small = [self._to_rgb(frame.pixels, step) for frame in frames]
+            sharpest = int(np.argmax([self._measure_sharpness(frame.pixels) for frame in frames]))
             photo_s, pixels = frames[sharpest]
             encode_photo = partial(self._encode_jpeg, pixels)
-            held_bytes = sum(each.buffer_size for each in pixels.planes)
+            held_bytes = sum(plane.buffer_size for plane in pixels.planes)
             yield Burst(frames[0].time_s, small, sharpest, photo_s, encode_photo, held_bytes)
 
     def iter_samples(self, step: int, apart_s: float) -> Iterator[ImageU8]:
         """Yield a frame from each `apart_s` of the video, `step` times smaller."""
-        for _, group in groupby(self._iter_rest(), lambda each: each.time_s // apart_s):
+        for _, group in groupby(self._iter_rest(), lambda frame: frame.time_s // apart_s):
             yield self._to_rgb(next(group).pixels, step)
 
     def _iter_rest(self) -> Iterator[_Frame]:

@@ -37,8 +37,8 @@ def format_accuracy(result: AccuracyResult) -> Iterator[str]:
     yield f"{result.outcome.upper()}: {_explain_outcome(result)}"
     if result.bias_pct is None:
         return
-    ranges_mm = [each.range_mm for each in result.balls]
-    photos = format_count(len({each.photo for each in result.balls}), "photo")
+    ranges_mm = [size.range_mm for size in result.balls]
+    photos = format_count(len({size.photo for size in result.balls}), "photo")
     yield ""
     yield (
         f"Measurements  {len(result.balls)} in {photos}, of {result.true_diameter_mm:g} mm balls,"
@@ -73,8 +73,8 @@ def accuracy_document(result: AccuracyResult) -> Json:
         "sd_pct": round_optional(result.sd_pct, 3),
         "trend_pct_per_100mm": trend and round(trend.value, 3),
         "trend_interval95_pct": trend and trend.interval95 and round_all(trend.interval95, 3),
-        "measurements": [asdict(each) for each in result.balls],
-        "excluded": [asdict(each) for each in result.excluded],
+        "measurements": [asdict(size) for size in result.balls],
+        "excluded": [asdict(size) for size in result.excluded],
     }
 
 
@@ -82,8 +82,8 @@ def draw_accuracy(result: AccuracyResult) -> ImageU8:
     """Plot each ball's error against its distance as an (H, W, 3) RGB image. It needs a ball."""
     assert result.bias_pct is not None
     bias = result.bias_pct
-    errors = [result.compute_error_pct(each) for each in result.balls]
-    ranges_cm = [each.range_mm / 10 for each in result.balls]
+    errors = [result.compute_error_pct(size) for size in result.balls]
+    ranges_cm = [size.range_mm / 10 for size in result.balls]
     xs = _choose_ticks(min(ranges_cm) - 1, max(ranges_cm) + 1)
     ys = _choose_ticks(min(*errors, -TOLERANCE_PCT) - 0.5, max(*errors, TOLERANCE_PCT) + 0.5)
     canvas = Canvas.blank((900, 500), PAPER)
@@ -146,5 +146,5 @@ def _format_estimate(estimate: Estimate, unit: str = "") -> str:
 def _choose_ticks(low: float, high: float) -> list[float]:
     """Return about six round values that span a range."""
     steps = (factor * 10**power for power in range(9) for factor in (1, 2, 5))
-    step = next(each for each in steps if 8 * each >= high - low)
+    step = next(step for step in steps if 8 * step >= high - low)
     return [step * n for n in range(int(low // step), int(high // step) + 2)]

@@ -116,7 +116,7 @@ def _draw_distances(
 
 def _draw_residuals(canvas: Canvas, box: Rect, views: Sequence[ViewReport]) -> None:
     """Draw one bar per view, in name order, clipping the tallest ones."""
-    limit_px = max(each.fit.worst_px for each in views if not each.fit.drop_reason)
+    limit_px = max(view.fit.worst_px for view in views if not view.fit.drop_reason)
     title = f"residuals by view (largest used: {limit_px:.2f} px)"
     canvas.draw_text((box.x0, box.y0 - 12), title, TEXT_PX, INK)
     step = min(2.0 * BAR_PX, (box.x1 - box.x0) / len(views))

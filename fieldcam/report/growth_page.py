@@ -51,7 +51,7 @@ def render_forecast_page(summary: ForecastSummary) -> str:
         _list_section("What was read", summary.reading_lines),
         collapsed(
             "Details: warnings, counts, assumptions, clusters and method",
-            _list_section("Warnings", [each.text for each in summary.warnings]),
+            _list_section("Warnings", [warning.text for warning in summary.warnings]),
             _list_section("Counts", summary.basis_lines),
             _list_section("From the lists to the crop load", summary.calculation_lines),
             _list_section("Assumptions", summary.assumption_lines + summary.notes),
@@ -120,7 +120,9 @@ def _match_section(matches: Sequence[UncertainMatch]) -> Html:
 
     The entries are brief enough to fit in columns.
     """
-    items = [f"tag {each.tag_id}, {each.fruitlet}: {each.certainty:.0%} sure" for each in matches]
+    items = [
+        f"tag {match.tag_id}, {match.fruitlet}: {match.certainty:.0%} sure" for match in matches
+    ]
     if not items:
         return Html("")
     about = (
@@ -131,11 +133,11 @@ def _match_section(matches: Sequence[UncertainMatch]) -> Html:
 
 
 def _cluster_section(clusters: Sequence[ClusterSummary]) -> Html:
-    rows = [_cluster_row(each) for each in clusters]
+    rows = [_cluster_row(cluster) for cluster in clusters]
     head = ["Cluster", "Fruitlets", "Set", "Drop", "Unsized"]
     columns = "<<>>>"
-    if any(each.strip for each in clusters):
-        rows = [[_strip(each), *row] for each, row in zip(clusters, rows, strict=True)]
+    if any(cluster.strip for cluster in clusters):
+        rows = [[_strip(cluster), *row] for cluster, row in zip(clusters, rows, strict=True)]
         head = ["", *head]
         columns = f"<{columns}"
     more = "Only the first clusters are printed. View this page on a screen to see them all."

@@ -212,9 +212,9 @@ def calculation_lines(forecast: Forecast) -> Iterator[str]:
         listed += f", without {tally.not_seen} that the scans did not find again"
     yield listed
     yield f"With a rate: {tally.rated}, of which {tally.setting} will set"
-    for each in tally.unrated:
-        product = f"{each.count} {TIMES} {each.setting}/{each.rated}"
-        yield f"No rate, {_name_size_class(each)}: {product} = {each.expected:.1f}"
+    for group in tally.unrated:
+        product = f"{group.count} {TIMES} {group.setting}/{group.rated}"
+        yield f"No rate, {_name_size_class(group)}: {product} = {group.expected:.1f}"
     if tally.unrated:
         yield "Each fraction is how many fruitlets of that size will set, of those with a rate"
     yield f"Expected to set: {tally.expected:.1f} of the {tally.listed} listed"
@@ -293,12 +293,12 @@ def assumption_lines(report: GrowthReport) -> Iterator[str]:
 
 def reading_lines(summary: TableSummary) -> Iterator[str]:
     """Yield the counts and the mean size of each date of a file, its marks and what is unused."""
-    for each in summary.days:
-        counts = ((each.trees, "tree"), (each.clusters, "cluster"), (each.sizes, "size"))
+    for visit in summary.days:
+        counts = ((visit.trees, "tree"), (visit.clusters, "cluster"), (visit.sizes, "size"))
         listed = ", ".join(format_count(count, noun) for count, noun in counts if count is not None)
-        yield f"{each.day}: {listed}, mean {each.mean_mm:.1f} mm"
+        yield f"{visit.day}: {listed}, mean {visit.mean_mm:.1f} mm"
     yield from unread_lines(summary)
-    left_out = [each for each in summary.left_out if each.reason is not Omission.UNREAD]
+    left_out = [omission for omission in summary.left_out if omission.reason is not Omission.UNREAD]
     yield from _limit_lines([f"Left out {_format_part(k)} ({k.reason})" for k in left_out])
     if not summary.left_out:
         yield "Nothing was left out"
@@ -309,7 +309,7 @@ def unread_lines(summary: TableSummary) -> Iterator[str]:
     marks = (f"{quote(k.text)} as {MARK_MEANINGS[k.meaning]} ({k.cells})" for k in summary.marks)
     if summary.marks:
         yield f"Marks: {_list_some(list(marks), 4)}"
-    yield from _limit_lines([f"Unread {_format_part(each)}" for each in summary.unread])
+    yield from _limit_lines([f"Unread {_format_part(omission)}" for omission in summary.unread])
 
 
 def _format_part(part: LeftOut) -> str:
@@ -345,28 +345,30 @@ def _format_window(evidence: CropEvidence) -> str:
 
 
 def format_fruitlet(
-    each: FruitletForecast, forecast: Forecast, visits: Sequence[BlockVisit]
+    fruitlet: FruitletForecast, forecast: Forecast, visits: Sequence[BlockVisit]
 ) -> str:
     """Describe a fruitlet's growth in one line: first and last size, state and flags.
 
     `visits` are the block's visits from the forecast's start to its end.
     """
-    began, ended = find_endpoints(each.fruitlet, visits)
+    began, ended = find_endpoints(fruitlet.fruitlet, visits)
     later = began is not None and began[0] not in forecast.start.days
     since = f" ({began[0]:%d %b})" if began is not None and later else ""
     grown = f"{_format_size(began)}{since} \N{RIGHTWARDS ARROW} {_format_size(ended)}"
-    flag_note = f" (check: {'; '.join(map(format_flag, each.flagged))})" if each.flagged else ""
-    return f"{each.fruitlet.fruitlet}: {grown} {_format_state(each, ended)}{flag_note}"
+    flag_note = (
+        f" (check: {'; '.join(map(format_flag, fruitlet.flagged))})" if fruitlet.flagged else ""
+    )
+    return f"{fruitlet.fruitlet.fruitlet}: {grown} {_format_state(fruitlet, ended)}{flag_note}"
 
 
-def _format_state(each: FruitletForecast, ended: Measured | None) -> str:
+def _format_state(fruitlet: FruitletForecast, ended: Measured | None) -> str:
     """Describe a fruitlet's state, or which size is missing if it is still on the tree.
 
     `ended` is the (day, sighting) at the end of the forecast interval, or None.
     """
-    if each.state is not FruitletState.NOT_SEEN or not is_present(ended):
-        return STATE_LABELS[each.state]
-    if GrowthFlag.GROWTH in each.flags or GrowthFlag.MATCH in each.flags:
+    if fruitlet.state is not FruitletState.NOT_SEEN or not is_present(ended):
+        return STATE_LABELS[fruitlet.state]
+    if GrowthFlag.GROWTH in fruitlet.flags or GrowthFlag.MATCH in fruitlet.flags:
         return "excluded"
     sized = ended is not None and ended[1].diameter_mm is not None
     return "no earlier size" if sized else "no later size"
@@ -402,7 +404,7 @@ def explain_method(forecast: Forecast) -> Iterator[str]:
             " they differ, the interval allows that none of the difference sets, and that it sets"
             " like the rest."
         )
-    if any(GrowthFlag.MATCH in each.flags for each in forecast.fruitlets):
+    if any(GrowthFlag.MATCH in fruitlet.flags for fruitlet in forecast.fruitlets):
         yield (
             f"A fruitlet has no growth rate if any match between its two sizes has less than"
             f" {MIN_MATCH_CONFIDENCE:.0%} confidence."

@@ -223,16 +223,16 @@ ANSWERS = {
 
 def format_warning(warning: ForecastWarning, in_full: bool = True) -> str:
     """Return a warning and its remedy. Unless `in_full`, a long list is cut off."""
-    typos = [format_typo(each) for each in warning.items if isinstance(each, Typo)]
+    typos = [format_typo(item) for item in warning.items if isinstance(item, Typo)]
     names = list(map(_name_item, warning.items))
     if warning.code is Code.IMPOSSIBLE_SIZES:  # These are locations, which start with the file.
-        names = [each.partition(", ")[2].replace(",", "") for each in names]
+        names = [name.partition(", ")[2].replace(",", "") for name in names]
     if not in_full and len(names) > MAX_LISTED:
         names[MAX_LISTED - 1 :] = [f"and {len(names) - MAX_LISTED + 1} more"]
     sentences = [
         template.format(
             items=", ".join(names),
-            days=[format_day(each) for each in warning.items if isinstance(each, date)],
+            days=[format_day(item) for item in warning.items if isinstance(item, date)],
             value=warning.value,
             limit=warning.limit,
             **_count_nouns(round(warning.value or 0)),
@@ -251,7 +251,7 @@ def _name_item(item: object) -> str:
 
 def format_warnings(warnings: Iterable[ForecastWarning]) -> list[str]:
     """Return the full text of each warning."""
-    return [format_warning(each) for each in warnings]
+    return [format_warning(warning) for warning in warnings]
 
 
 def format_choice(choice: Choice) -> str:

@@ -104,9 +104,9 @@ def draw_overlay(
     height = round(len(left) / crop.scale)
     unit = width / DESIGN_WIDTH_PX
     # The target's rings come first, so that the neighbors' labels yield to theirs.
-    fruitlets = sorted(result.fruitlets, key=lambda each: not each.in_target)
-    fruitlets = [each for each in fruitlets if each.mask.area_px or each.outline]
-    rings = [_make_ring(each, result, is_numbered=banner is not None) for each in fruitlets]
+    fruitlets = sorted(result.fruitlets, key=lambda fruitlet: not fruitlet.in_target)
+    fruitlets = [fruitlet for fruitlet in fruitlets if fruitlet.mask.area_px or fruitlet.outline]
+    rings = [_make_ring(fruitlet, result, is_numbered=banner is not None) for fruitlet in fruitlets]
     reasons = "   ".join(reason.text for reason in result.verdict.reasons)
     banner = banner or Banner(result.verdict.status, reasons, _counts(result))
 
@@ -115,11 +115,13 @@ def draw_overlay(
     canvas = Canvas(_dim_surroundings(photo, rings, crop, unit))
     for fruitlet, ring in zip(fruitlets, rings, strict=True):
         if contour := _trace_mask(fruitlet):
-            canvas.fill_polygon([crop.to_picture(each) for each in contour], ring.color, 0.25)
+            canvas.fill_polygon(
+                [crop.to_picture(point_px) for point_px in contour], ring.color, 0.25
+            )
     draw_rings(canvas, [ring for ring in rings if ring.is_dashed], crop, 2 * unit)
     draw_rings(canvas, [ring for ring in rings if not ring.is_dashed], crop, 3 * unit)
 
-    taken = [_mark_unsure(canvas, crop.to_picture(each), unit) for each in result.unsure_px]
+    taken = [_mark_unsure(canvas, crop.to_picture(point_px), unit) for point_px in result.unsure_px]
     if result.tag is not None:
         taken += _draw_tag(canvas, result.tag, crop, unit)
     if (range_mm := _target_range_mm(result)) is not None:
@@ -127,7 +129,7 @@ def draw_overlay(
         taken.append(_draw_scale_bar(canvas, length_px, range_mm, unit))
     taken.append(_draw_banner(canvas, banner, unit))
     taken.append(_draw_footer(canvas, result, footnote, unit))
-    distances_px = [each * unit for each in LABEL_DISTANCES_PX]
+    distances_px = [distance_px * unit for distance_px in LABEL_DISTANCES_PX]
     draw_labels(
         canvas, place_labels(rings, crop, canvas.size, LABEL_PX * unit, taken, distances_px)
     )
@@ -192,7 +194,7 @@ def _dim_surroundings(photo: ImageU8, rings: Sequence[Ring], crop: Crop, unit: f
         return photo
     spot = Image.new("L", (photo.shape[1], len(photo)))
     pen = ImageDraw.Draw(spot)
-    middle = crop.to_picture(np.mean([each.center_px for each in target], axis=0))
+    middle = crop.to_picture(np.mean([ellipse.center_px for ellipse in target], axis=0))
     for outline in target:
         center = crop.to_picture(outline.center_px)
         radius = outline.major_px / 2 / crop.scale + 24 * unit
@@ -218,7 +220,7 @@ def _mark_unsure(canvas: Canvas, center: Point, unit: float) -> Patch:
 
 def _draw_tag(canvas: Canvas, tag: TagPose, crop: Crop, unit: float) -> list[Patch]:
     """Outline the tag, write its ID and distance below it, and return the areas of both."""
-    corners = np.array([crop.to_picture(each) for each in tag.corners_px])
+    corners = np.array([crop.to_picture(corner_px) for corner_px in tag.corners_px])
     # Without a dark rim, the line would vanish on the white card.
     canvas.draw_polygon(corners, INK, 5 * unit)
     canvas.draw_polygon(corners, PAPER, 3 * unit)

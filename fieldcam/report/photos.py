@@ -203,7 +203,7 @@ def draw_rings(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float
         elif ring.is_minor:
             width_px *= MINOR_SCALE
         center = crop.to_picture(ring.outline.center_px)
-        spokes = np.array([crop.to_picture(each) for each in ring.trace()]) - center
+        spokes = np.array([crop.to_picture(point_px) for point_px in ring.trace()]) - center
         # The line lies just outside the fruit, so that it does not hide the edge.
         spokes *= 1 + width_px / np.linalg.norm(spokes, axis=1, keepdims=True).clip(1e-6)
         path = center + np.vstack([spokes, spokes[:1]])
@@ -241,7 +241,7 @@ def place_labels(
             continue
         height_px = label_px * MINOR_SCALE if ring.is_minor else label_px
         stretch = (measure_pill_px(ring.text, round(height_px)) - round(height_px)) / 2
-        others = [each for each in covered if each is not fruit]
+        others = [patch for patch in covered if patch is not fruit]
         label = _place_beside(fruit, height_px / 2, stretch, others, size, distances_px)
         covered.append(label)
         placed.append(Placed(ring, fruit, label))
@@ -261,7 +261,7 @@ def _place_beside(
 
     def measure_clearance(label: Patch) -> float:
         # Beyond some distance, more room is no better, and the first direction wins.
-        gap = min([2 * beside - radius, *(label.measure_gap(each) for each in others)])
+        gap = min([2 * beside - radius, *(label.measure_gap(patch) for patch in others)])
         border = min(label.x - stretch, label.y, size[0] - label.x - stretch, size[1] - label.y)
         return gap + 4 * min(border - radius, 0)
 
@@ -280,17 +280,17 @@ def _place_beside(
 
 def draw_labels(canvas: Canvas, placed: Sequence[Placed]) -> None:
     """Draw the labels, with a leader line to each one that does not lie beside its ring."""
-    for each in placed:
-        fruit = each.fruit
-        label = each.label
+    for placement in placed:
+        fruit = placement.fruit
+        label = placement.label
         if fruit.measure_gap(label) > label.radius / 2:
             nearest_x = np.clip(fruit.x, label.x - label.stretch, label.x + label.stretch)
             end = np.array([nearest_x, label.y])
             middle = np.array([fruit.x, fruit.y])
             start = middle + (end - middle) * fruit.radius / np.linalg.norm(end - middle)
-            canvas.draw_lines([[start, end]], each.ring.shown_color, label.radius / 8)
-    for each in placed:
-        center = each.label.x, each.label.y
-        height_px = round(2 * each.label.radius)
-        color = each.ring.label_color or each.ring.shown_color
-        canvas.draw_pill(center, each.ring.text, color, height_px)
+            canvas.draw_lines([[start, end]], placement.ring.shown_color, label.radius / 8)
+    for placement in placed:
+        center = placement.label.x, placement.label.y
+        height_px = round(2 * placement.label.radius)
+        color = placement.ring.label_color or placement.ring.shown_color
+        canvas.draw_pill(center, placement.ring.text, color, height_px)

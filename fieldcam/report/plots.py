@@ -189,7 +189,7 @@ def _trend_values(summary: ForecastSummary) -> tuple[list[float], list[Interval]
         steps = [(step.fruit_per_tree, step.interval90_fruit) for step in summary.trend]
     values = [np.nan if value is None else value for value, _ in steps]
     known = [interval for _, interval in steps]
-    intervals = [each or (value, value) for value, each in zip(values, known, strict=True)]
+    intervals = [interval or (value, value) for value, interval in zip(values, known, strict=True)]
     return values, intervals
 
 

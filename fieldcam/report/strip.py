@@ -75,10 +75,12 @@ def draw_strip(
     tiles = len(cards[0].tiles)
     grids = (_Grid.fit(len(cards), n, tiles, size, line_px) for n in range(1, len(cards) + 1))
     # Of equally good grids, the widest reads most like a line.
-    grid = max(grids, key=lambda each: (each.tile_px, each.columns))
+    grid = max(grids, key=lambda grid: (grid.tile_px, grid.columns))
     # One size for all captions keeps them aligned.
     caption_px = grid.caption_px
-    while caption_px > 8 and any(_measure_caption_px(e, caption_px) > grid.width_px for e in cards):
+    while caption_px > 8 and any(
+        _measure_caption_px(card, caption_px) > grid.width_px for card in cards
+    ):
         caption_px -= 1
 
     canvas = Canvas.blank(size, palette.background)

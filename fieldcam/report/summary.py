@@ -151,7 +151,7 @@ class GrowthRates:
         cutoff = self.reference.cutoff_mm_per_day
         # Rounded, so that a rate exactly at the cutoff counts as abscising.
         steps = (round((rate - cutoff) / width_mm_per_day, 6) for rate in self.judged)
-        counts = Counter(math.ceil(each) - 1 for each in steps)
+        counts = Counter(math.ceil(step) - 1 for step in steps)
         return range(min(*counts, -1), max(*counts, 0) + 1), counts
 
 
@@ -373,12 +373,12 @@ def _find_time_to_thin(evidence: CropEvidence) -> TimeToThin | None:
 
 
 def _summarize_warnings(report: GrowthReport) -> Iterator[WarningSummary]:
-    for each in report.warnings:
+    for warning in report.warnings:
         yield WarningSummary(
-            each.code,
-            brief=format_warning(each, in_full=False),
-            text=format_warning(each),
-            is_in_reason=each == report.recommendation.obstacle,
+            warning.code,
+            brief=format_warning(warning, in_full=False),
+            text=format_warning(warning),
+            is_in_reason=warning == report.recommendation.obstacle,
         )
 
 
@@ -387,7 +387,9 @@ def _collect_rates(forecast: Forecast) -> GrowthRates | None:
         return None
 
     def list_rates(state: FruitletState) -> tuple[float, ...]:
-        rates = (each.rate_mm_per_day for each in forecast.fruitlets if each.state is state)
+        rates = (
+            fruitlet.rate_mm_per_day for fruitlet in forecast.fruitlets if fruitlet.state is state
+        )
         return tuple(rate for rate in rates if rate is not None)
 
     return GrowthRates(
@@ -407,10 +409,14 @@ def _summarize_assumptions(recommendation: Recommendation) -> Iterator[Assumptio
 
 def _summarize_visits(report: GrowthReport) -> Iterator[VisitSummary]:
     block = report.forecast.block
-    crops = {each.end.first: each.fruit_per_tree for each in (*report.trend, report.forecast)}
+    crops = {
+        forecast.end.first: forecast.fruit_per_tree for forecast in (*report.trend, report.forecast)
+    }
     for visit in group_visits(block):
         seen = filter(None, map(visit.sighting, block.fruitlets))
-        sizes_mm = [each.diameter_mm for _, each in seen if each.diameter_mm is not None]
+        sizes_mm = [
+            sighting.diameter_mm for _, sighting in seen if sighting.diameter_mm is not None
+        ]
         mean_mm = mean(sizes_mm) if sizes_mm else None
         yield VisitSummary(
             visit.first, len(visit.clusters), len(sizes_mm), mean_mm, crops.get(visit.first)
@@ -426,6 +432,8 @@ def _summarize_clusters(
             tag_id,
             forecast.block.tree_of.get(tag_id),
             count_states(fruitlets),
-            tuple(growth_text.format_fruitlet(each, forecast, visits) for each in fruitlets),
+            tuple(
+                growth_text.format_fruitlet(fruitlet, forecast, visits) for fruitlet in fruitlets
+            ),
             strips.get(tag_id),
         )

@@ -126,7 +126,9 @@ def _format_tree_label(tree: TreeForecast) -> str:
 
 def _draw_scale(axes: Axes, extent_m: float) -> None:
     """Draw a scale bar of a round length, at most a third of the map's extent."""
-    length_m = max((each for each in SCALES_M if each <= extent_m / 3), default=SCALES_M[0])
+    length_m = max(
+        (scale_m for scale_m in SCALES_M if scale_m <= extent_m / 3), default=SCALES_M[0]
+    )
     left, _ = axes.get_xlim()
     bottom, top = axes.get_ylim()
     at_m = bottom + 0.05 * (top - bottom)

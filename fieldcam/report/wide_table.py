@@ -29,29 +29,31 @@ def format_wide_table(record: BlockRecord) -> str:
         FruitletRecord(
             tag, "1", {day: fallen for day in record.visits if tag in record.visited[day]}
         )
-        for tag in sorted(tags - {each.tag_id for each in record.fruitlets})
+        for tag in sorted(tags - {fruitlet.tag_id for fruitlet in record.fruitlets})
     )
     columns = dict(_wide_columns(record))
-    rows = ([cell(each) for cell in columns.values()] for each in (*record.fruitlets, *empty))
+    rows = (
+        [cell(fruitlet) for cell in columns.values()] for fruitlet in (*record.fruitlets, *empty)
+    )
     return format_csv([list(columns), *rows])
 
 
 def _wide_columns(record: BlockRecord) -> Iterator[tuple[str, Cell]]:
     """Yield each exported column's heading and the function that formats a fruitlet's cell."""
-    yield "tree", lambda each: record.tree_of.get(each.tag_id, "")
-    yield "cluster", lambda each: str(each.tag_id)
-    yield "fruit", lambda each: each.fruitlet
+    yield "tree", lambda fruitlet: record.tree_of.get(fruitlet.tag_id, "")
+    yield "cluster", lambda fruitlet: str(fruitlet.tag_id)
+    yield "fruit", lambda fruitlet: fruitlet.fruitlet
     for day in record.visits:
         yield f"{DIAM}{day}", partial(_format_size, day)
     if _needs_states(record):
         for day in record.visits:
             yield f"{STATE}{day}", partial(_format_state, day)
     for day in record.visits:
-        if any(_format_confidence(day, each) for each in record.fruitlets):
+        if any(_format_confidence(day, fruitlet) for fruitlet in record.fruitlets):
             yield f"{CERTAINTY}{day}", partial(_format_confidence, day)
     if record.source.is_camera:
-        yield MEASURED_BY, lambda each: record.source
-    if any(_format_flags(record, each) for each in record.fruitlets):
+        yield MEASURED_BY, lambda sighting: record.source
+    if any(_format_flags(record, fruitlet) for fruitlet in record.fruitlets):
         yield FLAGS_COLUMN, partial(_format_flags, record)
 
 
@@ -80,9 +82,9 @@ def _format_flags(record: BlockRecord, fruitlet: FruitletRecord) -> str:
 def _needs_states(record: BlockRecord) -> bool:
     """Return whether a cluster has no fruitlets, or a size is missing before a fruitlet fell."""
     visits = group_visits(record)
-    tags = {each.tag_id for each in record.fruitlets}
-    for each in record.fruitlets:
-        states = [seen and seen[1].presence for seen in (v.sighting(each) for v in visits)]
+    tags = {fruitlet.tag_id for fruitlet in record.fruitlets}
+    for fruitlet in record.fruitlets:
+        states = [seen and seen[1].presence for seen in (v.sighting(fruitlet) for v in visits)]
         if (
             next((s for s in states if s is not Presence.SIZED), Presence.FALLEN)
             is not Presence.FALLEN

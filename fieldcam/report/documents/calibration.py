@@ -35,7 +35,7 @@ def calibration_report(result: CalibrationResult) -> Json:
         "rms_px": round(result.rms_px, 4),
         "rows_px": round(result.rows_px, 4),
         "views": [_view_report(view) for view in result.views],
-        "unseen": [{"name": each.name, "why": each.reason} for each in result.unseen],
+        "unseen": [{"name": failure.name, "why": failure.reason} for failure in result.unseen],
         "coverage": _coverage_report(result.coverage),
         "warnings": list(result.warnings),
     }

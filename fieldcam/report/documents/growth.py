@@ -81,7 +81,7 @@ def growth_document(summary: ForecastSummary) -> Json:
     """Return a forecast's summary as JSON, with dates as YYYY-MM-DD and None for unknowns."""
     prediction = summary.prediction
     reference = None if summary.rates is None else summary.rates.reference
-    unknown = dict.fromkeys(each.name for each in fields(Reference)) | {"n": 0}
+    unknown = dict.fromkeys(field.name for field in fields(Reference)) | {"n": 0}
     return {
         "block": summary.block_name,
         "recommendation": _recommendation(summary.advice),
@@ -95,8 +95,8 @@ def growth_document(summary: ForecastSummary) -> Json:
         "completeness": summary.tally and _completeness(summary.tally),
         "counts": _counts(summary),
         "calculation": list(summary.calculation_lines),
-        "warnings": [{"code": each.code, "text": each.text} for each in summary.warnings],
-        "assumptions": [_assumption(each) for each in summary.assumptions],
+        "warnings": [{"code": warning.code, "text": warning.text} for warning in summary.warnings],
+        "assumptions": [_assumption(assumption) for assumption in summary.assumptions],
         "notes": list(summary.notes),
         "read": summary.table and _reading(summary.table),
         "measured_by": summary.measured_by,
@@ -106,18 +106,18 @@ def growth_document(summary: ForecastSummary) -> Json:
         "crop": _crop(summary),
         "days_since_spray": summary.days_since_spray,
         "sprays": [
-            {"date": str(each.sprayed_on), "product": each.product} for each in summary.sprays
+            {"date": str(spray.sprayed_on), "product": spray.product} for spray in summary.sprays
         ],
-        "trend": [_dates(each) | _fruit_set(each) for each in summary.trend],
+        "trend": [_dates(prediction) | _fruit_set(prediction) for prediction in summary.trend],
         "clusters": [
-            {"tag": each.tag_id, "tree": each.tree, **asdict(each.counts)}
-            for each in summary.clusters
+            {"tag": cluster.tag_id, "tree": cluster.tree, **asdict(cluster.counts)}
+            for cluster in summary.clusters
         ],
         "trees": [
-            tree_properties(each) | {"coordinates": tree_coordinates(each)}
-            for each in summary.trees
+            tree_properties(tree) | {"coordinates": tree_coordinates(tree)}
+            for tree in summary.trees
         ],
-        "fruitlets": [_fruitlet(each) for each in summary.fruitlets],
+        "fruitlets": [_fruitlet(fruitlet) for fruitlet in summary.fruitlets],
     }
 
 
@@ -151,8 +151,8 @@ def _counts(summary: ForecastSummary) -> Json | None:
 
 def _reading(table: TableSummary) -> Json:
     return {
-        "days": [asdict(each) | {"day": str(each.day)} for each in table.days],
-        "marks": [asdict(each) for each in table.marks],
+        "days": [asdict(summary) | {"day": str(summary.day)} for summary in table.days],
+        "marks": [asdict(mark) for mark in table.marks],
         "left_out": [
             {"part": k.part, "reason": k.reason, "cells": k.cells, "examples": list(k.texts[:10])}
             for k in table.left_out
@@ -211,17 +211,17 @@ def _fruit_set(prediction: Prediction) -> Json:
     }
 
 
-def _fruitlet(each: FruitletForecast) -> Json:
+def _fruitlet(fruitlet: FruitletForecast) -> Json:
     """Convert a fruitlet's sizes, growth rate, predicted state and flags to JSON."""
-    sightings = {str(day): seen for day, seen in each.fruitlet.seen_on}
+    sightings = {str(day): seen for day, seen in fruitlet.fruitlet.seen_on}
     return {
-        "tag": each.fruitlet.tag_id,
-        "fruitlet": each.fruitlet.fruitlet,
+        "tag": fruitlet.fruitlet.tag_id,
+        "fruitlet": fruitlet.fruitlet.fruitlet,
         "sizes_mm": {day: seen.diameter_mm for day, seen in sightings.items() if seen.diameter_mm},
-        "rate_mm_per_day": each.rate_mm_per_day,
-        "state": each.state,
-        "persistence": each.persistence,
-        "flags": list(each.flags),
+        "rate_mm_per_day": fruitlet.rate_mm_per_day,
+        "state": fruitlet.state,
+        "persistence": fruitlet.persistence,
+        "flags": list(fruitlet.flags),
         "certainty": {day: s.confidence for day, s in sightings.items() if is_uncertain_match(s)},
         "sds_mm": {day: seen.sd_mm for day, seen in sightings.items() if seen.sd_mm is not None},
     }

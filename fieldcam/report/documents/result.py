@@ -19,8 +19,8 @@ def result_document(
     does the same for `spans_px`.
     """
     manual = {
-        "points": [_manual_report(result, "point_px", each) for each in points_px],
-        "spans": [_manual_report(result, "span_px", each) for each in spans_px],
+        "points": [_manual_report(result, "point_px", point_px) for point_px in points_px],
+        "spans": [_manual_report(result, "span_px", span_px) for span_px in spans_px],
     }
     return {
         "tag": None if result.tag is None else _tag_report(result.tag),
