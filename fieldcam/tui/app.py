@@ -169,7 +169,7 @@ class FieldcamApp(BaseApp[None]):
         if self._date_prompts is not None:
             self.set_interval(CALENDAR_EVERY_S, self.check_calendar)
         # The footer lists remapped keys last, so all are remapped in order to keep their order.
-        defaults = {each.id: each.key for each in WALK_BINDINGS if each.id}
+        defaults = {binding.id: binding.key for binding in WALK_BINDINGS if binding.id}
         self.shutter_keys = join_shutter_keys(self.custom_keymap.get("capture", ""))
         self.set_keymap({**defaults, **self.custom_keymap, "capture": self.shutter_keys})
         set_key_labels(WALK_BINDINGS, self.custom_keymap)
@@ -278,7 +278,7 @@ class FieldcamApp(BaseApp[None]):
         if action in ("route", "growth") and isinstance(screen, RouteScreen | GrowthScreen):
             return (action == "growth") is isinstance(screen, RouteScreen)
         if action in BLOCK_ACTIONS:
-            return not any(isinstance(each, StartScreen) for each in self.screen_stack)
+            return not any(isinstance(screen, StartScreen) for screen in self.screen_stack)
         return self._offers(action) and (self.walk is not None or action not in WALK_ACTIONS)
 
     def _offers(self, action: str) -> bool:
@@ -374,7 +374,7 @@ class FieldcamApp(BaseApp[None]):
         screen = self.screen
         about = screen.about if isinstance(screen, FullScreen) else ""
         self.push_screen(
-            HelpScreen(about, [each for each in list_key_commands(screen) if each.key])
+            HelpScreen(about, [command for command in list_key_commands(screen) if command.key])
         )
 
     def open_page(self, make: Callable[[Walk, WalkState | None], Page]) -> None:

@@ -174,7 +174,9 @@ def load_switches() -> frozenset[Switch]:
     """Return the switches that are on, or none if they cannot be read."""
     if (path := _get_switches_path()) is not None:
         with suppress(OSError, UnicodeDecodeError):
-            return frozenset(each for each in Switch if each in path.read_text("utf-8").split())
+            return frozenset(
+                switch for switch in Switch if switch in path.read_text("utf-8").split()
+            )
     return frozenset()
 
 
@@ -182,7 +184,7 @@ def save_switches(switches: frozenset[Switch]) -> None:
     """Remember the switches that are on, ignoring write errors."""
     if (path := _get_switches_path()) is not None:
         with suppress(StorageError):
-            write_durably(path, "".join(f"{each}\n" for each in sorted(switches)).encode())
+            write_durably(path, "".join(f"{switch}\n" for switch in sorted(switches)).encode())
 
 
 def _get_switches_path() -> Path | None:

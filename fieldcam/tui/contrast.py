@@ -62,7 +62,7 @@ class Readable(LineFilter):
             return style + Style(color=names[0], bgcolor=names[1], bold=is_bold, reverse=False)
         bgcolor = self._reduce(fill)
         fill = Color(*bgcolor.get_truecolor())
-        extreme = max(BLACK, WHITE, key=lambda each: compute_contrast(each, fill))
+        extreme = max(BLACK, WHITE, key=lambda color: compute_contrast(color, fill))
         for tenths in range(11):
             color = self._reduce(ink.blend(extreme, tenths / 10))
             if not is_text or compute_contrast(Color(*color.get_truecolor()), fill) >= MIN_CONTRAST:

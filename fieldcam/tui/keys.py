@@ -116,9 +116,12 @@ def format_menu_hint(name: str) -> str:
 
 def set_key_labels(bindings: Iterable[Binding], keymap: Mapping[str, str]) -> None:
     """Make `get_key_label` use the custom keys of this keymap."""
-    moved = (each for each in bindings if each.id in keymap)
+    moved = (binding for binding in bindings if binding.id in keymap)
     _REMAPPED.set(
-        {_format_first_key(each.key): _format_first_key(keymap[each.id or ""]) for each in moved}
+        {
+            _format_first_key(binding.key): _format_first_key(keymap[binding.id or ""])
+            for binding in moved
+        }
     )
 
 
@@ -156,7 +159,7 @@ class CustomKeys:
 
 def make_configurable(*bindings: Binding) -> list[BindingType]:
     """Make bindings configurable by giving each an ID derived from its footer label."""
-    return [replace(each, id=_to_command_id(each.description)) for each in bindings]
+    return [replace(binding, id=_to_command_id(binding.description)) for binding in bindings]
 
 
 def load_custom_keys(bindings: Sequence[Binding]) -> CustomKeys:
@@ -232,7 +235,7 @@ def _parse_keys(name: str, value: object) -> Iterator[str]:
         is_symbol = sign is not None and sign.isascii() and key.isidentifier()
         if len(key) != 1 and key not in _KNOWN_KEYS and not is_symbol:
             raise InputError(f"{name} keeps its default key because there is no key {entry!r}.")
-        yield from (each.key for each in Binding.make_bindings([Binding(key, "nothing")]))
+        yield from (binding.key for binding in Binding.make_bindings([Binding(key, "nothing")]))
 
 
 def _iter_conflicts(

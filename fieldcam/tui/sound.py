@@ -22,7 +22,7 @@ BACKENDS = (
     ("pulseaudio", "alsa") if system.IS_LINUX else ("wasapi" if system.IS_WINDOWS else "coreaudio",)
 )
 """The sound systems to try, by miniaudio's names. PipeWire serves PulseAudio's clients too."""
-SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.tui.speaker", each) for each in BACKENDS)
+SPEAKERS = tuple((*PYTHON, "-m", "fieldcam.tui.speaker", backend) for backend in BACKENDS)
 VOICES = ("espeak-ng", "espeak")
 OPEN_S, ANSWER_S = 4.0, 1.0
 """How long a speaker may take to start its first sound, and any later one."""

@@ -70,7 +70,7 @@ class Graphics:
         return cls(
             has_sixel=attributes is not None and "4" in attributes[1].split(";")[1:],
             has_kitty="\x1b_Gi=31;OK" in answers,
-            cell_px=next((each for each in sizes if each and all(each)), None),
+            cell_px=next((size for size in sizes if size and all(size)), None),
             max_px=max(filter(all, limits), default=None),
             sixel_colors=int(colors[1]) if colors else None,
         )

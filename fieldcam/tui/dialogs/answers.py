@@ -121,5 +121,5 @@ def parse_path(text: str) -> Path:
     )  # Unlike shlex, this keeps Windows's separators.
     with suppress(ValueError):  # A quote is not closed.
         readings.append(" ".join(shlex.split(written)))
-    paths = [expand_user(Path(each)) for each in readings]
+    paths = [expand_user(Path(spelling)) for spelling in readings]
     return next(filter(os.path.exists, paths), paths[1])  # Unlike `Path.exists`, it never raises.

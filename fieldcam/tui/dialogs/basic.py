@@ -245,7 +245,7 @@ class FormDialog(PromptDialog[Answer]):
 
     def action_take(self) -> None:
         """Validate all fields and close the dialog with the answer, or show the error."""
-        if not all(self._check(each) for each in self.query(Input)):
+        if not all(self._check(field) for field in self.query(Input)):
             return
         try:
             answer = self._make(*(field.value for field in self.query(Input)))

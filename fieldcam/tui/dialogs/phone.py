@@ -45,12 +45,14 @@ def _split_words(text: str, is_posix: bool) -> list[str]:
 
 
 def _find_videos(texts: Sequence[str]) -> list[Path]:
-    sources = [answers.parse_path(each) for each in texts]
-    others = {each: explain_non_video(each, is_named=False) for each in find_files(sources)}
+    sources = [answers.parse_path(path_text) for path_text in texts]
+    others = {path: explain_non_video(path, is_named=False) for path in find_files(sources)}
     if None in others.values():
         return sources
     advice = (
-        f"{path.name}: {e[1]}" for path, e in others.items() if e and e[0] is Outcome.UNUSABLE
+        f"{path.name}: {problem[1]}"
+        for path, problem in others.items()
+        if problem and problem[0] is Outcome.UNUSABLE
     )
     raise InputError(next(advice, "There is no video there."))
 

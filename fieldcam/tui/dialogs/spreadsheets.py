@@ -126,7 +126,7 @@ async def review_spreadsheet(
     Raises:
         InputError: If the file cannot be opened.
     """
-    current: Spreadsheet | None = next((each for each in known if each.key == sheet.key), sheet)
+    current: Spreadsheet | None = next((other for other in known if other.key == sheet.key), sheet)
     has_crop = False
     while current is not None:
         sheet = current
@@ -136,7 +136,9 @@ async def review_spreadsheet(
             question = "This file has several blocks. Which one do you want advice for?"
             index = await app.push_screen_wait(ChoiceDialog(question, error.names))
             current = None if index is None else replace(sheet, group=error.names[index])
-            current = next((each for each in known if current and each.key == current.key), current)
+            current = next(
+                (other for other in known if current and other.key == current.key), current
+            )
         except MissingDatesError as error:
             dates = await _ask_dates(app, error.visits, sheet.dates, today) if error.visits else ()
             current = None if dates is None else replace(sheet, dates=dates)
@@ -152,7 +154,7 @@ async def review_spreadsheet(
             if answer is None:
                 return None
             if isinstance(answer, bool):
-                days = [each.day for each in summary.days]
+                days = [visit.day for visit in summary.days]
                 current = await _correct(app, sheet, "", days, today) or sheet
                 continue
             # Whether the unread content matters depends on the target.
@@ -169,8 +171,8 @@ async def _ask_unread(
     app: App[object], sheet: Spreadsheet, summary: TableSummary, today: date
 ) -> Spreadsheet | None:
     """Ask about the unread content. Return `sheet` itself to go on provisionally, or None."""
-    marks = dict.fromkeys(f"text {each.text}" for each in summary.marks if each.text[0] != "(")
-    parts = [*(code for each in summary.unread for code in each.codes), *marks]
+    marks = dict.fromkeys(f"text {mark.text}" for mark in summary.marks if mark.text[0] != "(")
+    parts = [*(code for omission in summary.unread for code in omission.codes), *marks]
     while True:
         choices = ["Decide later, without a recommendation", "None of it matters"]
         if parts:
@@ -181,9 +183,9 @@ async def _ask_unread(
             case 0:
                 return sheet
             case 1:
-                contents = (each.contents for each in summary.unread)
+                contents = (omission.contents for omission in summary.unread)
                 return replace(sheet, confirmed=sheet.confirmed.union(*contents))
-        dialog = ChoiceDialog("Which one?", [each[0].upper() + each[1:] for each in parts])
+        dialog = ChoiceDialog("Which one?", [part[0].upper() + part[1:] for part in parts])
         if (index := await app.push_screen_wait(dialog)) is not None:
             question = f"What does {parts[index]} mean?"
             if answered := await _ask_role(app, sheet, parts[index], question, today):
@@ -201,7 +203,7 @@ async def _correct(
     dates = [f"date {day}" for day in days if str(day) not in roles.values()]
     parts = list(dict.fromkeys([*dates, *roles, *parts]))
     lines = [
-        each[0].upper() + each[1:] + (f": {roles[each]}" if each in roles else "") for each in parts
+        part[0].upper() + part[1:] + (f": {roles[part]}" if part in roles else "") for part in parts
     ]
     question = "What do you want to correct?"
     if problem:
@@ -266,7 +268,7 @@ async def _ask_crop(
             return answer
         sheet = answer
         given = ((BLOOM, sheet.bloom_clusters), (TARGET, sheet.target_fruit))
-        warning = " ".join(filter(None, (format_setting_warning(*each) for each in given)))
+        warning = " ".join(filter(None, (format_setting_warning(*setting) for setting in given)))
         if not warning or await app.push_screen_wait(ConfirmDialog(f"{warning} Keep it?")):
             return sheet
 
@@ -291,8 +293,8 @@ async def _ask_dates(
 async def write_blank(app: App[object], blocks: Sequence[BlockProgress]) -> Path | None:
     """Ask for a route and a file name, write a blank workbook, and return its path or None."""
 
-    def number_clusters(trees: str, each: str) -> BlockProgress:
-        count = answers.parse_count(each, 1, MAX_CLUSTERS_PER_TREE)
+    def number_clusters(trees: str, per_tree: str) -> BlockProgress:
+        count = answers.parse_count(per_tree, 1, MAX_CLUSTERS_PER_TREE)
         total = count * answers.parse_count(trees, 1, MAX_SAMPLED_TREES)
         return BlockProgress(
             "fruitlets", route=tuple((str(n // count + 1), n + 1) for n in range(total))
@@ -305,8 +307,8 @@ async def write_blank(app: App[object], blocks: Sequence[BlockProgress]) -> Path
         write_target(path, build_blank_workbook(block.route))
         return path
 
-    routed = [each for each in blocks if each.route]
-    lines = [*(f"The route of {each.name}" for each in routed), "Other trees"]
+    routed = [progress for progress in blocks if progress.route]
+    lines = [*(f"The route of {progress.name}" for progress in routed), "Other trees"]
     index = await app.push_screen_wait(ChoiceDialog("For which clusters?", lines)) if routed else 0
     if index is None:
         return None

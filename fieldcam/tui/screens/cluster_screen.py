@@ -130,17 +130,20 @@ class ClusterScreen(Page):
         self._table.show(listed, _list_notes(history))
         self.query_one(TabbedContent).get_tab("list").label = text.format_list_title(history)
         if self._table.picked is None:
-            doubtful = (e for e in listed.fruitlets if e.may_be or e.is_uncertain)
+            doubtful = (row for row in listed.fruitlets if row.may_be or row.is_uncertain)
             rows = (*listed.unsettled, *doubtful)
             first = next(iter((*rows, *listed.fruitlets)), None)
             self._table.pick(self._wanted or (first.number if first else None))
         self._wanted = None
-        numbers = {each.id: n for n, each in enumerate(history.captures, 1)}
+        numbers = {capture.id: n for n, capture in enumerate(history.captures, 1)}
         self.query_one("#days", Table).fill(
             text.DAY_HEADINGS, starmap(text.format_day_row, history.days)
         )
         self.query_one("#agreement", PlainText).update(text.format_agreement(history.paired_mm))
-        changes = (text.format_correction(each, numbers) for each in reversed(history.corrections))
+        changes = (
+            text.format_correction(correction, numbers)
+            for correction in reversed(history.corrections)
+        )
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
         if listed.ambiguity is not None:
             self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
@@ -156,7 +159,7 @@ class ClusterScreen(Page):
         self.query_one("#now", Picture).draw(now, NO_PHOTO)
         caption = format_day(history.day)
         if history.shown is not None:
-            ids = [each.id for each in history.captures]
+            ids = [capture.id for capture in history.captures]
             place = ids.index(history.shown.id) + 1
             caption = text.format_caption(history.shown.capture, place, len(ids))
         before = sketch_photo(history.earlier, Tone.BUSY, chosen)
@@ -345,18 +348,18 @@ class ClusterScreen(Page):
 def _list_notes(history: ClusterHistory) -> dict[int, str]:
     """Return by number what was entered about the displayed visit's fruitlets, or is asked."""
     notes = {}
-    for each in history.fruitlets.fruitlets:
-        parts = list(each.marks)
-        checked = history.calipers.get(each.number)
-        if each.source and each.source.is_camera and checked and checked.diameter_mm:
+    for row in history.fruitlets.fruitlets:
+        parts = list(row.marks)
+        checked = history.calipers.get(row.number)
+        if row.source and row.source.is_camera and checked and checked.diameter_mm:
             parts.append(f"caliper {checked.diameter_mm:.2f}")
-        if each.source is SizeSource.CALIPERS and each.camera_mm:
-            parts.append(f"camera {each.camera_mm:.2f}")
-        if history.fruitlets.used and not (each.is_settled or each.refs):
+        if row.source is SizeSource.CALIPERS and row.camera_mm:
+            parts.append(f"camera {row.camera_mm:.2f}")
+        if history.fruitlets.used and not (row.is_settled or row.refs):
             parts.append("F fallen, H still there")
-        if each.may_be is not None:
+        if row.may_be is not None:
             parts.append("F the same, H another one")
-        notes[each.number] = " ".join(parts)
+        notes[row.number] = " ".join(parts)
     return notes
 
 

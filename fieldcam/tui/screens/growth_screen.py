@@ -152,7 +152,7 @@ class ForecastScreen(FullScreen):
         chart.show(growth.rates)
         self.query_one("#visits", Table).fill(text.VISIT_HEADINGS, text.list_visit_rows(growth))
         warnings = [
-            Content.assemble(("! ", "bold $warning"), each.brief) for each in growth.warnings
+            Content.assemble(("! ", "bold $warning"), warning.brief) for warning in growth.warnings
         ] or [Content.assemble(("✓ ", "$success"), "There are no warnings.")]
         checks = list(warnings)
         if growth.count_line is not None:

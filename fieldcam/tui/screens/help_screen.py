@@ -24,7 +24,9 @@ class HelpScreen(InfoDialog):
     def body(self) -> ComposeResult:
         """Yield the screen's purpose, and its keys in two columns."""
         half = (len(self._commands) + 1) // 2
-        cells: list[list[Cell]] = [[(e.key, "bold $primary"), e.name] for e in self._commands]
+        cells: list[list[Cell]] = [
+            [(command.key, "bold $primary"), command.name] for command in self._commands
+        ]
         pairs = zip_longest(cells[:half], cells[half:], fillvalue=["", ""])
         table = Table("keys")
         table.show_header = False

@@ -151,18 +151,20 @@ class ImportScreen(FullScreen):
 
     def _show_report(self, report: ImportReport) -> None:
         self._report = report
-        self._measured |= {(e.name, e.key) for e in report.rows if e.outcome is Outcome.MEASURED}
+        self._measured |= {
+            (row.name, row.key) for row in report.rows if row.outcome is Outcome.MEASURED
+        }
         # To the user, the runs on this screen are one import.
         new = {name for name, _ in self._measured}
-        for index, each in enumerate(report.files):
-            if each.outcome is Outcome.KNOWN and each.name in new:
-                report.files[index] = replace(each, outcome=Outcome.MEASURED)
-            elif each.outcome is Outcome.HELD:  # Its rows give the reasons.
-                report.files[index] = replace(each, cluster_notes=())
-        lines = [f"Film again: {each.label}" for each in report.retakes]
+        for index, file in enumerate(report.files):
+            if file.outcome is Outcome.KNOWN and file.name in new:
+                report.files[index] = replace(file, outcome=Outcome.MEASURED)
+            elif file.outcome is Outcome.HELD:  # Its rows give the reasons.
+                report.files[index] = replace(file, cluster_notes=())
+        lines = [f"Film again: {retake.label}" for retake in report.retakes]
         if report.scans and not (lines or report.held):
             lines.append("No cluster needs to be filmed again.")
-        lines += [*report.warnings, *(each.label for each in report.withdrawals)]
+        lines += [*report.warnings, *(withdrawal.label for withdrawal in report.withdrawals)]
         self._summary = "\n".join([*lines, *report.format_files(), CHECK_HINT, PHONE_NOTICE])
         asking = report.held or [row for row in report.rows if row.empty_photo]
         self._selected = report.rows.index(asking[0]) if asking else None
@@ -276,7 +278,7 @@ class ImportScreen(FullScreen):
             return
         conflicts = row.hold_reason.conflicts if row.hold_reason else ()
         if conflicts:
-            names = " and ".join(each.name for each in conflicts)
+            names = " and ".join(conflict.name for conflict in conflicts)
             question = (
                 f"Use this pass of {format_day(row.strip.day)} in place of that of {names}? If that"
                 " is imported, it is withdrawn with your corrections to it."
@@ -287,7 +289,8 @@ class ImportScreen(FullScreen):
             self._set_answer(conflict.key, partial(replace, is_left_out=True))
         kinds = {row.hold_reason.kind} if row.hold_reason else set()
         self._set_answer(
-            row.key, lambda e: replace(e, is_left_out=False, overridden=e.overridden | kinds)
+            row.key,
+            lambda answer: replace(answer, is_left_out=False, overridden=answer.overridden | kinds),
         )
         self._start()
 
@@ -322,8 +325,8 @@ class ImportScreen(FullScreen):
             question = "Which passes does that apply to?"
             chosen = await self.app.push_screen_wait(ChoiceDialog(question, list(scopes)))
         if chosen is not None:
-            for each in list(scopes.values())[chosen]:
-                self._set_answer(each.key, change)
+            for import_row in list(scopes.values())[chosen]:
+                self._set_answer(import_row.key, change)
             self._start()
 
     def _set_answer(self, key: str, change: Callable[[UserAnswer], UserAnswer]) -> None:
@@ -333,7 +336,7 @@ class ImportScreen(FullScreen):
 
     def _find_last_day(self) -> date | None:
         scans = self._report.scans if self._report else ()
-        return max((each.day for each in scans if each.block == self._request.block), default=None)
+        return max((scan.day for scan in scans if scan.block == self._request.block), default=None)
 
     def action_leave(self, wants_advice: bool) -> None:
         """Leave for the Growth screen or the Route screen of the last imported visit."""
@@ -346,22 +349,22 @@ def _list_scopes(row: ImportRow, held: Sequence[ImportRow]) -> dict[str, list[Im
     """Return the passes that one answer may be for, such as a second block, by their label."""
     alike = []
     conflicts = {}
-    for each in held:
+    for import_row in held:
         if (
-            each.hold_reason
+            import_row.hold_reason
             and row.hold_reason
-            and each.hold_reason.has_same_cause(row.hold_reason)
+            and import_row.hold_reason.has_same_cause(row.hold_reason)
         ):
-            conflicts[each.key] = {conflict.key for conflict in each.hold_reason.conflicts} - {
-                each.key
-            }
-            if each.strip.day == row.strip.day:
-                alike.append(each)
+            conflicts[import_row.key] = {
+                conflict.key for conflict in import_row.hold_reason.conflicts
+            } - {import_row.key}
+            if import_row.strip.day == row.strip.day:
+                alike.append(import_row)
     at = alike.index(row)
     scopes = {"Only this one": [row]}
     for word, passes in (("earlier", alike[: at + 1]), ("later", alike[at:])):
         # Two passes that contradict each other cannot both move, or they still would.
-        keys = {each.key for each in passes}
+        keys = {import_row.key for import_row in passes}
         if len(passes) > 1 and all(keys.isdisjoint(conflicts[key]) for key in keys):
             scopes[f"This and the {word} held ones of its day ({len(passes)})"] = passes
     return scopes
@@ -376,7 +379,7 @@ def _build_band(report: ImportReport) -> Band:
         return Band(Tone.ASK, f"? {len(empty)} EMPTY", sentence)
     if not (report.scans or report.retakes):
         return Band(Tone.BAD, "✗ NOTHING", "No cluster could be measured.")
-    sizes = [each.listed.count(Presence.SIZED) for each in report.scans]
+    sizes = [scan.listed.count(Presence.SIZED) for scan in report.scans]
     scans = format_count(sum(map(bool, sizes)), "scan")
     sentence = f"{format_count(sum(sizes), 'size')} in {scans}."
     if report.scans:
@@ -389,4 +392,6 @@ def _build_band(report: ImportReport) -> Band:
 def drop_options(text: str) -> str:
     """Return a message without its sentences that name an option of the command line."""
     lines = (re.split(r"(?<=[.?]) (?=[A-Z])", line) for line in text.split("\n"))
-    return "\n".join(" ".join(each for each in line if not OPTION.search(each)) for line in lines)
+    return "\n".join(
+        " ".join(sentence for sentence in line if not OPTION.search(sentence)) for line in lines
+    )

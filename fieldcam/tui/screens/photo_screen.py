@@ -162,8 +162,8 @@ class PhotoScreen(Page):
 
     def on_picture_picked(self, event: Picture.Picked) -> None:
         """Move the crosshair to the fruitlet whose ring was clicked."""
-        found = (each for each in self._shown.target if each.id == event.ref.detection)
-        self._center_px = next((each.center_px for each in found), self._center_px)
+        found = (fruitlet for fruitlet in self._shown.target if fruitlet.id == event.ref.detection)
+        self._center_px = next((detection.center_px for detection in found), self._center_px)
         self._redraw()
 
     def on_picture_pointed(self, event: Picture.Pointed) -> None:
@@ -228,6 +228,6 @@ def open_photo(page: Page, shown: DisplayedCapture | None, number: int | None) -
     elif page.appearance.image_style is ImageStyle.NONE:
         page.show_notice(Notice("Photos are turned off in this terminal.", bad=True))
     else:
-        rings = (each for each in mark_photo(shown, Tone.GOOD, number) if each.is_chosen)
-        center_px = next((each.outline.center_px for each in rings), get_cluster_center(shown))
+        rings = (ring for ring in mark_photo(shown, Tone.GOOD, number) if ring.is_chosen)
+        center_px = next((ring.outline.center_px for ring in rings), get_cluster_center(shown))
         page.app.push_screen(PhotoScreen(page.walk, page.state, shown, center_px))

@@ -167,7 +167,7 @@ class RouteScreen(Page):
 
     def _show_days(self, state: WalkState, days: tuple[BlockDay, ...]) -> None:
         self.query_one("#visits", Table).fill(VISIT_HEADINGS, map(_format_visit, days))
-        self._today = next((each for each in days if each.day == state.day), None)
+        self._today = next((day for day in days if day.day == state.day), None)
         self._fill_grid(state)
 
     @property

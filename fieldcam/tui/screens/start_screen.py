@@ -84,22 +84,27 @@ class StartScreen(FullScreen):
         self.query_one(BandPanel).show(Band(Tone.BUSY, "● WORKING", "Checking what is due."))
         try:
             # A file that was moved or is on an unplugged drive keeps its answers, but is hidden.
-            sheets = [each for each in load_spreadsheets(self._data) if Path(each.path).exists()]
+            sheets = [sheet for sheet in load_spreadsheets(self._data) if Path(sheet.path).exists()]
             for sheet in sheets[:MAX_SPREADSHEETS]:
                 season = await asyncio.to_thread(load_spreadsheet_progress, sheet, today)
                 seasons.append((season, partial(self._open, sheet)))
             self._blocks = await asyncio.to_thread(load_stored_progress, self._data)
         except Exception as error:  # The other choices still work.
             self.call_later(self.show_notice, Notice(str(as_fieldcam_error(error)), bad=True))
-        seasons += [(each, partial(self._choose_task, each)) for each in self._blocks]
+        seasons += [(progress, partial(self._choose_task, progress)) for progress in self._blocks]
         self.call_later(self._show_seasons, seasons, today)  # A closing screen drops this call.
 
     def _show_seasons(
         self, seasons: Sequence[tuple[BlockProgress, Callable[[], object]]], today: date
     ) -> None:
         lines = [
-            (Text(each.name, "bold").append(f"\n    {format_due(each, today)}", "not bold"), act)
-            for each, act in seasons
+            (
+                Text(progress.name, "bold").append(
+                    f"\n    {format_due(progress, today)}", "not bold"
+                ),
+                act,
+            )
+            for progress, act in seasons
         ]
         others: list[tuple[Text, Callable[[], object]]] = [
             (Text("Open a spreadsheet of measurements"), self.action_open),
@@ -151,7 +156,7 @@ class StartScreen(FullScreen):
         today = self._today()
         if not (videos := videos or await phone.ask_for_videos(app)):
             return
-        names = [each.name for each in self._blocks]
+        names = [progress.name for progress in self._blocks]
         if request := await phone.ask_for_block(app, videos, self._data, names, today):
             await app.push_screen_wait(ImportScreen(request, today))
             self._reload()

@@ -103,7 +103,7 @@ def format_details(summary: ForecastSummary) -> Iterator[str]:
     yield from (*summary.figure_lines, "", *summary.basis_lines)
     if summary.calculation_lines:
         yield from ("", *summary.calculation_lines)
-    for line in (*summary.assumption_lines, *(f"! {each.text}" for each in summary.warnings)):
+    for line in (*summary.assumption_lines, *(f"! {warning.text}" for warning in summary.warnings)):
         yield from ("", line)
 
 
@@ -116,8 +116,8 @@ def list_answers(
     """
     if (question := summary.advice.question) is not None:
         return QUESTIONS[question].question, {
-            ANSWERS[each].capitalize(): given.with_answers(each)
-            for each in question.answers.values()
+            ANSWERS[assumption].capitalize(): given.with_answers(assumption)
+            for assumption in question.answers.values()
         }
     answers: dict[str, Assumptions | Subject] = {}
     if summary.plan is None:
@@ -125,7 +125,7 @@ def list_answers(
     elif summary.plan.target_fruit is None:
         answers["Enter the target"] = Subject.TARGET
     answers["Enter a spray"] = Subject.SPRAYS
-    for choice in (each.choice for each in summary.assumptions):
+    for choice in (assumption.choice for assumption in summary.assumptions):
         for other in choice.chosen.question.answers.values():
             if other is not choice.chosen:
                 answers[format_choice(Choice(other, (), choice.count))] = given.with_answers(other)

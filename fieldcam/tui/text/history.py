@@ -40,10 +40,10 @@ def format_day_row(scan: Scan, listed: FruitletList | None) -> tuple[str, ...]:
     photos = str(len(scan.captures))
     if listed is None:
         return when, photos, "", "", "unknown"
-    rows = [e for e in listed.fruitlets if e.is_listed]
+    rows = [row for row in listed.fruitlets if row.is_listed]
     present = (Presence.SIZED, Presence.SEEN)
-    absent = Counter(each.presence for each in rows if each.presence not in present)
-    sizes_mm = sorted(each.diameter_mm for each in rows if each.diameter_mm)
+    absent = Counter(row.presence for row in rows if row.presence not in present)
+    sizes_mm = sorted(row.diameter_mm for row in rows if row.diameter_mm)
     sizes = [f"{size_mm:.1f}" for size_mm in sizes_mm]
     return (
         when,

@@ -67,7 +67,7 @@ def to_notice(event: messages.Message) -> Notice | None:
             return Notice(f"Not saved: {error}", bad=True, tune=Tune.TROUBLE, unsaved=True)
         case messages.SyncEnded(results):
             message = " ".join(map(_format_sync_result, results))
-            if any(each.outcome is SyncOutcome.FAILED for each in results):
+            if any(result.outcome is SyncOutcome.FAILED for result in results):
                 return Notice(message, bad=True, tune=Tune.TROUBLE)
             return Notice(message)
         case _:

@@ -148,7 +148,7 @@ def _format_visits(state: SetupState) -> str:
     """Format the number of visits, the last date and any date corrections, or "none"."""
     if not state.visits:
         return "none"
-    count = sum(each.started_on != each.day for each in state.visits)
+    count = sum(visit.started_on != visit.day for visit in state.visits)
     corrected = f", {count} corrected" if count else ""
     return f"{len(state.visits)}, last {state.visits[-1].day}{corrected}"
 

@@ -184,7 +184,7 @@ def format_views(listed: FruitletList, is_live: bool = False) -> str:
     taken = len(listed.used)
     if is_live or not listed.next_step.is_move:
         return format_count(taken, "view") if taken else ""
-    is_open = any(each.before is None for each in listed.fruitlets)
+    is_open = any(row.before is None for row in listed.fruitlets)
     needed = max(taken + 1, FIRST_VISIT_VIEWS * is_open)
     return f"{'■ ' * taken}{'□ ' * (needed - taken)}view {taken + 1} of {needed}"
 
@@ -327,7 +327,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         reason = f"{circle} to check for hidden fruit."
         if listed.unsettled:
             reason = f"{_name_unsettled(listed)} no size yet. {circle}."
-        elif uncertain := [each.number for each in listed.fruitlets if each.is_uncertain]:
+        elif uncertain := [row.number for row in listed.fruitlets if row.is_uncertain]:
             reason = f"{circle} to confirm number {uncertain[0]}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
             reason = f"Keep tag {state.tag_id} in view."
@@ -342,14 +342,14 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         sentence = f"Aim at {name} from the front."
         press = press and " Space takes the photo."
         return Band(tone, "○ AIM", f"{sentence}{press or before} {state.space_warning}".rstrip())
-    flaws = (*(each.text for each in shown.result.verdict.reasons[:1]), *state.warnings)
+    flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
     return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.TROUBLE, "again")
 
 
 def _name_unsettled(listed: FruitletList) -> str:
     """Begin a sentence about the unsettled fruitlets, as in "Numbers 3 and 5 have"."""
-    *others, last = (str(each.number) for each in listed.unsettled)
+    *others, last = (str(row.number) for row in listed.unsettled)
     return f"Numbers {', '.join(others)} and {last} have" if others else f"Number {last} has"
 
 
@@ -361,5 +361,5 @@ def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
         return "Bare", "It has fruit"
     if listed.lookalike is not None:
         return "The same", "Another one"
-    is_seen = any(each.refs for each in listed.unsettled[:1])
+    is_seen = any(row.refs for row in listed.unsettled[:1])
     return ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")

@@ -230,7 +230,7 @@ class TopBar(Horizontal):
     def _show_machine(self, now: datetime, found: Sequence[Battery]) -> None:
         if self.children:
             self._set("clock", f"{now:%H:%M}")
-            self._set("battery", " ".join(f"{each.percent}%" for each in found))
+            self._set("battery", " ".join(f"{battery.percent}%" for battery in found))
             self.query_one("#battery").set_class(is_battery_low(found), "-bad")
 
 

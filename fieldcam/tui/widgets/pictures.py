@@ -155,7 +155,7 @@ class Picture(Widget):
             if area.contains(point):
                 self.post_message(self.CardPicked(number))
                 return
-        nearest = min(self._drawn.placed, key=lambda each: each.measure_miss(point), default=None)
+        nearest = min(self._drawn.placed, key=lambda label: label.measure_miss(point), default=None)
         target: DetectionRef | Point | None = None
         # Clicks are known only to the cell.
         if nearest is not None and nearest.measure_miss(point) <= self.cell_px[1] / 2:
@@ -240,7 +240,9 @@ class DiagramPicture(Picture):
             x, y = crop.to_picture(ring.outline.center_px)
             # One fruitlet may be right behind another, but each number must be readable.
             places = ((x + across, y + down) for across in (0, 5, -5) for down in (0, 2, -2))
-            x, y = next((each for each in places if _is_free(each, placed, rows)), (x, y))
+            x, y = next(
+                (position for position in places if _is_free(position, placed, rows)), (x, y)
+            )
             placed.append(Placed(ring, Patch(x, y, 1.5), Patch(x, y, 1.5)))
             style = Style(color=ring.shown_color, bgcolor=INK, bold=True, reverse=True)
             _write(grid, f"{'>' if ring.is_chosen else ' '}{ring.text:2}", (x, y), style)
@@ -254,7 +256,9 @@ class DiagramPicture(Picture):
 
 def _is_free(point: Point, placed: Sequence[Placed], rows: int) -> bool:
     x, y = point
-    is_taken = any(y // 2 == e.fruit.y // 2 and abs(x - e.fruit.x) < 4.5 for e in placed)
+    is_taken = any(
+        y // 2 == label.fruit.y // 2 and abs(x - label.fruit.x) < 4.5 for label in placed
+    )
     return 0 <= y < 2 * rows and not is_taken
 
 
@@ -275,11 +279,11 @@ class MosaicPicture(Picture):
         image = canvas.to_array()
         glyph = "▀" if self._has_half_blocks else " "
         pairs = LEVELS[np.concatenate([image[::2], image[1::2]], axis=2)].tolist()
-        grid = [[_make_cell(glyph, *each) for each in row] for row in pairs]
+        grid = [[_make_cell(glyph, *colors) for colors in row] for row in pairs]
         placed = place_labels(sketch.marks.rings, crop, size, 3.0)
-        for each in placed:
-            style = Style(color=INK, bgcolor=each.ring.shown_color)
-            _write(grid, each.ring.text, (each.label.x, each.label.y), style)
+        for label in placed:
+            style = Style(color=INK, bgcolor=label.ring.shown_color)
+            _write(grid, label.ring.text, (label.label.x, label.label.y), style)
         return Drawn([Strip(line, cells[0]) for line in grid], placed=placed, crop=crop)
 
     def get_line_filters(self) -> Sequence[LineFilter]:

@@ -46,7 +46,7 @@ class FruitletTable(Table):
     @property
     def picked(self) -> ListedFruitlet | None:
         """The row that the operator picked, if any."""
-        return next((each for each in self._listed.fruitlets if each.number == self._picked), None)
+        return next((row for row in self._listed.fruitlets if row.number == self._picked), None)
 
     @property
     def picked_number(self) -> int | None:
@@ -67,12 +67,12 @@ class FruitletTable(Table):
             self._picked = listed.numbers.get(picked.refs[0])
         self._listed = listed
         headings = ["<#", "   mm", "<    ", "mm/day", "<" + " " * BAR_CELLS, " "]
-        rows = [_format_row(each, listed) for each in listed.fruitlets]
+        rows = [_format_row(row, listed) for row in listed.fruitlets]
         if notes is not None:
             headings = [headings[0], "before", *headings[1:], "<"]
-            for row, each in zip(rows, listed.fruitlets, strict=True):
-                row.insert(1, (f"{each.last_mm:.1f}" if each.last_mm else "", "$secondary"))
-                row.append(notes.get(each.number, ""))
+            for row, fruitlet in zip(rows, listed.fruitlets, strict=True):
+                row.insert(1, (f"{fruitlet.last_mm:.1f}" if fruitlet.last_mm else "", "$secondary"))
+                row.append(notes.get(fruitlet.number, ""))
         self.fill(headings, rows)
         self.pick(self._picked)
 

@@ -208,22 +208,22 @@ def _render_center(
 
 def mark_photo(shown: DisplayedCapture, tone: Tone, chosen: int | None = None) -> Iterator[Ring]:
     """Yield a ring for each fruitlet of a photo's cluster. `chosen` is a fruitlet's number."""
-    for each in shown.target:
-        if (number := shown.numbers.get(each.id)) is not None:
-            ref = DetectionRef(shown.id, each.id)
-            is_unsized = each.diameter_mm is None
+    for fruitlet in shown.target:
+        if (number := shown.numbers.get(fruitlet.id)) is not None:
+            ref = DetectionRef(shown.id, fruitlet.id)
+            is_unsized = fruitlet.diameter_mm is None
             yield Ring(
-                get_outline(each), str(number), FILLS[tone], ref, is_unsized, number == chosen
+                get_outline(fruitlet), str(number), FILLS[tone], ref, is_unsized, number == chosen
             )
 
 
 def mark_expected(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring]:
     """Yield a ring where the scan's last photo should show each fruitlet that has no size."""
     if shown.id in listed.used[-1:]:
-        for each in listed.unsettled:
-            if (outline := each.expected) is not None:
+        for row in listed.unsettled:
+            if (outline := row.expected) is not None:
                 yield Ring(
-                    outline, f"{each.number}?", FILLS[Tone.ASK], outline.center_px, is_dashed=True
+                    outline, f"{row.number}?", FILLS[Tone.ASK], outline.center_px, is_dashed=True
                 )
 
 
@@ -234,20 +234,18 @@ def mark_live(frame: Previewed, state: WalkState) -> Marks:
     step = camera.width_px / frame.image.shape[1]
     rings = []
     if tag.id == state.tag_id:
-        for each in state.fruitlets.fruitlets:
-            refs = (*each.refs, *each.earlier_refs)
-            if each.place_mm is None or each.presence is Presence.FALLEN or not refs:
+        for row in state.fruitlets.fruitlets:
+            refs = (*row.refs, *row.earlier_refs)
+            if row.place_mm is None or row.presence is Presence.FALLEN or not refs:
                 continue
-            center_mm = np.array(tag.rotation) @ each.place_mm + np.array(tag.translation_mm)
+            center_mm = np.array(tag.rotation) @ row.place_mm + np.array(tag.translation_mm)
             x, y = camera.project(center_mm).tolist()
-            width_px = (each.diameter_mm or each.last_mm or TYPICAL_MM) * camera.px_per_mm(
+            width_px = (row.diameter_mm or row.last_mm or TYPICAL_MM) * camera.px_per_mm(
                 center_mm[2]
             )
             outline = Ellipse((x, y), width_px, width_px, 0.0)
-            is_sized = each.diameter_mm is not None
-            text, tone = (
-                (str(each.number), Tone.GOOD) if is_sized else (f"{each.number}?", Tone.ASK)
-            )
+            is_sized = row.diameter_mm is not None
+            text, tone = (str(row.number), Tone.GOOD) if is_sized else (f"{row.number}?", Tone.ASK)
             rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
     corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
     last = state.shown.result.tag if state.shown and state.shown.result else None
@@ -299,14 +297,14 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
         return []
     ids = {seen.id for seen in shown.target}
     center = get_cluster_center(shown)
-    members_mm = [each.centroid_mm for each in shown.target if each.centroid_mm]
+    members_mm = [fruitlet.centroid_mm for fruitlet in shown.target if fruitlet.centroid_mm]
     spots = (
-        each.center_px
-        for each in result.fruitlets
-        if each.id not in ids
-        and each.diameter_mm is not None
-        and each.centroid_mm is not None
-        and min((dist(each.centroid_mm, at) for at in members_mm), default=0) < MAX_GAP_MM
+        fruitlet.center_px
+        for fruitlet in result.fruitlets
+        if fruitlet.id not in ids
+        and fruitlet.diameter_mm is not None
+        and fruitlet.centroid_mm is not None
+        and min((dist(fruitlet.centroid_mm, at) for at in members_mm), default=0) < MAX_GAP_MM
     )
     return sorted(spots, key=lambda spot: dist(spot, center))
 
@@ -314,7 +312,7 @@ def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
 def get_cluster_center(shown: DisplayedCapture) -> Point:
     """Return the center of an analyzed capture's target cluster, or else of its tag or image."""
     assert shown.result is not None
-    if centers := [each.center_px for each in shown.target]:
+    if centers := [fruitlet.center_px for fruitlet in shown.target]:
         x, y = np.mean(centers, axis=0)
         return float(x), float(y)
     width, height = shown.result.calibration.size_px

@@ -30,7 +30,7 @@ class StripSketch:
     def title(self) -> str:
         """The days of the left and the right close-ups."""
         days = self.comparison.day_before, self.comparison.day
-        return " → ".join(format_day(each) for each in days if each is not None)
+        return " → ".join(format_day(day) for day in days if day is not None)
 
     @property
     def units(self) -> str:
