@@ -107,7 +107,7 @@ def split(block: str, /, *, data: DataFolder = None) -> None:
 
     with _open(data) as store:
         parts = split_block(store, store.choose_season(block).block)
-        names = [f'  "{store.load_season(each).block.label}"' for each in parts]
+        names = [f'  "{store.load_season(block_id).block.label}"' for block_id in parts]
     emit("\n".join(["The block is now:", *names, UNDO_HINT]))
 
 

@@ -203,8 +203,8 @@ def _is_calibration(path: Path) -> bool:
     if path.is_file():
         return True
     has_files = any((path / f"{stem}{suffix}").is_file() for stem in STEMS for suffix in SUFFIXES)
-    images = (each for each in path.rglob("*") if each.suffix.lower() in IMAGE_SUFFIXES)
-    return has_files and all(each.name == COVERAGE_NAME for each in images)
+    images = (file for file in path.rglob("*") if file.suffix.lower() in IMAGE_SUFFIXES)
+    return has_files and all(image.name == COVERAGE_NAME for image in images)
 
 
 def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> None:
@@ -324,13 +324,16 @@ def _print_result(result: CalibrationResult, out: Path, as_json: bool) -> None:
 def _format_views(result: CalibrationResult) -> list[list[str]]:
     """Return table rows, header first, with the errors and pose of each board view."""
     rows = [["view", "left px", "right px", "rows px", "range mm", "tilt", "used"]]
-    for each in result.views:
-        judged = each.fit
-        errors = (judged.left_rms_px, judged.right_rms_px, each.rows_px)
+    for view in result.views:
+        judged = view.fit
+        errors = (judged.left_rms_px, judged.right_rms_px, view.rows_px)
         held = (f"{judged.pose.range_mm:.0f}", f"{judged.pose.tilt_deg:.0f}°")
         used = f"no: {judged.drop_reason}" if judged.drop_reason else "yes"
         rows.append([judged.view.name, *(f"{error:.2f}" for error in errors), *held, used])
-    rows += [[each.name, "-", "-", "-", "-", "-", f"no: {each.reason}"] for each in result.unseen]
+    rows += [
+        [failure.name, "-", "-", "-", "-", "-", f"no: {failure.reason}"]
+        for failure in result.unseen
+    ]
     return rows
 
 

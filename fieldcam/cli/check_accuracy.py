@@ -149,7 +149,7 @@ def _measure_photos(
         sizes += found
         distance = f" at {found[0].range_mm / 10:.0f} cm" if found else ""
         counts = f"{format_count(len(found), 'ball')}{distance}, {len(sizes)} in all."
-        narrate(" ".join((f"Photo {photo.name}: {counts}", *(each.text for each in problems))))
+        narrate(" ".join((f"Photo {photo.name}: {counts}", *(reason.text for reason in problems))))
     return sizes
 
 

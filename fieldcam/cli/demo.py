@@ -142,14 +142,14 @@ def _format_scan(scan: ComparedScan) -> list[str]:
     rows = [["fruitlet", "size mm", "true", "mm/day", "true", ""]]
     rows += [
         [
-            str(each.number),
-            format_optional(each.diameter_mm, ".2f"),
-            format_optional(each.true_diameter_mm, ".2f"),
-            format_optional(each.rate_mm_per_day, "+.2f"),
-            format_optional(each.true_rate_mm_per_day, "+.2f"),
-            "" if each.state is Presence.SIZED else each.state.replace("_", " "),
+            str(fruitlet.number),
+            format_optional(fruitlet.diameter_mm, ".2f"),
+            format_optional(fruitlet.true_diameter_mm, ".2f"),
+            format_optional(fruitlet.rate_mm_per_day, "+.2f"),
+            format_optional(fruitlet.true_rate_mm_per_day, "+.2f"),
+            "" if fruitlet.state is Presence.SIZED else fruitlet.state.replace("_", " "),
         ]
-        for each in scan.fruitlets
+        for fruitlet in scan.fruitlets
     ]
     views = format_count(scan.views, "view")
     heading = f"Tag {scan.tag}, {scan.date}: {scan.next_step.upper()} after {views}"

@@ -252,7 +252,7 @@ def check_cameras(data: Path | None = None) -> Iterator[Check]:
     from fieldcam.camera.usb3vision.devices import list_cameras
     from fieldcam.camera.uvc.devices import list_devices
 
-    uvc = [each for each in list_devices() if each.is_stereo or each.error is not None]
+    uvc = [device for device in list_devices() if device.is_stereo or device.error is not None]
     yield from (_check_uvc(device, data) for device in uvc)
     try:
         cameras = list_cameras()

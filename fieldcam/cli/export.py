@@ -58,7 +58,7 @@ def export_csv(
     from fieldcam.io.output import format_csv_table
 
     targets = [out, annotations, captures]
-    check_new_targets((each for each in targets if each is not None), ".csv", CSV_REASON)
+    check_new_targets((path for path in targets if path is not None), ".csv", CSV_REASON)
     rows: list[Row] = []
     correction_rows: list[Row] = []
     capture_rows: list[Row] = []
@@ -174,7 +174,9 @@ def _write_folder(out: Path, block: str | None, data: Path | None, files_of: Fil
     check_new_folder(out)
     skipped: list[str] = []
     seasons = _iter_seasons(block, data)
-    captures = [(season, each) for season in seasons for each in list_accepted_captures(season)]
+    captures = [
+        (season, capture) for season in seasons for capture in list_accepted_captures(season)
+    ]
     if not captures:
         raise InputError(f"There is {NOTHING_TO_EXPORT}.")
     with atomic_folder(out) as write:
@@ -188,8 +190,8 @@ def _write_folder(out: Path, block: str | None, data: Path | None, files_of: Fil
             raise InputError(
                 "None of the accepted photos has depth data.", "That needs a stereo camera."
             )
-    for each in skipped:
-        narrate(f"Skipped {each}")
+    for problem in skipped:
+        narrate(f"Skipped {problem}")
     narrate(f"Wrote {format_count(written, 'file')} to {out}.")
 
 

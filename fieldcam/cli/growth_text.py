@@ -30,14 +30,14 @@ def format_growth(summary: ForecastSummary, details: bool = False) -> Iterator[s
         yield f"{summary.count_line}."
     yield from ("", _format_subject(summary))
     warnings = [
-        f"! {each.text if details else each.brief}"
-        for each in summary.warnings
-        if not each.is_in_reason
+        f"! {warning.text if details else warning.brief}"
+        for warning in summary.warnings
+        if not warning.is_in_reason
     ]
     yield from _format_section("Warnings", warnings)
     yield from _format_section("What was read", summary.reading_lines)
     if summary.has_trend:
-        trend = [_format_prediction(each) for each in summary.trend]
+        trend = [_format_prediction(prediction) for prediction in summary.trend]
         yield from _format_section("Predicted fruit set by visit", trend)
     if summary.rates is not None and summary.rates.judged:
         bars = list(_format_histogram(summary.rates))
@@ -80,10 +80,10 @@ def _format_subject(summary: ForecastSummary) -> str:
     return f"Block {summary.block_name}, {visits}{spray}."
 
 
-def _format_prediction(each: Prediction) -> str:
-    days = f"{format_day(each.start.first)} to {format_day(each.end.first)}"
-    fruit = "" if each.fruit_per_tree is None else f", {each.fruit_per_tree:.0f}/tree"
-    return f"{days}: {format_percent(each.set_pct)}{fruit}"
+def _format_prediction(prediction: Prediction) -> str:
+    days = f"{format_day(prediction.start.first)} to {format_day(prediction.end.first)}"
+    fruit = "" if prediction.fruit_per_tree is None else f", {prediction.fruit_per_tree:.0f}/tree"
+    return f"{days}: {format_percent(prediction.set_pct)}{fruit}"
 
 
 def _format_histogram(rates: GrowthRates) -> Iterator[str]:
@@ -108,8 +108,8 @@ def _format_details(summary: ForecastSummary) -> Iterator[str]:
     yield from _format_section("Details", [*_add_periods(summary.basis_lines)])
     yield from _format_section("From the lists to the crop load", summary.calculation_lines)
     rows: list[tuple[str, ...]] = [("tag", "tree", "first", "set", "drop", "fallen", "unsized")]
-    for each in summary.clusters:
-        rows.append((str(each.tag_id), each.tree or "", *map(str, astuple(each.counts))))
+    for cluster in summary.clusters:
+        rows.append((str(cluster.tag_id), cluster.tree or "", *map(str, astuple(cluster.counts))))
     yield from ("", "Clusters:", *format_table(rows, "><>>>>>"))
 
 

@@ -131,7 +131,7 @@ def import_captures(
     )
     if withdraw:
         withdrawals = withdraw_import(request)
-        lines = [each.label for each in withdrawals]
+        lines = [withdrawal.label for withdrawal in withdrawals]
         lines.append("The photos stay on disk. To use them, import the files with --replace.")
         emit_either(as_json, {"withdrawn": list(map(_describe_withdrawal, withdrawals))}, lines)
     elif block is None:
@@ -184,33 +184,36 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     if request.is_phone:
         notice = f"{PHONE_NOTICE} {notice}"
         remember_camera(request.data, has_camera=False)
-    for each in report.warnings:
-        narrate(f"Warning: {each}")
+    for warning in report.warnings:
+        narrate(f"Warning: {warning}")
     if request.replaces and not (report.withdrawals or report.held or report.warnings):
         narrate("There was no earlier import to replace.")
     if as_json:
         narrate(notice)
     document = {
         "block": request.block,
-        "files": [{"name": e.name, "outcome": e.outcome, "reason": e.reason} for e in report.files],
+        "files": [
+            {"name": file.name, "outcome": file.outcome, "reason": file.reason}
+            for file in report.files
+        ],
         "added": report.added,
         "known": report.known,
-        "finished": sum(each.state.is_finished for each in report.scans),
+        "finished": sum(scan.state.is_finished for scan in report.scans),
         "clusters": list(map(_describe_scan, report.scans)),
         "withdrawn": list(map(_describe_withdrawal, report.withdrawals)),
         "to_film_again": list(map(_describe_retake, report.retakes)),
     }
-    lines = [*(each.label for each in report.withdrawals), *report.format_files()]
+    lines = [*(withdrawal.label for withdrawal in report.withdrawals), *report.format_files()]
     lines += _format_scans(report.scans)
     if report.retakes:
-        lines += ["", "Film again:", *(f"  {each.label}" for each in report.retakes)]
+        lines += ["", "Film again:", *(f"  {retake.label}" for retake in report.retakes)]
     emit_either(as_json, document, [*lines, "", notice])
     if report.held:
         passes = "1 pass was" if len(report.held) == 1 else f"{len(report.held)} passes were"
         raise CheckFailedError(f"{passes} held back.", report.held[0].note)
     is_untagged = all(file.reason.endswith(UNTAGGED.text) for file in report.files)
     if is_untagged or not report.scans:
-        first = min(report.files, key=lambda each: each.outcome is Outcome.SKIPPED)
+        first = min(report.files, key=lambda file: file.outcome is Outcome.SKIPPED)
         raise InputError("No cluster could be measured.", f"{first.name}: {first.reason}")
 
 
@@ -253,8 +256,8 @@ def _list_notes(scan: ImportedScan) -> list[str]:
         views = format_count(len(listed.used), "usable view")
         notes.append(f"With only {views}, hidden fruitlets may be missing.")
     notes += [
-        f"Fruitlet {each.number} has no size, because {UNSIZED_BECAUSE[each.presence]}."
-        for each in listed.unsettled
+        f"Fruitlet {row.number} has no size, because {UNSIZED_BECAUSE[row.presence]}."
+        for row in listed.unsettled
     ]
     if listed.ambiguity is not None:
         notes.append(f"{AMBIGUITY_NOTES[listed.ambiguity]} Check it on the Cluster screen.")
@@ -263,8 +266,8 @@ def _list_notes(scan: ImportedScan) -> list[str]:
 
 def _describe_scan(scan: ImportedScan) -> dict[str, object]:
     fruitlets = [
-        {"number": each.number, "state": each.presence.value, "diameter_mm": each.diameter_mm}
-        for each in scan.listed.fruitlets
+        {"number": row.number, "state": row.presence.value, "diameter_mm": row.diameter_mm}
+        for row in scan.listed.fruitlets
     ]
     return {
         "block": scan.block,
@@ -281,14 +284,12 @@ def _describe_scan(scan: ImportedScan) -> dict[str, object]:
 
 def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
     """Yield a heading for each day, and each cluster's views, sizes and notes below it."""
-    for day, own in groupby(scans, key=lambda each: each.day):
+    for day, own in groupby(scans, key=lambda scan: scan.day):
         yield f"\nClusters on {day}:"
         for scan in own:
             listed = scan.listed
             parts = [f"{len(listed.used)} of {format_count(scan.views, 'view')} usable"]
-            if sizes := [
-                f"{each.diameter_mm:.2f}" for each in listed.fruitlets if each.diameter_mm
-            ]:
+            if sizes := [f"{row.diameter_mm:.2f}" for row in listed.fruitlets if row.diameter_mm]:
                 on_tree = format_count(listed.on_tree, "fruitlet")
                 parts.append(f"{len(sizes)} of {on_tree} sized ({', '.join(sizes)} mm)")
             else:

@@ -93,8 +93,8 @@ def _verification_to_dict(found: VerifyReport) -> dict[str, object]:
         "files": found.files,
         "rows": found.entries,
         "problems": [
-            {"name": each.name, "fault": each.fault, "belongs_to": each.belongs_to}
-            for each in found.problems
+            {"name": problem.name, "fault": problem.fault, "belongs_to": problem.belongs_to}
+            for problem in found.problems
         ],
         "sentences": list(found.messages),
         "notes": list(found.notes),
@@ -117,7 +117,7 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
     narrate(f"Checking all files and records in {path}.")
     messages = recovery.recover(path)
     outcomes = _analyze_pending(path)
-    failed = sum(bool(each.problem) for each in outcomes)
+    failed = sum(bool(outcome.problem) for outcome in outcomes)
     document = {"messages": messages, "read": len(outcomes) - failed, "unread": failed}
     emit_either(as_json, document, [*messages, *_format_analyzed(outcomes)])
 
@@ -160,11 +160,11 @@ def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
 
 def _format_analyzed(outcomes: Sequence[BacklogOutcome]) -> Iterator[str]:
     """Yield lines on how many photos were or were not analyzed."""
-    done = [each for each in outcomes if not each.problem]
+    done = [outcome for outcome in outcomes if not outcome.problem]
     if done:
         yield f"Analyzed {format_count(len(done), 'photo')}."
-    for problem in sorted({each.problem for each in outcomes if each.problem}):
-        which = sum(each.problem == problem for each in outcomes)
+    for problem in sorted({outcome.problem for outcome in outcomes if outcome.problem}):
+        which = sum(outcome.problem == problem for outcome in outcomes)
         yield f"Not analyzed: {format_count(which, 'photo')}. {problem}"
 
 

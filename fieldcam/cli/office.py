@@ -120,7 +120,7 @@ def _print_status(path: Path, *, as_json: bool) -> None:
             lines.append(f"  {claim['id'][:8]}  {device}: {claim['value']}")
     if conflicts:
         lines.append("Run `fieldcam office resolve ID` with the ID of the side that is right.")
-    statuses = [_status_to_dict(each) for each in devices]
+    statuses = [_status_to_dict(status) for status in devices]
     emit_either(as_json, {"fingerprint": own, "devices": statuses, "conflicts": conflicts}, lines)
 
 
@@ -133,12 +133,12 @@ def _iter_conflicts(store: StoreReader) -> Iterator[dict[str, Any]]:
         for conflict in season.conflicts:
             claims = [
                 {
-                    "id": each.entry.id,
-                    "device": each.entry.device,
-                    "name": names.get(each.entry.device, "device"),
-                    "value": each.event.describe(),
+                    "id": statement.entry.id,
+                    "device": statement.entry.device,
+                    "name": names.get(statement.entry.device, "device"),
+                    "value": statement.event.describe(),
                 }
-                for each in conflict.claims
+                for statement in conflict.claims
             ]
             yield {"block": season.block.label, "subject": conflict.subject, "claims": claims}
 
@@ -164,31 +164,31 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 
     if not found:
         yield "No device has synced yet."
-    for each in found:
-        fingerprint = format_fingerprint(each.device)
-        if each.is_retired:
+    for status in found:
+        fingerprint = format_fingerprint(status.device)
+        if status.is_retired:
             yield f"{fingerprint} is retired. Its earlier data is kept, and newer data is ignored."
             continue
-        if not each.name and each.earlier_name:
-            yield f"{each.earlier_name} is paired with another office. To accept it here, run:"
-            yield f"  fieldcam office name {fingerprint} {shlex.quote(each.earlier_name)}"
+        if not status.name and status.earlier_name:
+            yield f"{status.earlier_name} is paired with another office. To accept it here, run:"
+            yield f"  fieldcam office name {fingerprint} {shlex.quote(status.earlier_name)}"
             continue
-        if not each.name:
+        if not status.name:
             yield "An unknown device has synced. If `fieldcam sync --status` on one of your laptops"
             yield "shows this fingerprint, run:"
             yield f"  fieldcam office name {fingerprint} NAME"
             continue
         seen = "nothing yet"
-        if each.last_at is not None:
-            seen = f"{format_count(each.captures, 'photo')}, last seen"
-            seen += f" {each.last_at.astimezone():%d %b %Y %H:%M}"
-        yield f"{each.name} ({fingerprint}): {seen}"
-        if each.is_cloned:
+        if status.last_at is not None:
+            seen = f"{format_count(status.captures, 'photo')}, last seen"
+            seen += f" {status.last_at.astimezone():%d %b %Y %H:%M}"
+        yield f"{status.name} ({fingerprint}): {seen}"
+        if status.is_cloned:
             yield "  two machines have used its key; the work of both is kept"
-        yield from (f"  missing: records {first} to {last}" for first, last in each.gaps)
-        if each.missing:
-            yield f"  missing: {format_count(each.missing, 'file')}"
-        yield from (f"  rejected: {reason}" for reason in each.refused)
+        yield from (f"  missing: records {first} to {last}" for first, last in status.gaps)
+        if status.missing:
+            yield f"  missing: {format_count(status.missing, 'file')}"
+        yield from (f"  rejected: {reason}" for reason in status.refused)
 
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:

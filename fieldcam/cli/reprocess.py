@@ -135,7 +135,9 @@ def reprocess(
             _correct(store, plan, config, setup, problems, as_json)
             return
         pending = [
-            each for each in _list_candidates(store, block, config) if each.new_result is None
+            candidate
+            for candidate in _list_candidates(store, block, config)
+            if candidate.new_result is None
         ]
         outcomes = _analyze(store, pending, _open_pool(store, setup, workers, scheduler))
         done = _finish_run(store, _list_candidates(store, block, config), outcomes, use)
@@ -179,16 +181,18 @@ def _finish_run(
     from fieldcam.dataset.reprocess import activate_results, compute_totals
 
     both = [
-        (e.season, e.capture.result, e.new_result)
-        for e in captures
-        if e.capture.result and e.new_result
+        (candidate.season, candidate.capture.result, candidate.new_result)
+        for candidate in captures
+        if candidate.capture.result and candidate.new_result
     ]
-    problems = tuple(each for each in outcomes if each.problem)
+    problems = tuple(outcome for outcome in outcomes if outcome.problem)
     return _RunSummary(
         captures=len(captures),
         analyzed=len(outcomes) - len(problems),
         problems=problems,
-        differing=sum(each.new_result not in (None, each.capture.result) for each in captures),
+        differing=sum(
+            candidate.new_result not in (None, candidate.capture.result) for candidate in captures
+        ),
         before=compute_totals((season, before) for season, before, _ in both),
         after=compute_totals((season, after) for season, _, after in both),
         activation=activate_results(store, captures) if use else None,
@@ -226,7 +230,11 @@ def _analyze_visit(
     from fieldcam.dataset.recalibration import try_calibration
 
     def list_pending() -> list[Candidate]:
-        return [each for each in plan.list_candidates(store, config) if each.new_result is None]
+        return [
+            candidate
+            for candidate in plan.list_candidates(store, config)
+            if candidate.new_result is None
+        ]
 
     if not (pending := list_pending()):
         return []
@@ -235,7 +243,7 @@ def _analyze_visit(
             narrate("Trying the calibration on a few photos.")
             try_calibration(store, pool, pending)
         outcomes = _analyze(store, list_pending(), nullcontext(pool))
-    return [each for each in outcomes if each.problem]
+    return [outcome for outcome in outcomes if outcome.problem]
 
 
 def _correct(
@@ -253,16 +261,16 @@ def _correct(
 
     change = apply_recalibration(store, plan, config, VisionBackend(setup).measure_at)
     season = store.load_season(plan.season.block.id)
-    results = [(each.result, season.captures[each.id].result) for each in plan.captures]
+    results = [(capture.result, season.captures[capture.id].result) for capture in plan.captures]
     before = compute_totals((season, old) for old, new in results if old and new)
     after = compute_totals((season, new) for old, new in results if old and new)
     drifted = sum(ReasonCode.CALIBRATION_DRIFT in new.reasons for _, new in results if new)
     scans = season.visits[plan.day].scans
-    waiting = [each.tag_id for each in scans if each.state is ScanState.OPEN]
+    waiting = [scan.tag_id for scan in scans if scan.state is ScanState.OPEN]
     document = _change_to_dict(change) | {
         "captures": len(plan.captures),
         "problems": _problems_to_list(problems),
-        "other_camera": [each.name for each in plan.others],
+        "other_camera": [capture.name for capture in plan.others],
         "drifted": drifted,
         "unfinished": waiting,
         "before": _totals_to_dict(before),
@@ -277,7 +285,7 @@ def _correct(
         lines.append(f"Left unchanged, because they are from another camera: {len(plan.others)}.")
     if problems:
         lines.append("These photos have no sizes until the same command succeeds for them:")
-        lines += (f"  {each.candidate.capture.name}: {each.problem}" for each in problems)
+        lines += (f"  {outcome.candidate.capture.name}: {outcome.problem}" for outcome in problems)
     if drifted:
         lines.append(
             f"Warning: The tag shows calibration drift in {format_count(drifted, 'photo')}."
@@ -309,21 +317,23 @@ def _format_change(change: CalibrationChange) -> Iterator[str]:
         yield f"Scans that are finished now: {len(change.finished)}."
     if change.unmeasured:
         yield "In these photos, a fruitlet that you outlined has no size now. Outline it again:"
-        yield from (f"  {each.name}" for each in change.unmeasured)
+        yield from (f"  {capture.name}" for capture in change.unmeasured)
     yield from _format_unmatched(change)
 
 
 def _change_to_dict(change: CalibrationChange) -> dict[str, Any]:
     return {
         "changed": change.captures,
-        "unmatched": [each.name for each in change.unmatched],
-        "unmeasured": [each.name for each in change.unmeasured],
+        "unmatched": [capture.name for capture in change.unmatched],
+        "unmeasured": [capture.name for capture in change.unmeasured],
         "finished": list(change.finished),
     }
 
 
 def _problems_to_list(problems: Sequence[ReprocessOutcome]) -> list[dict[str, str]]:
-    return [{"capture": each.candidate.capture.name, "text": each.problem} for each in problems]
+    return [
+        {"capture": outcome.candidate.capture.name, "text": outcome.problem} for outcome in problems
+    ]
 
 
 def _format_summary(done: _RunSummary) -> Iterator[str]:
@@ -335,7 +345,9 @@ def _format_summary(done: _RunSummary) -> Iterator[str]:
     )
     if done.problems:
         yield "\nFailed (run the same command to retry):"
-        yield from (f"  {each.candidate.capture.name}: {each.problem}" for each in done.problems)
+        yield from (
+            f"  {outcome.candidate.capture.name}: {outcome.problem}" for outcome in done.problems
+        )
     if done.captures == len(done.problems):
         return
     yield from ("", *format_table(_compare_totals(done.before, done.after), "<>>"), "")
@@ -355,7 +367,7 @@ def _format_unmatched(activation: Activation | CalibrationChange) -> Iterator[st
             "In these photos, a fruitlet that was struck out or matched by hand is missing from the"
             " active result:"
         )
-        yield from (f"  {each.name}" for each in activation.unmatched)
+        yield from (f"  {capture.name}" for capture in activation.unmatched)
 
 
 def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str, ...]]:
@@ -364,8 +376,8 @@ def _compare_totals(before: ResultTotals, after: ResultTotals) -> list[tuple[str
     labels = {status.value: status.name for status in Status} | {"sized": "fruitlets sized"}
     return [
         ("photos with both results", "before", "new"),
-        *((label, *(str(each[key]) for each in both)) for key, label in labels.items()),
-        ("mean diameter mm", *(format_optional(each["mean_mm"], ".2f") for each in both)),
+        *((label, *(str(totals[key]) for totals in both)) for key, label in labels.items()),
+        ("mean diameter mm", *(format_optional(totals["mean_mm"], ".2f") for totals in both)),
     ]
 
 
@@ -390,5 +402,5 @@ def _summary_to_dict(done: _RunSummary) -> dict[str, Any]:
 
 def _activation_to_dict(activation: Activation | None) -> dict[str, Any]:
     """Convert an activation to JSON. None means that no results were activated."""
-    unmatched = [each.name for each in activation.unmatched] if activation else []
+    unmatched = [capture.name for capture in activation.unmatched] if activation else []
     return {"changed": activation.captures if activation else 0, "unmatched": unmatched}

@@ -66,12 +66,12 @@ def scan(
             tag_size_mm=tag_size_mm or TAG_SIZE_MM,
             data=data,
         )
-    for each in caught:
-        narrate(f"Warning: {each.message}")
+    for warning in caught:
+        narrate(f"Warning: {warning.message}")
     if as_json:
         narrate("\n".join(notices))
-    lines = [line for each in scans for line in _format_scan(each)]
-    emit_either(as_json, {"clusters": [each.to_dict() for each in scans]}, [*lines, *notices])
+    lines = [line for scan in scans for line in _format_scan(scan)]
+    emit_either(as_json, {"clusters": [scan.to_dict() for scan in scans]}, [*lines, *notices])
     if overlay is not None:
         _write_overlay(overlay, scans, PHONE_NOTICE if phone else notices[-1])
 
@@ -79,22 +79,23 @@ def scan(
 def _format_scan(found: "fieldcam.Scan") -> Iterator[str]:
     document = found.to_dict()
     yield f"Tag {document['tag']}, {format_count(document['views'], 'view')}:"
-    for each in document["fruitlets"]:
-        if each["diameter_mm"] is None:
-            yield f"  {each['number']}  no size"
+    for fruitlet in document["fruitlets"]:
+        if fruitlet["diameter_mm"] is None:
+            yield f"  {fruitlet['number']}  no size"
         else:
-            yield f"  {each['number']}  {each['diameter_mm']:5.2f} ± {each['sd_mm']:.2f} mm"
+            size = f"{fruitlet['diameter_mm']:5.2f} ± {fruitlet['sd_mm']:.2f} mm"
+            yield f"  {fruitlet['number']}  {size}"
     if found.ambiguity is not None:
         yield "  Other fruit is near the tag too. Check the cluster with --overlay."
-    yield from (f"  {each.text}" for each in found.problems)
+    yield from (f"  {reason.text}" for reason in found.problems)
     yield ""
 
 
 def _write_overlay(path: Path, scans: Sequence["fieldcam.Scan"], footnote: str) -> None:
     from fieldcam.io.images import write_png
 
-    drawn = (each.overlay(footnote) for each in scans[:MAX_OVERLAYS])
-    pictures = [each for each in drawn if each is not None]
+    drawn = (scan.overlay(footnote) for scan in scans[:MAX_OVERLAYS])
+    pictures = [image for image in drawn if image is not None]
     if not pictures:
         narrate(f"There is no view to draw, so {path.name} was not written.")
         return

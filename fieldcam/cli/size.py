@@ -142,7 +142,11 @@ def size(
     if as_json:
         narrate(result.disclaimer)
     at_points = zip(result.points_px, result.fruitlets_at_points, strict=True)
-    refused = [f"No fruit was found at {x:g},{y:g}." for (x, y), each in at_points if each is None]
+    refused = [
+        f"No fruit was found at {x:g},{y:g}."
+        for (x, y), detection in at_points
+        if detection is None
+    ]
     lines = (*format_result(result.analysis), *refused, "", result.disclaimer)
     emit_either(as_json, result.to_dict(), lines)
 

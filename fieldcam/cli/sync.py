@@ -110,7 +110,9 @@ def _explain_restored_offices(store: Store) -> Iterator[str]:
     from fieldcam.store.signing import format_fingerprint
     from fieldcam.sync.state import read_trusted_offices
 
-    offices = (each.entry.device for each in store.load_catalog().facts.select(DeviceNamed))
+    offices = (
+        statement.entry.device for statement in store.load_catalog().facts.select(DeviceNamed)
+    )
     known = {format_fingerprint(store.identity.device), *read_trusted_offices(store.folder.path)}
     for office in sorted(set(map(format_fingerprint, offices)) - known):
         yield "This includes an office's data. If this folder replaces that office, pair it again:"
@@ -218,7 +220,7 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
         format_fingerprint(log.device) for log, why in found.refused.items() if why == NOT_ADMITTED
     }
     if unknown and not is_interactive():
-        options = " ".join(f"--trust {each}" for each in sorted(unknown))
+        options = " ".join(f"--trust {fingerprint}" for fingerprint in sorted(unknown))
         raise InputError(
             f"The data of {format_count(len(unknown), 'unknown device')} was not pulled.",
             "Compare each fingerprint with `fieldcam sync --status` on that device, and add"
@@ -282,26 +284,26 @@ def format_status(status: SyncStatus) -> Iterator[str]:
     for earlier in status.earlier_fingerprints:
         yield f"Before it was copied or restored, it was {earlier}."
     seen = set[str]()
-    for each in status.targets:
-        other = " (another drive)" if each.target in seen else ""
-        seen.add(each.target)
-        at = each.reached_at
+    for remote in status.targets:
+        other = " (another drive)" if remote.target in seen else ""
+        seen.add(remote.target)
+        at = remote.reached_at
         reached = (
             "never reached" if at is None else f"last reached {at.astimezone():%d %b %Y %H:%M}"
         )
-        yield f"{each.target.removesuffix(':')}{other}: {reached}"
-        yield f"  {each.confirmed:,} confirmed, {each.sent:,} sent, {each.waiting:,} waiting"
-        if each.records_waiting:
-            yield f"  {format_count(each.records_waiting, 'record')} waiting"
-        if each.shares_disk:
+        yield f"{remote.target.removesuffix(':')}{other}: {reached}"
+        yield f"  {remote.confirmed:,} confirmed, {remote.sent:,} sent, {remote.waiting:,} waiting"
+        if remote.records_waiting:
+            yield f"  {format_count(remote.records_waiting, 'record')} waiting"
+        if remote.shares_disk:
             yield "  on the same disk as the data folder or in memory, so it is not a backup"
-        yield from (f"  rejected: {reason}" for reason in each.refused)
-        for office in each.unknown_offices:
+        yield from (f"  rejected: {reason}" for reason in remote.refused)
+        for office in remote.unknown_offices:
             yield "  ignored: receipts from an unknown office. If `fieldcam office status` at your"
             yield "  office shows this fingerprint, run:"
             yield f"    fieldcam sync --trust-office {office}"
-        if each.lacking:
-            files = format_count(each.lacking, "file")
+        if remote.lacking:
+            files = format_count(remote.lacking, "file")
             yield (
                 f"  {files} missing or corrupted on the remote. The next sync resends files that"
                 " are"

@@ -131,7 +131,7 @@ def _get_program() -> Path:
 def _check_permissions(root: Path, action: str, program: Path) -> None:
     """Raise StorageError unless the system folders are writable."""
     for folder in (root / UNITS, root / RULES):
-        existing = next(each for each in (folder, *folder.parents) if each.exists())
+        existing = next(path for path in (folder, *folder.parents) if path.exists())
         if not os.access(existing, os.W_OK):
             raise StorageError(
                 f"Writing to {existing} requires root.",

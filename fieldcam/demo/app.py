@@ -154,7 +154,7 @@ class DemoApp(FieldcamApp):
     def _hold_for_strip(self) -> None:
         """Hold the video, and start that time again for as long as the strip is being loaded."""
         self._run.playback.held_until_s = monotonic() + HOLD_S
-        if any(each.group == STRIP_GROUP and not each.is_finished for each in self.workers):
+        if any(worker.group == STRIP_GROUP and not worker.is_finished for worker in self.workers):
             self.set_timer(0.2, self._hold_for_strip)
 
     def _show_state(self, state: WalkState) -> None:

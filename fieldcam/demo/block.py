@@ -48,7 +48,7 @@ class RecordedVisit:
     @property
     def tag_ids(self) -> list[int]:
         """The tags that it shows, in order."""
-        return [each.tag_id for each in load_truth(self.video).passes]
+        return [true_pass.tag_id for true_pass in load_truth(self.video).passes]
 
     def configure_walk(self, store: Store, networks: Path, playback: Playback) -> WalkConfig:
         """Return a walk whose camera is the video. `networks` may hold custom networks."""
@@ -66,7 +66,7 @@ def create_block(store: Store) -> EntryId:
     """Create a new block with the route, the crop plan and the spray."""
     # Nothing is ever deleted from a data folder, so each run gets a block of its own.
     names = (NAME if run == 1 else f"{NAME} {run}" for run in count(1))
-    name = next(each for each in names if store.load_catalog().find_block(each) is None)
+    name = next(name for name in names if store.load_catalog().find_block(name) is None)
     recorded = (PlannedStop("1", tag_id) for tag_id in VISITS[0].tag_ids)
     sampled = (PlannedStop(row["tree"], int(row["tag"])) for row in _read_samples())
     route = PlannedRoute(tuple(dict.fromkeys((*recorded, *sampled))), ())
@@ -76,7 +76,7 @@ def create_block(store: Store) -> EntryId:
             events.BlockCreated(name, "A simulated orchard", "Gala", DAYS[0].year)
         )
         import_route(store, block, route)
-        settings = (events.SettingChanged(block, *each) for each in CROP_PLAN.items())
+        settings = (events.SettingChanged(block, *setting) for setting in CROP_PLAN.items())
         sprayed_on = DAYS[-1] - timedelta(days=SPRAY_ACTS_AFTER_DAYS)
         store.append(*settings, events.Sprayed(block, sprayed_on, "6-BA", "150 ppm"))
         return block

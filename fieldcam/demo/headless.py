@@ -118,8 +118,10 @@ def _play(visit: OpenVisit, recorded: RecordedVisit, networks: Path) -> None:
 def _compare_scan(now: VisitState, recorded: RecordedVisit, tag_id: int) -> ComparedScan:
     listed = now.load_list(tag_id)
     at = identify_detections(now, recorded.video, recorded.started_at, tag_id)
-    first = next(each for each in load_truth(VISITS[0].video).passes if each.tag_id == tag_id)
-    first_mm = {e.id: e.diameter_mm for e in first.fruitlets}
+    first = next(
+        true_pass for true_pass in load_truth(VISITS[0].video).passes if true_pass.tag_id == tag_id
+    )
+    first_mm = {fruitlet.id: fruitlet.diameter_mm for fruitlet in first.fruitlets}
     days = (recorded.day - DAYS[0]).days
     rows = []
     for row in listed.fruitlets:
@@ -149,8 +151,8 @@ def identify_detections(
     for capture in now.season.get_scan(tag_id, now.day).captures:
         time_s = (capture.taken.exposure.taken_at - started_at).total_seconds()
         if capture.result:
-            for each in now.season.load_view(capture).fruitlets:
-                found[DetectionRef(capture.id, each.id)] = truth.find_fruitlet(
-                    time_s, each.center_px
+            for fruitlet in now.season.load_view(capture).fruitlets:
+                found[DetectionRef(capture.id, fruitlet.id)] = truth.find_fruitlet(
+                    time_s, fruitlet.center_px
                 )
     return found

@@ -38,13 +38,18 @@ class TrueWalk(msgspec.Struct, frozen=True):
     def find_pass(self, time_s: float) -> TruePass:
         """Return the pass that the frame at a time of the video belongs to."""
         frame = round(time_s * self.frames_per_s)
-        return next(each for each in reversed(self.passes) if each.first_frame <= frame)
+        return next(
+            true_pass for true_pass in reversed(self.passes) if true_pass.first_frame <= frame
+        )
 
     def find_fruitlet(self, time_s: float, center_px: PointPx) -> TrueFruitlet | None:
         """Return the fruitlet at a position of the left image at a time, or None if none is."""
         shown = self.find_pass(time_s)
         index = round(time_s * self.frames_per_s) - shown.first_frame
-        misses_px = {each: math.dist(each.centers_px[index], center_px) for each in shown.fruitlets}
+        misses_px = {
+            fruitlet: math.dist(fruitlet.centers_px[index], center_px)
+            for fruitlet in shown.fruitlets
+        }
         nearest = min(misses_px, key=misses_px.__getitem__, default=None)
         return nearest if nearest and misses_px[nearest] < SAME_FRUITLET_PX else None
 

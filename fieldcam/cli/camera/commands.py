@@ -25,7 +25,7 @@ def list_attached(*, as_json: Json = False) -> None:
     from fieldcam.camera.uvc.devices import list_devices
 
     cameras = list_cameras()
-    uvc = [each for each in list_devices() if each.is_stereo or each.error is not None]
+    uvc = [device for device in list_devices() if device.is_stereo or device.error is not None]
     entries = [*map(camera_to_dict, cameras), *map(uvc_to_dict, uvc)]
     texts = ["\n".join(lines) for lines in (*map(format_camera, cameras), *map(format_uvc, uvc))]
     emit_either(as_json, {"cameras": entries}, ["\n\n".join(texts) or NO_CAMERA])

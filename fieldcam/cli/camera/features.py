@@ -137,7 +137,9 @@ def _format_values(entry: Entry, unknown: str) -> Iterator[str]:
     if "problem" in entry:
         yield entry["problem"]
     if "entries" in entry:
-        yield ", ".join(e["name"] for e in entry["entries"] if e["available"] is not False)
+        yield ", ".join(
+            choice["name"] for choice in entry["entries"] if choice["available"] is not False
+        )
     unit = f" {entry['unit']}" if entry.get("unit") else ""
     if entry.get("value") is not None:
         yield f"= {_format_number(entry['value'], unknown)}{unit}"

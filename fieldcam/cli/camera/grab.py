@@ -76,7 +76,7 @@ def grab(
 def _check_folder(folder: Path) -> None:
     """Check that the folder can be written before the flash fires, without creating it."""
     try:
-        existing = next(each for each in (folder, *folder.absolute().parents) if each.exists())
+        existing = next(path for path in (folder, *folder.absolute().parents) if path.exists())
     except OSError as error:
         raise InputError(f"Cannot write to {folder}: {error.strerror}.") from error
     if not existing.is_dir() or not os.access(existing, os.W_OK | os.X_OK):

@@ -35,7 +35,7 @@ def _probe_all(serial: str | None) -> Findings:
     from fieldcam.camera.usb3vision.probe import CameraReport, probe_camera, survey_bus
     from fieldcam.camera.uvc.devices import list_devices
 
-    uvc = tuple(each for each in list_devices() if serial is None or each.is_named(serial))
+    uvc = tuple(device for device in list_devices() if serial is None or device.is_named(serial))
     reports: list[CameraReport] = []
     if not (serial and uvc):
         for camera in choose_cameras(serial):

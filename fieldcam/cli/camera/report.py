@@ -130,7 +130,7 @@ def format_device(device: UsbDevice) -> Iterator[str]:
 def format_report(report: CameraReport) -> Iterator[str]:
     """Format the problems, registers, manifest and features of a USB3 Vision camera."""
     known = str(report.camera.error)
-    yield from (f"  problem {sanitize(each)}" for each in report.problems if each != known)
+    yield from (f"  problem {sanitize(problem)}" for problem in report.problems if problem != known)
     if report.registers:
         yield from ("", *format_registers(report))
     if report.manifest:
@@ -142,8 +142,8 @@ def format_report(report: CameraReport) -> Iterator[str]:
 def format_registers(report: CameraReport) -> list[str]:
     """Format a table of the bootstrap registers."""
     rows = [
-        [each.block, f"{each.address:x}", each.name, sanitize(each.text)]
-        for each in report.registers
+        [content.block, f"{content.address:x}", content.name, sanitize(content.text)]
+        for content in report.registers
     ]
     return format_table([["block", "address", "register", "content"], *rows], "<><<")
 
@@ -189,13 +189,13 @@ def _report_to_dict(report: CameraReport) -> dict[str, Any]:
     return camera_to_dict(report.camera) | {
         "registers": [
             {
-                "block": each.block,
-                "name": each.name,
-                "address": each.address,
-                "content": each.content.hex(),
-                "problem": each.problem or None,
+                "block": content.block,
+                "name": content.name,
+                "address": content.address,
+                "content": content.content.hex(),
+                "problem": content.problem or None,
             }
-            for each in report.registers
+            for content in report.registers
         ],
         "manifest": [_manifest_to_dict(entry) for entry in report.manifest],
         "features": report.features,
