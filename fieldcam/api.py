@@ -102,12 +102,12 @@ class SizeResult:
     @property
     def fruitlets_at_points(self) -> tuple[Detection | None, ...]:
         """The fruitlet at each of the given points, or None where there is no fruit."""
-        return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.points_px)
+        return tuple(find_manual_fruitlet(self.fruitlets, point_px) for point_px in self.points_px)
 
     @property
     def fruitlets_at_spans(self) -> tuple[Detection | None, ...]:
         """The fruitlet between the edges of each of the given spans."""
-        return tuple(find_manual_fruitlet(self.fruitlets, each) for each in self.spans_px)
+        return tuple(find_manual_fruitlet(self.fruitlets, span_px) for span_px in self.spans_px)
 
     def to_dict(self) -> Record:
         """Return the document that `fieldcam size --json` prints."""
@@ -119,7 +119,7 @@ class SizeResult:
         """Return one dict per fruitlet, with the pair's tag and verdict, for a data frame."""
         tag = self.analysis.tag
         shared = {"tag": None if tag is None else tag.id, "verdict": self.verdict.status.value}
-        return [shared | each for each in self.to_dict()["fruitlets"]]
+        return [shared | fruitlet for fruitlet in self.to_dict()["fruitlets"]]
 
     def overlay(self) -> ImageU8:
         """Draw the outlines, diameters and verdict on the left image, as (H, W, 3) uint8 RGB.
@@ -133,7 +133,7 @@ class SizeResult:
     def __repr__(self) -> str:
         tag = self.analysis.tag
         target = self.analysis.target
-        sized = sum(each.diameter_mm is not None for each in target)
+        sized = sum(fruitlet.diameter_mm is not None for fruitlet in target)
         where = "no tag" if tag is None else f"tag {tag.id}"
         return f"<SizeResult {self.verdict.status}, {where}, {sized} of {len(target)} sized>"
 
@@ -210,7 +210,7 @@ def size(
         >>> result = fieldcam.size("left.png", "right.png", calibration="camera.yml")
         >>> print(result.verdict.status)
         accept
-        >>> round(max(each.diameter_mm or 0 for each in result.fruitlets if each.in_target))
+        >>> round(max(fruit.diameter_mm or 0 for fruit in result.fruitlets if fruit.in_target))
         11
         >>> result.overlay().dtype
         dtype('uint8')
@@ -300,7 +300,7 @@ class Scan:
         >>> list(first.to_records()[0])
         ['number', 'state', 'diameter_mm', 'sd_mm', 'rate_mm_per_day', 'centers_px']
         >>> second = fieldcam.Scan(calibration="camera.yml", day="2026-05-29", previous=first)
-        >>> {each["state"] for each in second.to_records()}
+        >>> {row["state"] for row in second.to_records()}
         {'not_seen'}
     """
 
@@ -400,20 +400,20 @@ class Scan:
         image of each call of `add`. Unknown values are None, as is the rate of an uncertain match.
         """
         centers_px = {
-            DetectionRef(view.id, each.id): each.center_px
+            DetectionRef(view.id, fruitlet.id): fruitlet.center_px
             for view in self._views
-            for each in view.fruitlets
+            for fruitlet in view.fruitlets
         }
         records = []
-        for each in self._listed.fruitlets:
-            own_px = {ref.view: centers_px[ref] for ref in each.refs}
+        for row in self._listed.fruitlets:
+            own_px = {ref.view: centers_px[ref] for ref in row.refs}
             records.append(
                 {
-                    "number": each.number,
-                    "state": each.presence.value,
-                    "diameter_mm": each.diameter_mm,
-                    "sd_mm": each.sd_mm,
-                    "rate_mm_per_day": each.rate_mm_per_day,
+                    "number": row.number,
+                    "state": row.presence.value,
+                    "diameter_mm": row.diameter_mm,
+                    "sd_mm": row.sd_mm,
+                    "rate_mm_per_day": row.rate_mm_per_day,
                     "centers_px": [own_px.get(view.id) for view in self._views],
                 }
             )
@@ -436,17 +436,19 @@ class Scan:
 
         fruitlets = [
             {
-                "number": each.number,
-                "state": each.presence.value,
-                "diameter_mm": round_optional(each.diameter_mm, 3),
-                "sd_mm": round_optional(each.sd_mm, 3),
+                "number": row.number,
+                "state": row.presence.value,
+                "diameter_mm": round_optional(row.diameter_mm, 3),
+                "sd_mm": round_optional(row.sd_mm, 3),
             }
-            for each in self._listed.fruitlets
+            for row in self._listed.fruitlets
         ]
         return {
             "tag": self.tag,
             "views": len(self._listed.used),
-            "problems": [{"code": each.code.value, "text": each.text} for each in self.problems],
+            "problems": [
+                {"code": reason.code.value, "text": reason.text} for reason in self.problems
+            ],
             "fruitlets": fruitlets,
         }
 
@@ -464,12 +466,12 @@ class Scan:
         view, png = self._filmed.photo
         rows = {ref: row for row in self._listed.fruitlets for ref in row.refs}
         shown = []
-        for each in view.fruitlets:
-            if (row := rows.get(DetectionRef(view.id, each.id))) is not None:
-                flags = () if row.diameter_mm else each.flags
+        for fruitlet in view.fruitlets:
+            if (row := rows.get(DetectionRef(view.id, fruitlet.id))) is not None:
+                flags = () if row.diameter_mm else fruitlet.flags
                 shown.append(
                     replace(
-                        each,
+                        fruitlet,
                         id=row.number,
                         in_target=True,
                         diameter_mm=row.diameter_mm,
@@ -478,12 +480,12 @@ class Scan:
                     )
                 )
             else:
-                shown.append(replace(each, in_target=False))
+                shown.append(replace(fruitlet, in_target=False))
         result = replace(view.result, fruitlets=tuple(shown))
 
         listed = self._listed
         sized = listed.count(Presence.SIZED)
-        doubts = [each.text for each in self.problems]
+        doubts = [reason.text for reason in self.problems]
         if not doubts and listed.unsettled:
             doubts.append("Not every fruitlet has a size.")
         if listed.ambiguity is not None:
@@ -492,7 +494,9 @@ class Scan:
         counts = f"{sized} of {len(listed.fruitlets)} sized"
         banner = Banner(status if sized else Status.RETAKE, " ".join(doubts), counts)
         picture = draw_overlay(decode_stored(png, "view.png"), result, footnote, banner)
-        close_ups = {rows[ref]: each for ref, each in self._filmed.close_ups.items() if ref in rows}
+        close_ups = {
+            rows[ref]: close_up for ref, close_up in self._filmed.close_ups.items() if ref in rows
+        }
         pairs = [(row, close_ups.get(row)) for row in listed.fruitlets]
         return np.vstack([picture, draw_close_ups(pairs, picture.shape[1])])
 
@@ -521,7 +525,7 @@ class Scan:
     def _repr_html_(self) -> str:
         """Return the fruitlet list as an HTML table for display in Jupyter."""
         keys = "number", "state", "diameter_mm", "sd_mm", "rate_mm_per_day"
-        rows = [keys, *([each[key] for key in keys] for each in self.to_records())]
+        rows = [keys, *([record[key] for key in keys] for record in self.to_records())]
         texts = ([f"{v:.2f}" if isinstance(v, float) else v or "" for v in row] for row in rows)
         lines = "".join(f"<tr>{''.join(f'<td>{text}</td>' for text in row)}</tr>" for row in texts)
         return f"<table><caption>{escape(repr(self))}</caption>{lines}</table>"
@@ -567,10 +571,10 @@ def scan_video(
             "A stereo camera needs its calibration, and a phone needs none.",
         )
     earlier = {}
-    for each in previous:
-        if not isinstance(each, Scan):
-            raise InputError(f"previous must hold scans, not {type(each).__name__}.")
-        earlier[each.tag] = each
+    for earlier_scan in previous:
+        if not isinstance(earlier_scan, Scan):
+            raise InputError(f"previous must hold scans, not {type(earlier_scan).__name__}.")
+        earlier[earlier_scan.tag] = earlier_scan
     camera = None if calibration is None else _check_path("calibration", calibration)
     size_mm = _check_positive("tag_size_mm", tag_size_mm)
     given = None if day is None else _check_day("day", day)
@@ -637,7 +641,7 @@ class Forecast:
         "new") and `rate_mm_per_day`, which is None without a size on both visits.
         """
         keys = ("tag", "fruitlet", "state", "rate_mm_per_day")
-        return [{key: each[key] for key in keys} for each in self.to_dict()["fruitlets"]]
+        return [{key: fruitlet[key] for key in keys} for fruitlet in self.to_dict()["fruitlets"]]
 
     def to_html(self) -> str:
         """Return the printable page of `fieldcam growth --report`."""
@@ -657,7 +661,7 @@ class Forecast:
         """Return the recommendation, key figures and warnings as HTML for Jupyter."""
         summary = self.details
         figures = "<br>".join(map(escape, summary.figure_lines))
-        warnings = "".join(f"<li>{escape(each.brief)}</li>" for each in summary.warnings)
+        warnings = "".join(f"<li>{escape(warning.brief)}</li>" for warning in summary.warnings)
         headline = escape(f"{summary.advice.title}: {summary.advice.reason_with_options}")
         return f"<p><strong>{headline}</strong><br>{figures}</p><ul>{warnings}</ul>"
 
@@ -679,7 +683,7 @@ class Calipers:
         summary = self._table.summary
         if summary is None:
             return {}
-        return {each.part: each.texts for each in summary.unread}
+        return {omission.part: omission.texts for omission in summary.unread}
 
     def to_records(self) -> list[Record]:
         """Return one dict per fruitlet and visit, for a data frame.
@@ -690,15 +694,15 @@ class Calipers:
         block = self._table.record
         return [
             {
-                "tree": block.tree_of.get(each.tag_id),
-                "cluster": each.tag_id,
-                "fruit": each.fruitlet,
+                "tree": block.tree_of.get(fruitlet.tag_id),
+                "cluster": fruitlet.tag_id,
+                "fruit": fruitlet.fruitlet,
                 "date": day.isoformat(),
                 "state": seen.presence.value,
                 "diameter_mm": seen.diameter_mm,
             }
-            for each in block.fruitlets
-            for day, seen in each.seen_on
+            for fruitlet in block.fruitlets
+            for day, seen in fruitlet.seen_on
         ]
 
     def forecast(
@@ -919,7 +923,9 @@ class DataFolder:
     @property
     def blocks(self) -> tuple[Block, ...]:
         """All blocks in the folder."""
-        return tuple(Block(self, each.id, each.label) for each in self.store.load_catalog().blocks)
+        return tuple(
+            Block(self, block.id, block.label) for block in self.store.load_catalog().blocks
+        )
 
     def block(self, name: str | None = None) -> Block:
         """Return the block with this name, or by default the newest one with two visits.
@@ -943,7 +949,9 @@ class DataFolder:
         self.close()
 
     def __repr__(self) -> str:
-        state = "closed" if self._store is None else f"blocks {[each.name for each in self.blocks]}"
+        state = (
+            "closed" if self._store is None else f"blocks {[block.name for block in self.blocks]}"
+        )
         return f"<DataFolder {str(self.path)!r}, {state}>"
 
 
@@ -1059,7 +1067,9 @@ def _check_choice(name: str, value: object, choices: type[Choice]) -> Choice:
     for choice in choices:
         if isinstance(value, str) and value == choice:
             return choice
-    raise InputError(f"{name} must be one of {[each.value for each in choices]}, not {value!r}.")
+    raise InputError(
+        f"{name} must be one of {[choice.value for choice in choices]}, not {value!r}."
+    )
 
 
 def _check_assumptions(

@@ -105,8 +105,8 @@ def atomic_folder(folder: Path) -> Iterator[Callable[[str, bytes], None]]:
             make_folder(temporary)
         yield write
         with translate_disk_errors(folder):
-            for each in (temporary, *temporary.rglob("*/")):
-                system.flush_folder(each)
+            for path in (temporary, *temporary.rglob("*/")):
+                system.flush_folder(path)
             system.rename(temporary, folder)
             system.flush_folder(folder.parent)
     finally:
@@ -135,11 +135,11 @@ def make_folder(*folders: Path) -> None:
 
     Passing several folders at once syncs each parent only once.
     """
-    wanted = {each for folder in folders for each in (folder, *folder.parents)}
-    missing = sorted(each for each in wanted if not each.exists())
-    for each in missing:
-        each.mkdir(exist_ok=True)
-    for parent in {each.parent for each in missing}:
+    wanted = {path for folder in folders for path in (folder, *folder.parents)}
+    missing = sorted(path for path in wanted if not path.exists())
+    for path in missing:
+        path.mkdir(exist_ok=True)
+    for parent in {path.parent for path in missing}:
         system.flush_folder(parent)
 
 

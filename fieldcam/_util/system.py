@@ -184,7 +184,7 @@ def is_media_path(path: Path) -> bool:
     """Return whether an absolute path is where removable and network drives appear."""
     if IS_WINDOWS:
         return path.drive.upper() != os.environ.get("SYSTEMDRIVE", "C:").upper()
-    return any(path.is_relative_to(each) for each in MEDIA_FOLDERS)
+    return any(path.is_relative_to(folder) for folder in MEDIA_FOLDERS)
 
 
 def identify_place(folder: Path) -> str:
@@ -195,9 +195,9 @@ def identify_place(folder: Path) -> str:
     import psutil
 
     top = folder.resolve()
-    mounts = (each for each in psutil.disk_partitions(all=True) if each.mountpoint)
-    kinds = {Path(each.mountpoint): each.fstype for each in mounts}
-    root = next((each for each in (top, *top.parents) if each in kinds), None)
+    mounts = (partition for partition in psutil.disk_partitions(all=True) if partition.mountpoint)
+    kinds = {Path(partition.mountpoint): partition.fstype for partition in mounts}
+    root = next((path for path in (top, *top.parents) if path in kinds), None)
     if root is None or not _WITHOUT_INODES.search(kinds[root]):
         return ""
     return f"{top.relative_to(root).as_posix()} on {psutil.disk_usage(str(root)).total} bytes"
@@ -211,8 +211,10 @@ def identify_disk(folder: Path) -> str:
     lines = map(str.split, MOUNTS.read_text(errors="surrogateescape").splitlines())
     mounted = {line[1]: (Path(line[0]), line[2]) for line in lines}
     top = folder.resolve()
-    candidates = (str(each).replace(" ", r"\040") for each in (top, *top.parents))
-    source, kind = next((mounted[each] for each in candidates if each in mounted), (Path(), ""))
+    candidates = (str(path).replace(" ", r"\040") for path in (top, *top.parents))
+    source, kind = next(
+        (mounted[device] for device in candidates if device in mounted), (Path(), "")
+    )
     if _VIEW_OR_MEMORY.fullmatch(kind):
         return UNKNOWN_DISK
     device = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")

@@ -87,7 +87,7 @@ def parse_decimal(text: str) -> float:
 
 def sanitize(text: str) -> str:
     """Replace control characters in a line of untrusted text, such as a device name."""
-    return "".join(each if each.isprintable() or each == _NO_BREAK else "?" for each in text)
+    return "".join(char if char.isprintable() or char == _NO_BREAK else "?" for char in text)
 
 
 def format_table(rows: Sequence[Sequence[str]], alignment: str) -> list[str]:

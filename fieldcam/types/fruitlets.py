@@ -153,5 +153,5 @@ class BlockRecord:
         return replace(
             self,
             visited={day: frozenset(visited & tags) for day, visited in self.visited.items()},
-            fruitlets=tuple(each for each in self.fruitlets if each.tag_id in tags),
+            fruitlets=tuple(fruitlet for fruitlet in self.fruitlets if fruitlet.tag_id in tags),
         )

@@ -328,7 +328,7 @@ class SavedPass:
     @property
     def files(self) -> list[Path]:
         """Its images and its loop."""
-        return [*(each.image for each in self.frames), *filter(None, [self.loop])]
+        return [*(frame.image for frame in self.frames), *filter(None, [self.loop])]
 
 
 @dataclass(frozen=True, slots=True)

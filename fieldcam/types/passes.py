@@ -94,7 +94,7 @@ class PassResult:
     @cached_property
     def fruit_of(self) -> dict[OutlineRef, PassFruit]:
         """The fruit of each outline that has one."""
-        return {ref: each for each in self.fruit for ref in each.track}
+        return {ref: fruit for fruit in self.fruit for ref in fruit.track}
 
     @cached_property
     def view_results(self) -> tuple[AnalysisResult, ...]:
@@ -103,7 +103,9 @@ class PassResult:
             AnalysisResult(
                 tag=view.tag,
                 tags_seen=() if view.tag is None else (view.tag.id,),
-                fruitlets=tuple(self._show(OutlineRef(index, e.id)) for e in view.outlines),
+                fruitlets=tuple(
+                    self._show(OutlineRef(index, detection.id)) for detection in view.outlines
+                ),
                 verdict=self.verdict,
                 window=None,
                 calibration=self.calibration,
@@ -142,12 +144,12 @@ class PassResult:
             views.append(PassView(view.tag and view.tag.scale(factor), view.outlines, place))
         fruit = tuple(
             PassFruit(
-                each.track,
-                scale_vector(each.center_mm, factor),
-                each.diameter_mm and factor * each.diameter_mm,
-                each.sd_mm and factor * each.sd_mm,
+                fruit.track,
+                scale_vector(fruit.center_mm, factor),
+                fruit.diameter_mm and factor * fruit.diameter_mm,
+                fruit.sd_mm and factor * fruit.sd_mm,
             )
-            for each in self.fruit
+            for fruit in self.fruit
         )
         settings = replace(self.settings, tag_size_mm=tag_size_mm)
         return replace(self, views=tuple(views), fruit=fruit, settings=settings)

@@ -76,8 +76,8 @@ class TreeLocation(GeoPoint):
     def from_positions(cls, positions: Sequence[Position]) -> Self:
         """Return the accuracy-weighted mean of one or more positions."""
         origin = positions[0]
-        weights = [each.accuracy_m**-2 for each in positions]
-        offsets = [origin.offset_m(each) for each in positions]
+        weights = [position.accuracy_m**-2 for position in positions]
+        offsets = [origin.offset_m(position) for position in positions]
         total = sum(weights)
         east_m, north_m = (
             sum(weight * offset[axis] for weight, offset in zip(weights, offsets, strict=True))
@@ -86,8 +86,8 @@ class TreeLocation(GeoPoint):
         )
         mean = origin.translate(east_m, north_m)
         square = sum(
-            weight * mean.distance_m(each) ** 2
-            for weight, each in zip(weights, positions, strict=True)
+            weight * mean.distance_m(position) ** 2
+            for weight, position in zip(weights, positions, strict=True)
         )
         return cls(
             mean.latitude_deg,

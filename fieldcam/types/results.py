@@ -237,8 +237,12 @@ def find_detection(detections: Iterable[Detection], point_px: PointPx) -> Detect
 
     This finds a fruit again in another result of the same capture.
     """
-    near = (each for each in detections if math.dist(each.center_px, point_px) < each.reach_px)
-    return min(near, key=lambda each: math.dist(each.center_px, point_px), default=None)
+    near = (
+        detection
+        for detection in detections
+        if math.dist(detection.center_px, point_px) < detection.reach_px
+    )
+    return min(near, key=lambda detection: math.dist(detection.center_px, point_px), default=None)
 
 
 def find_manual_fruitlet(

@@ -168,31 +168,29 @@ class FruitletList:
     @property
     def unsettled(self) -> tuple[ListedFruitlet, ...]:
         """The fruitlets that the scan still looks for. A question is about the first."""
-        return tuple(each for each in self.fruitlets if not each.is_settled)
+        return tuple(row for row in self.fruitlets if not row.is_settled)
 
     @property
     def lookalike(self) -> ListedFruitlet | None:
         """The first fruitlet sized by hand that may be another one on the list, if there is any."""
-        return next((each for each in self.fruitlets if each.may_be is not None), None)
+        return next((row for row in self.fruitlets if row.may_be is not None), None)
 
     @property
     def numbers(self) -> dict[DetectionRef, int]:
         """The number of each detection of today and of earlier visits."""
-        return {
-            ref: each.number for each in self.fruitlets for ref in (*each.earlier_refs, *each.refs)
-        }
+        return {ref: row.number for row in self.fruitlets for ref in (*row.earlier_refs, *row.refs)}
 
     @property
     def is_mostly_unsized(self) -> bool:
         """Whether fewer than half of the fruitlets that were seen have a size or an answer."""
-        return 2 * sum(each.presence is Presence.SEEN for each in self.unsettled) > self.present
+        return 2 * sum(row.presence is Presence.SEEN for row in self.unsettled) > self.present
 
     @property
     def has_question(self) -> bool:
         """Whether the cluster is ambiguous or empty, or a fruitlet is lost or listed twice."""
         if self.is_interrupted or not (self.used or self.present):
             return False
-        is_lost = any(each.presence is Presence.NOT_SEEN for each in self.unsettled)
+        is_lost = any(row.presence is Presence.NOT_SEEN for row in self.unsettled)
         is_unexpected = self.source.is_camera and self.source.shows_falls
         return bool(self.ambiguity or self.is_empty or self.lookalike) or (
             is_lost and is_unexpected
@@ -206,11 +204,11 @@ class FruitletList:
 
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""
-        return next((each for each in self.fruitlets if each.number == number), None)
+        return next((row for row in self.fruitlets if row.number == number), None)
 
     def count(self, *presences: Presence) -> int:
         """Count the fruitlets that are in any of these states."""
-        return sum(each.presence in presences for each in self.fruitlets)
+        return sum(row.presence in presences for row in self.fruitlets)
 
     @property
     def present(self) -> int:
@@ -220,13 +218,13 @@ class FruitletList:
     @property
     def count_before(self) -> int | None:
         """The number of fruitlets on the tree at the last visit, or None if there was none."""
-        earlier = [each.before for each in self.fruitlets if each.before is not None]
-        numbers = {each.number for each in self.fruitlets if each.before is not None}
-        twice = sum(each.found_as in numbers for each in self.fruitlets)
+        earlier = [row.before for row in self.fruitlets if row.before is not None]
+        numbers = {row.number for row in self.fruitlets if row.before is not None}
+        twice = sum(row.found_as in numbers for row in self.fruitlets)
         return len(earlier) - earlier.count(Presence.FALLEN) - twice if earlier else None
 
     @property
     def on_tree(self) -> int:
         """The number of fruitlets that are not known to have fallen."""
-        twice = sum(each.found_as is not None for each in self.fruitlets)
+        twice = sum(row.found_as is not None for row in self.fruitlets)
         return len(self.fruitlets) - self.count(Presence.FALLEN) - twice

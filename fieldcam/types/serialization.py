@@ -226,8 +226,8 @@ def _check_pass(whole: PassResult) -> None:
     is_in_order = all(whole.views[view].outlines[k].id == k for view, k in refs)
     if not (whole.views and is_in_order and refs.issuperset(whole.fruit_of)):
         raise ValueError("the tracks do not fit the views")
-    for each in whole.view_results:
-        _check_shapes(each)
+    for result in whole.view_results:
+        _check_shapes(result)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
