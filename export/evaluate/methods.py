@@ -16,8 +16,9 @@ from export.data.render_sweeps import (
     plan_block,
     render_cluster,
 )
+from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
-from export.evaluate.passes import FOLDER, compare_forecasts
+from export.evaluate.passes import FOLDER
 from export.evaluate.study_captures import load_pipeline, to_study_date
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset

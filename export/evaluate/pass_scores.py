@@ -13,7 +13,7 @@ from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
 from export.evaluate.study_captures import to_study_date
 from export.simulator import ClusterPlan
 from export.simulator.cameras import PASS_YAWS_DEG
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Detection, Presence
@@ -56,6 +56,12 @@ class PassedCluster:
             scan.day: list_fruitlets(track_fruitlets(self.scans[:k], self.association), scan.day)
             for k, scan in enumerate(self.scans, 1)
         }
+
+    @cached_property
+    def finished_lists(self) -> dict[date, FruitletList]:
+        """The list of each day that has views, as the forecast gets it after both visits."""
+        finished = [replace(scan, is_finished=True) for scan in self.scans if scan.views]
+        return list_visits(track_fruitlets(finished, self.association))
 
     @property
     def front_view(self) -> View:

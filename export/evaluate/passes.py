@@ -20,11 +20,11 @@ from export.data.render_sweeps import (
     plan_block,
     render_cluster,
 )
+from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import (
     PassedCluster,
     compute_figures,
-    estimate_ratio,
     rate_other_clusters,
     score_cluster,
     takes_stray,
@@ -35,20 +35,12 @@ from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Count, PositiveCount, Switch
 from fieldcam.errors import InputError
-from fieldcam.growth.forecast import compute_forecast
 from fieldcam.io.images import read_pair
-from fieldcam.tracking.scans import list_visits
-from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.tracking.tracks import ScanInput, View, build_block_record
+from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
     AnalysisResult,
-    BlockRecord,
     Expectation,
-    FruitletRecord,
     Mask,
-    Presence,
-    Sighting,
-    SizeSource,
     StereoPair,
 )
 from fieldcam.types.serialization import dump_json, unpack_array
@@ -118,51 +110,6 @@ def load_cluster(path: Path, block: BlockPlan) -> PassedCluster:
     )
     truths = {view.id: each.truth for view, each in views.items()}
     return PassedCluster(block.clusters[int(path.name[:2])], tuple(scans), truths)
-
-
-def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
-    """Describe the predicted fruit set and crop load, against those from the exact sizes.
-
-    The interval resamples the clusters' predicted fruit, and so holds the reference rate fixed.
-    """
-    days = (to_study_date(DAYS[0]), to_study_date(DAYS[1]))
-    lists = {}
-    exact = []
-    for tag_id, cluster in enumerate(clusters):
-        lists[tag_id] = list_visits(
-            track_fruitlets(
-                [replace(e, is_finished=True) for e in cluster.scans if e.views],
-                cluster.association,
-            )
-        )
-        before_mm, after_mm = map(cluster.get_sizes_mm, DAYS)
-        for key, size_mm in before_mm.items():
-            after = Sighting(
-                Presence.SIZED if key in after_mm else Presence.FALLEN, after_mm.get(key)
-            )
-            sightings = dict(zip(days, (Sighting(Presence.SIZED, size_mm), after), strict=True))
-            exact.append(FruitletRecord(tag_id, str(key), sightings))
-    record = build_block_record("Passes", lists)
-    # The baseline has every cluster, and needs no correction for a camera's errors.
-    visited = dict.fromkeys(days, frozenset(lists))
-    baseline = BlockRecord("Exact sizes", SizeSource.CALIPERS, days, visited, tuple(exact))
-    try:
-        found = compute_forecast(record, *days)
-        true = compute_forecast(baseline, *days)
-    except InputError as error:
-        return f"No forecast: {error}"
-    if found.persisting is None or not true.persisting:
-        return "No forecast: too few fruitlets have a rate."
-    # Both sides have the same clusters, because the forecast leaves out an unknown scan.
-    tags = [tag_id for tag_id, weight in sorted(found.cluster_weights.items()) if weight]
-    found_fruit = [found.sum_fruit([tag_id])[0] for tag_id in tags]
-    true_fruit = [true.sum_fruit([tag_id])[0] for tag_id in tags]
-    ratio, low, high = estimate_ratio(found_fruit, true_fruit)
-    return (
-        f"Predicted fruit set: {found.set_pct:.1f}%, and {true.set_pct:.1f}% from the exact sizes."
-        f" Error of the crop load: {ratio - 1:+.1%} in {len(tags)} of {len(lists)} clusters"
-        f" (90% interval {low - 1:+.1%} to {high - 1:+.1%})."
-    )
 
 
 def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:

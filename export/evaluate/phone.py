@@ -13,8 +13,9 @@ from export.data.render_phone import (
     render_phone,
 )
 from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
+from export.evaluate.crop_load import compare_forecasts
+from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
-from export.evaluate.passes import compare_forecasts
 from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
@@ -82,6 +83,8 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     yield ""
     for cause in sorted({key for each in counts for key in each if ": " in key}):
         yield f"- {cause}: {sum(each.get(cause, 0) for each in counts):.0f}"
+    yield ""
+    yield from format_list_errors(clusters)
     yield f"\n{compare_forecasts(clusters)}"
 
 

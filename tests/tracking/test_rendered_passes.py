@@ -13,7 +13,8 @@ from random import Random
 import numpy as np
 import pytest
 
-from export.data.render_sweeps import DAYS, PassShape, plan_block
+from export.data.render_sweeps import DAYS, PassShape, ViewTruth, plan_block
+from export.evaluate.crop_load import Cause, forecast_clusters, split_error
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
 from export.evaluate.pass_scores import (
     PassedCluster,
@@ -114,6 +115,32 @@ def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> N
     lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))
     assert lost == sum(each["stayed"] - each["right"] for each in counts) > 0
     assert "from the exact sizes" in lines[-1]
+
+
+def test_error_of_the_crop_load_goes_to_its_cause(clusters: list[PassedCluster]) -> None:
+    camera, exact = forecast_clusters(clusters)
+    tag_id = next(
+        index
+        for index, counts in enumerate(map(score_cluster, clusters))
+        if counts["right"] == counts["stayed"] >= 2 and counts["exact"]
+    )
+    cluster = clusters[tag_id]
+    first, *rest = (replace(row, persistence=1.0) for row in camera.by_tag[tag_id] if row.growth)
+    truth = [replace(fruit, persistence=1.0) for fruit in exact.by_tag[tag_id] if fruit.growth]
+    no_error = dict.fromkeys(Cause, 0.0)
+    assert split_error(cluster, [first, *rest], truth) == no_error
+    unrated = replace(first, growth=None, persistence=0.25)
+    dropping = replace(first, persistence=0.0)
+    for rows, cause, error in (
+        (rest, Cause.MISSED, -1),
+        ([unrated, first, *rest], Cause.STRAY, 0.25),
+        ([unrated, *rest], Cause.UNRATED, -0.75),
+        ([dropping, *rest], Cause.SIZING, -1),
+    ):
+        assert split_error(cluster, rows, truth) == no_error | {cause: error}
+    other_fruit = {view.id: ViewTruth([]) for view in cluster.scans[0].views}
+    mismatched = replace(cluster, truths={**cluster.truths, **other_fruit})
+    assert split_error(mismatched, [dropping, *rest], truth) == no_error | {Cause.WRONG_RATE: -1}
 
 
 def test_list_errors_account_for_every_row(clusters: list[PassedCluster]) -> None:
