@@ -105,7 +105,7 @@ class Recalibration:
 
 @dataclass(frozen=True, slots=True)
 class CalibrationChange:
-    """The captures and scans that a calibration correction, or its undo, has changed."""
+    """The result of correcting a calibration: a count, the failures and the finished scans."""
 
     captures: int
     """The number of captures that have another calibration now."""

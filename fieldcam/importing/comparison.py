@@ -17,7 +17,7 @@ MAX_SIZE_CHANGE_MM, MAX_SIZE_CHANGE_SD = 0.8, 3.0
 """Two passes of one day differ by about 0.2 mm. A change beyond both of these is growth."""
 SHIFTS_PER_S = 120
 ERROR_PER_VIEW, MAX_ERROR = 0.015, 0.09
-"""How far a copy's tag may be from the original's, in sides of the tag. Few views prove less.
+"""The limit on a copy's trajectory error, in tag side lengths. It is tighter with fewer views.
 
 Copies of real and rendered loops missed by up to 0.07, and other loops by at least 0.17.
 """
@@ -84,22 +84,27 @@ def is_copy(new: NewPass, other: NewPass | StoredPass) -> bool:
     return bool((errors <= 1).any())
 
 
-def compute_trajectory_errors(trail: Floats, times_s: Floats, corners_px: Floats) -> Floats:
+def compute_trajectory_errors(trajectory: Floats, times_s: Floats, corners_px: Floats) -> Floats:
     """Compare a tag's (V, 4, 2) corners at (V,) times with the (T, 9) trajectory of a pass.
 
     There is one value for each shift of the times, and 1 is the limit for a copy.
     """
-    trail_s = trail[:, 0]
-    at_s = times_s + np.arange(trail_s[0] - times_s[-1], trail_s[-1], 1 / SHIFTS_PER_S)[:, None]
-    is_shared = np.abs(at_s[..., None] - trail_s).min(axis=2) <= 1 / PREVIEWS_PER_S
+    trajectory_s = trajectory[:, 0]
+    at_s = (
+        times_s
+        + np.arange(trajectory_s[0] - times_s[-1], trajectory_s[-1], 1 / SHIFTS_PER_S)[:, None]
+    )
+    is_shared = np.abs(at_s[..., None] - trajectory_s).min(axis=2) <= 1 / PREVIEWS_PER_S
     is_enough = is_shared.sum(axis=1) >= min(MIN_SHARED_VIEWS, len(times_s))
     at_s = at_s[is_enough]
     weights = is_shared[is_enough].repeat(4, axis=1)[..., None]
 
     # The best affine map of each shift, by weighted least squares. The axes are (S, 4 V, 3 or 2).
-    on_trail_px = np.stack([np.interp(at_s, trail_s, column) for column in trail[:, 1:].T], axis=2)
-    on_trail_px = on_trail_px.reshape(len(at_s), 4 * len(times_s), 2)
-    known = weights * np.concatenate([on_trail_px, np.ones(weights.shape)], axis=2)
+    interpolated_px = np.stack(
+        [np.interp(at_s, trajectory_s, column) for column in trajectory[:, 1:].T], axis=2
+    )
+    interpolated_px = interpolated_px.reshape(len(at_s), 4 * len(times_s), 2)
+    known = weights * np.concatenate([interpolated_px, np.ones(weights.shape)], axis=2)
     seen_px = weights * corners_px.reshape(-1, 2)
     maps = np.linalg.solve(known.mT @ known, known.mT @ seen_px)
     shared = weights.sum(axis=(1, 2)) / 4

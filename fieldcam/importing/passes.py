@@ -64,7 +64,7 @@ class NewPass:
     block: str
     day: date
     calibration: str | None
-    """The name of that file, or None for a phone."""
+    """The calibration file's name, or None for a phone."""
     tag_size_mm: float
     cache: Cache
     hold_reason: HoldReason | None = None

@@ -421,7 +421,7 @@ class _ImportJob:
                     notes = self._files.cluster_notes.setdefault(video.path, [])
                     notes.append(f"Tag {tag_id}: {REMEDIES[code]}")
             for new, pending in analyses.items():
-                self._measure(new, pending)
+                self._validate_when_analyzed(new, pending)
                 self._done += fraction / len(analyses)
         except InputError as error:  # One bad video must not hold up the others.
             for pending in analyses.values():
@@ -491,7 +491,7 @@ class _ImportJob:
                 )
                 origins = tuple(new_pass.origins[0] for new_pass in pairs)
                 new = replace(pairs[0], found=found_pass, origins=origins)
-                self._measure(new, self._queue_analysis(new))
+                self._validate_when_analyzed(new, self._queue_analysis(new))
 
     def _read_pair(self, file: CaptureFile, seen: dict[Shot, Path]) -> NewPass:
         pair = read_pair_files(file)
@@ -533,7 +533,7 @@ class _ImportJob:
 
         return self._analysis.submit(analyze)
 
-    def _measure(self, new: NewPass, pending: Future[NewPass]) -> None:
+    def _validate_when_analyzed(self, new: NewPass, pending: Future[NewPass]) -> None:
         """Validate a pass once it is analyzed, and account for the views whose analysis failed."""
         try:
             analyzed = self._wait(pending)

@@ -286,7 +286,7 @@ class Validator:
                 decision = replace(decision, warnings=(*decision.warnings, text))
             else:
                 conflicts = tuple(
-                    _describe_conflict(compared_pass)
+                    _build_conflict(compared_pass)
                     for other, _, compared_pass in violations
                     if compared_pass and other is kind
                 )
@@ -309,7 +309,7 @@ def _can_contradict(other: NewPass | StoredPass, new: NewPass) -> bool:
     return not (new.is_filmed and other.season.load_state(other.tag_id, other.day).is_due)
 
 
-def _describe_conflict(conflict: NewPass | StoredPass) -> ImportConflict:
+def _build_conflict(conflict: NewPass | StoredPass) -> ImportConflict:
     return ImportConflict(conflict.name, conflict.key, conflict.strip)
 
 

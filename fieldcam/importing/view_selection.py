@@ -50,7 +50,7 @@ MAX_SHORTFALL_S = 1.5
 """A video that ends this long before its stated duration is truncated."""
 MIN_LOOP_S = 2.0
 MAX_STEP_DEG, MAX_STEP_PARALLAX = 20.0, 0.02
-"""No hand moves farther around a cluster from one preview to the next. The latter is in widths."""
+"""The largest plausible angle, and parallax in image widths, between consecutive previews."""
 NO_PASS_REASONS = {
     Guide.FOREIGN_TAG: "is not on the block's route",
     Guide.CLOSER: "is too far from the camera",
@@ -146,7 +146,11 @@ class VideoReader:
         if is_mirrored is None:
             part_contents = [VideoContents() for _ in parts]
         else:
-            part_contents = self._read_clip(parts[0]) if self.is_phone else self._play(parts)
+            part_contents = (
+                self._read_phone_video(parts[0])
+                if self.is_phone
+                else self._read_stereo_recording(parts)
+            )
             for video, contents in zip(parts, part_contents, strict=True):
                 is_idle = not any(
                     contents.passes or contents.flaws or contents.notes
@@ -169,7 +173,7 @@ class VideoReader:
                     return bool(is_mirrored)
         return None
 
-    def _read_clip(self, video: Video) -> list[VideoContents]:
+    def _read_phone_video(self, video: Video) -> list[VideoContents]:
         check_phone_frames(video.path, video.info)
         arguments = video.sha256, self.cache.objects, self.tag_size_mm
         for item in self.decoder.run("read_clip", video.path, *arguments):
@@ -177,7 +181,7 @@ class VideoReader:
                 self.on_progress(video, item)
         return [item]
 
-    def _play(self, parts: Sequence[Video]) -> list[VideoContents]:
+    def _read_stereo_recording(self, parts: Sequence[Video]) -> list[VideoContents]:
         """Find a stereo recording's passes by replaying it through the capture state machine."""
         for video in parts:
             check_stereo_frames(video.path, video.info, self.calibration)
@@ -295,7 +299,7 @@ class _StereoPlayback:
                     self._tag_id = tag_id
                     machine.on_walk_changed(route, tag_id, FruitletList(), frozenset())
                 case PassEnded(tag_id, is_complete=True):
-                    # Nobody heard a verdict, so the cluster gets no more until it is left.
+                    # A recording gets no feedback, so take no more views of this cluster.
                     machine.on_walk_changed(route, tag_id, FruitletList(), frozenset([tag_id]))
 
 

@@ -32,7 +32,7 @@ from fieldcam.types.serialization import dump_json, unpack_array
 EventT = TypeVar("EventT", bound=Event, covariant=True)
 
 IMPORT_OPERATOR, REPROCESS_OPERATOR = "import", "reprocess"
-"""The operators of the entries that those commands write."""
+"""The operator names that `import` and `reprocess` record."""
 _KINDS = {kind.__name__: kind for kind in list_kinds()}
 _EVENT_DECODER = msgspec.json.Decoder(reduce(operator.or_, _KINDS.values()), dec_hook=unpack_array)
 

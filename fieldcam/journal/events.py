@@ -149,7 +149,7 @@ class DeviceAdded(Event, frozen=True):
 
 
 class DeviceNamed(Event, frozen=True):
-    """An office named a laptop, which admits the laptop's entries there."""
+    """An office registered a laptop under a name, and accepts its entries from now on."""
 
     device: Line
     name: Line
@@ -487,7 +487,7 @@ class PassRecorded(PassEvent, frozen=True):
     """A pass of a walk or a video has ended. A pass without this event is interrupted."""
 
     is_complete: bool
-    """Whether the camera went far enough around the cluster, unlike in a glance."""
+    """Whether the camera went far enough around the cluster."""
 
 
 class Exclusion(StrEnum):
@@ -912,7 +912,7 @@ class Numbered(DetectionEvent, frozen=True):
     is_confirmed: bool = False
     """Whether the operator gave or checked the number."""
     scope: NumberScope = NumberScope.LINK
-    """What that vouches for. Before version 0.7.0, every confirmed number vouched for its link."""
+    """What the confirmation covers. Before version 0.7.0, it always covered the link."""
 
     @property
     def fact(self) -> str:

@@ -7,7 +7,8 @@
 4. If two crews state one fact differently, and neither knew of the other, that is a conflict. The
    later statement wins until somebody states the fact again.
 5. An event whose visit or capture has not arrived waits, and is counted.
-6. A withdrawn capture is inactive, and so is a statement or a visit that rests only on such.
+6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
+   captures.
 7. A person's decision on a capture stands. The app's is made again when the result changes.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done

@@ -80,7 +80,7 @@ def compute_lists(
 
     inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
     tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule, list_used_numbers(cluster))
-    if method is not Association.GEOMETRY:  # A baseline cannot judge a scan, so it gets the same.
+    if method is not Association.GEOMETRY:  # A baseline reuses the default method's outcomes.
         baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
         tracking = replace(
             tracking, tracks=baseline.tracks, reconstructions={}, position_estimates={}

@@ -164,7 +164,7 @@ def _list_qualified_names(block: Block) -> set[str]:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Capture:
-    """One stereo pair, with its results and the operator's corrections."""
+    """One stereo pair or phone frame, with its results and the operator's corrections."""
 
     entry: Entry
     taken: Captured
@@ -319,7 +319,7 @@ class Scan:
 
         The first case that applies wins: accepted photos, usable photos that are not accepted yet,
         a caliper sheet or answers for all fruitlets, a count of 0, photos without a result, and a
-        skip. A glance changes none of these.
+        skip. An interrupted pass changes none of these.
         """
         new_results = [view.result for view in self.conclusive if view.result and not view.action]
         has_usable_new_view = any(result.status is not Status.RETAKE for result in new_results)
@@ -344,7 +344,7 @@ class Scan:
     def conclusive(self) -> list[Capture]:
         """The kept captures, without those of interrupted passes.
 
-        They are those of a pass that is complete, has a deliberate photo or was finished by a
+        This includes each pass that is complete, has a deliberate photo or was finished by a
         person, and all single photos and imported pairs. The app accepts no others by itself.
         """
         passes = set()
@@ -392,9 +392,9 @@ class Scan:
 
     def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
         """Return whether a skip still holds: no photo followed it, or all that did were undone."""
-        glances = set(self.kept).difference(self.conclusive)
+        interrupted = set(self.kept).difference(self.conclusive)
         later = (capture for capture in self.captures if not capture.precedes(skip.entry))
-        later_decisions = (capture.decision for capture in later if capture not in glances)
+        later_decisions = (capture.decision for capture in later if capture not in interrupted)
         return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later_decisions)
 
     @cached_property
@@ -467,7 +467,7 @@ class Scan:
 
     @property
     def is_analyzing(self) -> bool:
-        """Whether a result is still to come. A glance or a failed analysis is not awaited."""
+        """Whether a result is still to come. Interrupted and failed passes are not awaited."""
         return any(not (view.result or view.failure or view.action) for view in self.conclusive)
 
     @property
@@ -747,7 +747,7 @@ class Season:
         They are drawn from the clusters that an earlier visit measured. The draw depends only on
         their tags, so it favors no uncertain cluster, and is the same on every laptop and visit.
         """
-        # The second day of a first visit is no later visit.
+        # Days that are less than `MIN_DAYS` apart belong to one visit.
         long_ago = (visit for visit in self.visits.values() if (day - visit.day).days >= MIN_DAYS)
         is_later_visit = any(visit.finished for visit in long_ago)
         if not (self.captures and is_later_visit):

@@ -3,7 +3,7 @@
 The frame is that of the card in its mean pose, and moves with the spur. A fruitlet is a sphere at
 rest in it, which each view sees as a center and a width. The card's known size sets the scale. It
 swings around its mean pose, by an amount that is estimated too (MacKay 1992), and it may drift
-steadily. A drift looks like a change of scale unless the camera comes back, and so it widens the ±
+steadily. A drift looks like a change of scale unless the camera comes back, and so it widens the sd
 of a one-way arc.
 """
 
@@ -125,7 +125,7 @@ class _Parameters(NamedTuple):
     """The bundle adjustment's parameters by name. A pose is a rotation vector and a translation."""
 
     log_zoom: F64
-    """(1,) The change of the focal length. The ranges follow it, which keeps the two apart."""
+    """(1,) The focal length's log scale. The cameras' depths share it, to decorrelate the two."""
     drift_mm: F64
     """(3,)"""
     cameras: F64
@@ -330,7 +330,8 @@ def adjust_bundle(
         for k, track in enumerate(tracks)
     ]
 
-    # The point that was circled may be well behind the fruit, and the neighbors' is farther still.
+    # The point that was circled may be well behind the fruit. Recenter on the fruit, with less
+    # weight for distant neighbors.
     apart = np.linalg.norm(centers_mm - geometry.center_mm, axis=1) / SPUR_MM
     center_mm = np.average(centers_mm[problem.fruit_of], 0, 1 / (1 + apart[problem.fruit_of] ** 4))
     return Adjustment(PassGeometry(camera, rotations, translations_mm, center_mm, swing_sd), fruit)

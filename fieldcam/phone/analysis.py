@@ -47,9 +47,9 @@ from fieldcam.vision.stages import Stages, StageTimer
 
 MIN_TAGGED_VIEWS = 3
 MAX_SCALE_SD = 0.025
-"""On renders, three quarters of the sizes with a larger relative ± were off by more than 3%."""
+"""On renders, three quarters of the sizes with a larger relative sd were off by more than 3%."""
 MAX_SD = 0.05
-"""The largest relative ± of a size that is reported, including the errors of its outlines."""
+"""The largest relative sd of a size that is reported, including the errors of its outlines."""
 MAX_FRUIT_RESIDUAL_SD = 2.0
 """A fruit with a larger RMS reprojection error is mismatched or has moved, and gets no size."""
 MAX_PASS_RESIDUAL_SD = 0.9
@@ -69,7 +69,7 @@ def analyze_pass(
     pipeline: Pipeline,
     saved: SavedPass,
     images: Sequence[ImageU8],
-    loop: Sequence[ImageU8],
+    video_frames: Sequence[ImageU8],
     settings: Settings,
 ) -> PassResult:
     """Size the fruit of a pass.
@@ -78,7 +78,7 @@ def analyze_pass(
         pipeline: The networks.
         saved: The pass.
         images: The (H, W, 3) RGB image of each of its views.
-        loop: The small frames of its loop, or none if they were not kept.
+        video_frames: The small frames of its loop, or none if they were not kept.
         settings: Of these, only the tag's size matters.
     """
     stages = pipeline.stages
@@ -87,7 +87,7 @@ def analyze_pass(
     # With a second thread on a busy computer, the adjustment took twenty times as long.
     with timer.stage("total"), threadpool_limits(1, "blas"):
         views = outline_views(stages, saved.frames, images, saved.tag_id, tag_size_mm)
-        tracks = track_outlines(views, loop)
+        tracks = track_outlines(views, video_frames)
         fitted = fit_pass(views, tracks, tag_size_mm) if tracks else None
     verdict = Verdict(Status.ACCEPT)
     if (flaw := find_pass_flaw(views, fitted)) is not None:
@@ -108,7 +108,7 @@ def analyze_pass(
             view.tag, np.array(view.tag.corners_px), camera, tag_size_mm
         )
         outlines = tuple(
-            _describe_outline(k, outline, fruit_of.get(OutlineRef(index, k)))
+            _to_detection(k, outline, fruit_of.get(OutlineRef(index, k)))
             for k, outline in enumerate(view.outlines)
         )
         pose = fitted.geometry.get_pose(index) if fitted else None
@@ -233,7 +233,7 @@ def measure_fruit(
     return replace(unsized, diameter_mm=size.diameter_mm, sd_mm=sd_mm)
 
 
-def _describe_outline(index: int, outline: FruitOutline, fruit: PassFruit | None) -> Detection:
+def _to_detection(index: int, outline: FruitOutline, fruit: PassFruit | None) -> Detection:
     """Convert an outline to a `Detection`, with a flag if its fruit has no size."""
     flags = outline.rough.flags
     if fruit is None:

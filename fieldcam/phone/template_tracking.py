@@ -54,15 +54,15 @@ class _Patch(NamedTuple):
 _Patches = Mapping[OutlineRef, _Patch]
 
 
-def track_outlines(views: Sequence[OutlinedView], loop: Sequence[ImageU8]) -> list[Track]:
+def track_outlines(views: Sequence[OutlinedView], video_frames: Sequence[ImageU8]) -> list[Track]:
     """Link the views' outlines into tracks by template matching. A track may have one outline.
 
     Args:
         views: The views of a pass, in order.
-        loop: Its (h, w, 3) frames at any resolution, or none if they were not kept.
+        video_frames: Its (h, w, 3) frames at any resolution, or none if they were not kept.
     """
     refs = [OutlineRef(v, k) for v, view in enumerate(views) for k in range(len(view.outlines))]
-    successors = _find_links(views, loop) if refs and loop else {}
+    successors = _find_links(views, video_frames) if refs and video_frames else {}
     tracks = []
     for ref in sorted(set(refs).difference(successors.values())):
         track = [ref]
@@ -73,14 +73,14 @@ def track_outlines(views: Sequence[OutlinedView], loop: Sequence[ImageU8]) -> li
 
 
 def _find_links(
-    views: Sequence[OutlinedView], loop: Sequence[ImageU8]
+    views: Sequence[OutlinedView], video_frames: Sequence[ImageU8]
 ) -> dict[OutlineRef, OutlineRef]:
     """Map each outline to its successor, if forward and backward tracking agree."""
     typical_px = np.median([outline.width_px for view in views for outline in view.outlines])
     full_px = views[0].size_px
-    scale = min(FRUIT_PX / float(typical_px), loop[0].shape[1] / full_px[0])
+    scale = min(FRUIT_PX / float(typical_px), video_frames[0].shape[1] / full_px[0])
     size_px = round(scale * full_px[0]), round(scale * full_px[1])
-    frames = [cv2.resize(frame, size_px, interpolation=cv2.INTER_AREA) for frame in loop]
+    frames = [cv2.resize(frame, size_px, interpolation=cv2.INTER_AREA) for frame in video_frames]
 
     outlined: list[dict[OutlineRef, _Patch]] = [{} for _ in frames]
     for index, view in enumerate(views):
@@ -114,7 +114,7 @@ def _track_patches(
 
         for end, outline in outlines.items():
             gaps = {ref: patch.measure_distance(outline) for ref, patch in moved.items()}
-            # Discs that have run together all stop here, and only the nearest one arrives.
+            # All patches that reach this outline stop, and only the nearest is linked to it.
             candidates = {ref: moved.pop(ref) for ref in gaps if gaps[ref] < MAX_MATCH_DISTANCE}
             if candidates:
                 start = min(candidates, key=gaps.__getitem__)
@@ -154,7 +154,7 @@ def _compare_patches(window: Image, template: Image) -> F64:
     side = len(template)
     windows = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
     is_in_patch = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
-    # A few rows of places at a time fit the processor's cache. Skipping any place loses links.
+    # A few rows of offsets at a time fit the processor's cache. Skipping any offset loses links.
     rows = min(max(CACHE_BYTES // windows[0].size, 1), len(windows))
     templates = np.tile(template.ravel(), (rows * windows.shape[1], 1))
     caps = np.tile(MAX_DIFFERENCE * is_in_patch, (len(templates), 1))

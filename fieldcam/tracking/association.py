@@ -48,7 +48,7 @@ CHANCE_PER_MM3 = 8e-6
 SURVIVAL_BETA = 3.0, 1.0
 """The beta distribution of the fraction of a cluster's fruitlets that the next visit finds."""
 SAME_CLUSTER_LOG_ODDS = 8.0
-"""The prior of the same cluster. On the committed loops, it makes both errors about as rare."""
+"""The prior log odds that two visits show one cluster, tuned for equal error rates."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -84,8 +84,9 @@ MAX_DUPLICATE_SD = 2.8
 def is_usable(view: View) -> bool:
     """Return whether a view's quality is good enough to use its sizes.
 
-    They can if the operator kept the view, or if its verdict is not RETAKE. Despite a
-    RETAKE, they can if the tag is not far outside the working range and no flaw biases the sizes.
+    It is if the operator kept the view, or if its verdict is not RETAKE. Despite a
+    RETAKE, it is usable if the tag is not far outside the working range and no flaw biases the
+    sizes.
     """
     result = view.result
     if view.is_kept or result.verdict.status is not Status.RETAKE:

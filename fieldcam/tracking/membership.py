@@ -33,7 +33,7 @@ UNAIMED_PROBABILITY = 0.2
 """The probability that a single photo was not aimed at the cluster, like those of the paper."""
 AIM_SD_MM, VIEW_AIM_SD_MM = 18.0, 20.0
 """The errors of the aim which all views share, and which each one adds."""
-OPEN_RANGE_MM = 1000.0
+AIM_PRIOR_SD_MM = 1000.0
 FALSE_POSITIVES_PER_MM3 = 3e-5
 """The typical density of fruitlets in a cluster, to which a false positive's odds refer."""
 NONE_LOG_ODDS = -3.0
@@ -63,10 +63,10 @@ class TargetPrior:
         # Find the aim point as the least-squares intersection of the lines of sight. A weak prior
         # supplies its range if there is only one line.
         across = np.eye(3) - self.viewing_rays[:, :, None] * self.viewing_rays[:, None]
-        precision = across.sum(axis=0) / VIEW_AIM_SD_MM**2 + np.eye(3) / OPEN_RANGE_MM**2
+        precision = across.sum(axis=0) / VIEW_AIM_SD_MM**2 + np.eye(3) / AIM_PRIOR_SD_MM**2
         pull = np.einsum("vij,vj->i", across, self.cameras_mm) / VIEW_AIM_SD_MM**2
         prior_mm = centers_mm.mean(axis=0) if self.tag_mm is None else self.tag_mm
-        mean_mm = np.linalg.solve(precision, pull + prior_mm / OPEN_RANGE_MM**2)
+        mean_mm = np.linalg.solve(precision, pull + prior_mm / AIM_PRIOR_SD_MM**2)
         covariance = np.linalg.inv(precision) + AIM_SD_MM**2 * np.eye(3)
         if self.tag_mm is None:
             return _compute_log_density(centers_mm - mean_mm, covariance, variances_mm2)

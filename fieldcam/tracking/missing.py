@@ -18,7 +18,7 @@ from fieldcam.types import Answer, Presence
 
 POSITION_SAMPLES = 96
 MIN_MISS_PROBABILITY = 0.01
-"""The probability that the detector misses a fruitlet in every view, however open."""
+"""The probability that the detector misses a fruitlet in every view, however visible."""
 FALL_PER_VISIT = 0.12
 """The prior probability that a fruitlet falls between two visits."""
 MIN_FALLEN_PROBABILITY = 0.65
@@ -52,7 +52,7 @@ def estimate_occlusion_probability(
         )
         centers_mm = centers_mm[np.linalg.norm(centers_mm - landmark.center_mm, axis=1) > apart_mm]
     if not len(centers_mm):
-        # Other landmarks cover all of its positions, so no view shows the position empty.
+        # Every sample is inside another landmark, so no view can show it empty.
         return 1.0
     missed = estimate_miss_probability(reconstruction.poses, centers_mm, position.diameter_mm, 0.0)
     return max(float(missed.mean()), MIN_MISS_PROBABILITY)
@@ -64,7 +64,7 @@ def compare_side_visibility(
     """Return on which side of a fruitlet's position the views show less occlusion, from -1 to 1.
 
     The positions one diameter to each side of `position` are compared. A positive value means that
-    the side in the (3,) unit `direction` is more open than the opposite side.
+    the side in the (3,) unit `direction` is more visible than the opposite side.
     """
     beside_mm = position.center_mm + np.outer((1, -1), position.diameter_mm * direction)
     sides = []

@@ -48,7 +48,7 @@ fruitlets.
 SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
-_combine_known_views = lru_cache(maxsize=256)(combine_views)
+_combine_views_cached = lru_cache(maxsize=256)(combine_views)
 """Fusion takes landmarks apart and puts them together again, mostly as they were."""
 
 
@@ -108,7 +108,7 @@ class Landmark:
     @cached_property
     def sighting(self) -> Sighting:
         """The diameter and its standard deviation, combined from all observations."""
-        return _combine_known_views(tuple(self.measurements))
+        return _combine_views_cached(tuple(self.measurements))
 
     @property
     def measurements(self) -> list[SizeEstimate]:
@@ -232,10 +232,7 @@ class Reconstruction:
     def _estimate_membership(
         self, known_members: Collection[Landmark]
     ) -> tuple[dict[Landmark, float], list[Landmark]]:
-        """Return each landmark's probability of belonging to the cluster, and the members.
-
-        The `known_members` landmarks are known to be members.
-        """
+        """Return each landmark's probability of belonging to the cluster, and the members."""
         landmarks = self.landmarks
         if not landmarks:
             return {}, []

@@ -38,7 +38,7 @@ REACH_DEG = (55.0, 40.0)
 """The usual reach of a camera among the branches, sideways and vertically from the mean view."""
 MAX_UNUSED_VIEWS = 5
 """After this many unusable views, as in wind, another one is unlikely to be better."""
-REACH_MM = 28.0
+CLUSTER_RADIUS_MM = 28.0
 """A faint detection this near the cluster's center may be one of its fruitlets."""
 WIDE_VIEW = 3
 """This view of a pass is searched in full, in case the first ones misled."""
@@ -261,7 +261,7 @@ def _predict_outline(
 ) -> tuple[str, Ellipse] | None:
     """Return the ID of the last of `views`, and the circle where a fruitlet should appear in it.
 
-    Returns None if the fruitlet's position `position` is unknown, or if the reconstruction left
+    Returns None if `position` is None, or if the reconstruction left
     that view out.
     """
     if position is None:
@@ -281,8 +281,8 @@ def _locate_fruitlet_by_tag(
 ) -> tuple[float, float, float] | None:
     """Return a fruitlet's center in mm, in the tag's frame as the latest view with a tag saw it.
 
-    The live preview marks the fruitlet by it. Returns None if the fruitlet's position `position` is
-    unknown, or if no view has the tag's pose.
+    The live preview marks the fruitlet by it. Returns None if `position` is None, or if no view has
+    the tag's pose.
     """
     if position is None:
         return None
@@ -373,7 +373,7 @@ def _has_uncertainty(
     for landmark in reconstruction.landmarks:
         if (
             listed_refs.isdisjoint(landmark.refs)
-            and math.dist(landmark.center_mm, center_mm) < REACH_MM
+            and math.dist(landmark.center_mm, center_mm) < CLUSTER_RADIUS_MM
         ):
             return True
     has_new_fruitlet = any(row.before is None for row in rows)
@@ -400,7 +400,7 @@ def _has_unexplained_faint_detection(reconstruction: Reconstruction, center_mm: 
             is_away_from_landmarks = all(
                 distance_mm > TYPICAL_DIAMETER_MM for distance_mm in from_landmarks_mm
             )
-            if from_center_mm < REACH_MM and is_away_from_landmarks:
+            if from_center_mm < CLUSTER_RADIUS_MM and is_away_from_landmarks:
                 return True
     return False
 

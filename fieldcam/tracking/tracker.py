@@ -77,7 +77,7 @@ class Tracking:
     ambiguities: Mapping[date, Ambiguity | None] = field(default_factory=dict)
     outcomes: Mapping[date, ScanOutcome] = field(default_factory=dict)
     unknown: Mapping[date, "Tracking"] = field(default_factory=dict)
-    """For each unknown scan, the tracks as if it were the last. `tracks` leaves those scans out."""
+    """The provisional tracks up to each scan with an unknown outcome, which `tracks` omits."""
 
 
 def track_fruitlets(
@@ -112,7 +112,9 @@ def track_fruitlets(
         ambiguity = ambiguities[scan.day] = extended.add(scan)
         trial = extended.build_tracking()
         usable_views = {view.id for view, _ in extended.reconstruction.poses}
-        outcome = decide_outcome(scan, usable_views, _list_rows(trial.tracks), ambiguity, was_bare)
+        outcome = decide_outcome(
+            scan, usable_views, _list_latest_visits(trial.tracks), ambiguity, was_bare
+        )
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = trial
             was_bare = was_bare and not scan.has_counted_fruit
@@ -125,7 +127,7 @@ def track_fruitlets(
     )
 
 
-def _list_rows(tracks: Iterable[Track]) -> list[TrackedVisit]:
+def _list_latest_visits(tracks: Iterable[Track]) -> list[TrackedVisit]:
     """Return the last visit of each fruitlet that had not already fallen by the one before."""
     rows = []
     for track in tracks:
@@ -348,7 +350,7 @@ class _Tracker:
             return  # The operator has since chosen another cluster.
         visit = track.visits[day]
         if size.is_unmatched and visit.refs:
-            return  # Only its number would give it to the fruit in the photos.
+            return  # An equal number does not prove that it is the fruit of the discarded pass.
         if size.overrides_camera or visit.camera_mm is None:
             confidence = visit.sighting.confidence
             sized = Sighting(
@@ -580,7 +582,7 @@ class _Tracker:
         A track that no view has shown comes from calipers, or was added by the operator. It is
         paired with a landmark by its size on today's whole caliper sheet, or else by size rank. A
         landmark with a stored number always goes to the track with that number. A size that would
-        replace the camera's is never paired by size alone: its fruitlet only gets a question.
+        replace the camera's is never paired by size alone: the operator is asked instead.
         """
         landmark_numbers = {number.value for number in self.numbers.values()}
         # The tracks without a position, except any that have fallen or whose number a landmark has.
@@ -639,7 +641,7 @@ class _Tracker:
         if is_imprecise and not landmark.is_manual:
             sighting = Sighting(Presence.SEEN)
         size_mm = sighting.diameter_mm
-        if not size_mm and track.position is not None:  # Its position keeps the previous diameter.
+        if not size_mm and track.position is not None:  # Reuse the previous diameter.
             size_mm = track.position.diameter_mm
         number = self.numbers.get(landmark)
         if number is not None:

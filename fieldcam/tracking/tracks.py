@@ -41,7 +41,7 @@ AGREEING_SD = 2.5
 AGREEMENT, DISAGREEMENT = 0.015, 0.055
 """If most sizes are within the first fraction of the median, one beyond the second is dropped.
 
-A frame that is torn by 3 or 4 px changes a size by about 7%, which its ± does not show.
+A frame that is torn by 3 or 4 px changes a size by about 7%, which its sd does not show.
 """
 
 
@@ -58,7 +58,7 @@ class SizeEstimate(Protocol):
 
 
 class SizeRule(StrEnum):
-    """The rule for a fruitlet's size if several views of a visit show it."""
+    """How to combine a fruitlet's diameters from several views: weighted mean or maximum."""
 
     MEAN = "mean"
     """The inverse-variance weighted mean."""
@@ -87,7 +87,7 @@ def combine_views(views: Iterable[SizeEstimate], rule: SizeRule = SizeRule.MEAN)
     weights = precisions / precisions.sum()
     mean_mm = float(weights @ sizes)
 
-    # Unless most sizes are credible, the outliers may be the right ones, so they add to the error.
+    # Unless most sizes are inliers, the outliers may be the right ones, so they add to the error.
     has_majority = 2 * is_inlier.sum() > len(sizes)
     is_counted = is_inlier if has_majority else np.ones_like(is_inlier)
     residuals = (sizes - mean_mm) / sds
@@ -101,7 +101,7 @@ def _find_inliers(sizes_mm: F64, sds_mm: F64) -> npt.NDArray[np.bool_]:
     """Return an (N,) mask of the sizes of one fruitlet that are not outliers.
 
     If most sizes are close to the median, only those far from it are outliers. Otherwise, the sizes
-    vote for each other, and those that agree with the winner, within their `sds_mm`, are credible.
+    vote for each other, and those that agree with the winner, within their `sds_mm`, are inliers.
     """
     deviations = np.abs(sizes_mm / np.median(sizes_mm) - 1)
     has_majority = 2 * (deviations <= AGREEMENT).sum() > len(sizes_mm)
@@ -184,7 +184,7 @@ class StoredNumber(NamedTuple):
 
     @property
     def is_by_hand(self) -> bool:
-        """Whether the operator said which fruitlet this is on its own visit."""
+        """Whether the operator confirmed this number directly, and not only as a later match."""
         return self.is_confirmed and self.scope is not NumberScope.ANCHOR
 
 

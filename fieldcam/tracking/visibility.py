@@ -49,11 +49,11 @@ def measure_visible_fraction(
 ) -> F64:
     """Return the (K,) fraction of a fruitlet that a view would see unoccluded at each position.
 
-    A pixel without a disparity counts as distant background. Nothing is open outside the depth map,
-    or near a faint detection, which may be the fruitlet.
+    A pixel without a disparity counts as distant background. Nothing is visible outside the depth
+    map, or near a faint detection, which may be the fruitlet.
 
     Args:
-        view: Any view. One without a depth map shows nothing to be open.
+        view: Any view. One without a depth map gives zeros.
         centers_mm: The (K, 3) positions in its camera frame.
         diameter_mm: The fruitlet's diameter.
         clearance_mm: A surface occludes the fruitlet only if it is more than this far in front of
@@ -67,7 +67,7 @@ def measure_visible_fraction(
     points_mm = centers_mm[:, None] + _DISK * diameter_mm / 2
     points_px = camera.project(points_mm)
     disparities_px = _sample_disparity(result.window, points_px)
-    # A larger disparity is nearer. The negation makes a pixel without a disparity count as open.
+    # A larger disparity is nearer. The negation makes a pixel without a disparity count as visible.
     is_visible = ~(disparities_px > camera.disparity_px(points_mm[..., 2] - clearance_mm))
     reach_px = diameter_mm * camera.px_per_mm(float(centers_mm[:, 2].mean()))
     for faint_px in result.faint_px:
