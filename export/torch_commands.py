@@ -153,7 +153,7 @@ def train_segmentation(
         crops: The number of crops whose features are cached, 0.4 MB each.
         detector_steps: The training steps of the detector.
         mask_steps: The training steps of the mask branch, if there are masks.
-        average: Average the trained detector with the initial one, so that it forgets less.
+        average: Average the trained network with the initial one, so that it forgets less.
         rate: The peak learning rate.
         batch: The number of crops per step.
         seed: The seed of the batches.

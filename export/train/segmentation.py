@@ -76,7 +76,7 @@ def train_network(
     """Start or resume training, and write the weights and the ONNX file to the folder `out`.
 
     `schedule` is the detector's. The mask branch uses it too, but with `mask_steps` steps. If
-    `is_averaged`, the detector ends halfway between its initial and its trained weights.
+    `is_averaged`, the network ends halfway between its initial and its trained weights.
     """
     if is_averaged and str(start) == FRESH:
         raise InputError("Random weights cannot be averaged.", "Leave out --average or --start.")
@@ -106,17 +106,17 @@ def train_network(
             else {}
         )
 
+    initial = deepcopy(model)
     if schedule.steps:
         crops = _cache_sources(box_sources, backbone, crop_count, cache)
-        initial = deepcopy(model.detector)
         train_detector(model, crops, schedule, out, validate)
-        if is_averaged:
-            average_weights(model.detector, initial)
         metadata = record_seen(metadata, "detector", box_sources)
     if mask_steps and mask_sources:
         weighted = [(each, MASK_WEIGHTS[each.name]) for each in mask_sources]
         train_masks(model, weighted, replace(schedule, steps=mask_steps), out, validate)
         metadata = record_seen(metadata, "masks", mask_sources)
+    if is_averaged:
+        average_weights(model, initial)
     save_weights(model, metadata, out / "model.safetensors")
     path = export_network(model, metadata, out)
     advice = "To use the network, run"
