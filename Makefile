@@ -78,9 +78,8 @@ train-held-out: $(VENV)/.export-ready ## Train two detectors that never see thos
 			--out export/.cache/runs/no-frames-$$seed $(TRAIN_ARGS) || exit; \
 	done
 
-measure-accuracy: $(VENV)/.test-ready ## Rewrite the accuracy page from the photos in REAL=DIR
-	$(BIN)/python -m export evaluate-accuracy $(REAL) --out docs/explanation/accuracy.md $(ACCURACY_ARGS)
-	$(BIN)/rumdl fmt --silent docs/explanation/accuracy.md
+measure-accuracy: $(VENV)/.test-ready ## Measure the networks on renders and on the photos in REAL=DIR
+	$(BIN)/python -m export evaluate-accuracy $(REAL) $(ACCURACY_ARGS)
 
 measure-advice: $(VENV)/.test-ready ## Count wrong advice on blocks with messy tables or faulty lists
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.advice $(ADVICE_ARGS)

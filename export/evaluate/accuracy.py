@@ -1,6 +1,5 @@
-"""Write the accuracy page: results on real photos first, then on rendered pairs."""
+"""The accuracy of the networks on real photos and on rendered pairs."""
 
-import sys
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -14,7 +13,6 @@ from export.evaluate import boxes, cameras, frames, out_of_distribution, photos,
 from export.evaluate.sizes import analyze_pair
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam import __version__
-from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import PositiveCount
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image
@@ -26,75 +24,6 @@ from fieldcam.vision.segmentation import Segmenter
 GROSS_ERROR = 0.15
 SIZE_CLASSES_MM = ((5, 12), (4, 7), (7, 9), (9, 12), (12, 22))
 OUT_OF_DISTRIBUTION_CLUSTERS = 4
-INTRODUCTION = """\
-# Accuracy
-
-<!-- Written by `make measure-accuracy`. Do not edit. -->
-
-**We have no caliper readings and no real stereo pairs of fruitlets.** This page starts with the
-only real fruitlets that we have, in eight single frames. It continues with other real fruit, and
-ends with rendered fruitlets, whose sizes are exact. Expect the real figures, not the rendered ones,
-in your orchard, and compare with calipers using `fieldcam evaluate`.
-
-Two public data sets would allow a better test, but we could not obtain them. "Apple Fruitlet Sizing
-2026" (Mendeley Data, k45nnfjydt) is described as stereo pairs with calibration and caliper
-readings. Checola et al. 2025 (Zenodo 14844598) has RGB-D videos and 1,054 caliper readings.
-
-MAE is the mean absolute error, and sd is the
-standard deviation that fieldcam states with each size. If that is honest, about 68% of the errors
-are within 1 sd and 95% within 1.96 sd. [Sizing errors](sizing-errors.md) explains them.
-"""
-FRAMES = """\
-## Real fruitlets
-
-Flash frames of three tagged clusters from the paper's camera (Freeman and Kantor, arXiv
-2503.03200). Each is laid on a plane, so this tests the search region, detection, outlines and the
-verdict, but not depth. The labeled widths were read by eye and are good to about 6%.
-
-The bundled detector was trained on these frames, so its column proves little. **The held-out
-columns are the best guide to another orchard.** Their detectors were trained from random weights
-with two seeds, and have seen no frame ([how to repeat this](../how-to/reproduce-results.md)). They
-are still optimistic, because the simulator was modeled on these frames, and we looked at them while
-choosing the training data and the thresholds. The mask branch, which decides the widths, was never
-trained on them. AP matches detections to labels by their centers, because the labels have no boxes.
-A false ACCEPT is an accepted photo with a missing or false fruitlet, which later views must settle.
-"""
-TOMATOES = """\
-### Green tomatoes
-
-Clearly visible green tomatoes on the plant, with hand-drawn outlines. They resemble older,
-round fruitlets. The networks have never seen a tomato. Each photo is laid on a plane, so this tests
-detection and outlines but not depth. The errors include those of the hand-drawn outlines. These
-photos guided earlier versions, and we checked them during this one. A click is up to 10% of the
-fruit's width off its center.
-"""
-APPLES = """\
-### Detection of green apples
-
-Photos of apple trees with hand-drawn boxes, from AppleBBCH76 (CC BY 4.0). The trees are not those
-of the training photos. A detection is correct at an IoU of 0.5. Most false detections are distant
-apples that have no label, and most missed apples are largely hidden.
-"""
-RENDERED = """\
-## Rendered pairs
-
-Clusters from fieldcam's own simulator, with seeds that were not used for training. The
-networks were trained on other scenes from this simulator, so these figures are optimistic. The
-daylight pairs have no flash, and have the noise, motion blur, sharpening and JPEG compression of a
-cheap USB camera. "Measured" counts the cluster's fruitlets that are at least 60% visible. The last
-row is for `--span` with exact marks on those fruitlets.
-"""
-CAMERAS = """\
-### Cameras
-
-Each camera sees the same 12 clusters, so differences under 0.05 mm mean nothing.
-"""
-UNFAMILIAR = """\
-### Unfamiliar fruit and light
-
-These renders differ from all training data on purpose. They test whether the verdict notices when
-the networks fail. A false ACCEPT is one with less than half of the visible cluster found.
-"""
 
 
 def format_comparisons(rows: dict[str, Sequence[photos.Comparison]]) -> str:
@@ -223,62 +152,45 @@ def evaluate_spans(pipeline: Pipeline, folders: Sequence[Path]) -> str:
     return format_errors(errors_mm, measured)
 
 
-def iter_sections(models: Models, real: Path, runs: Path, clusters: int) -> Iterator[str]:
-    """Measure everything, and yield the page's paragraphs and tables in order.
+def iter_tables(models: Models, real: Path, clusters: int) -> Iterator[tuple[str, str]]:
+    """Measure each data set, and yield its title and its Markdown table.
 
     `clusters` is the number of pairs of each out-of-distribution variant.
     """
     pipeline = Pipeline.from_models(models)
-    hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in models.hashes.items())
-    # Each section names its version, because those of `scans.md` are measured by other commands.
-    version = f"Measured with fieldcam {__version__}.\n"
-    yield from (INTRODUCTION, f"Networks: {hashes}.\n", FRAMES, version)
-    held_out = frames.measure_held_out(runs, real / "fruitlets")
-    bundled = list(frames.measure_frames(models, real / "fruitlets"))
-    yield frames.format_frame_table(held_out | {"bundled": bundled})
-    yield from ("## Other real fruit\n", version, TOMATOES)
+    fruitlets = list(frames.measure_frames(models, real / "fruitlets"))
+    yield "Real fruitlets", frames.format_frame_table({"these networks": fruitlets})
     with_clicks = models.segmentation.backbone_sha256 is not None
-    yield evaluate_widths(pipeline, real / "tomato_green", with_clicks)
-    yield from (APPLES, evaluate_boxes(models, real / "apples_green"))
-    yield Path(__file__).with_name("scans.md").read_text(encoding="utf-8")
-    yield from (RENDERED, version)
-    yield evaluate_rendered(pipeline, {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION})
-    yield from (CAMERAS, cameras.compare_cameras(pipeline))
-    yield UNFAMILIAR
+    yield "Green tomatoes", evaluate_widths(pipeline, real / "tomato_green", with_clicks)
+    yield "Green apples", evaluate_boxes(models, real / "apples_green")
+    rendered = {"flash": VALIDATION, "daylight": DAYLIGHT_VALIDATION}
+    yield "Rendered pairs", evaluate_rendered(pipeline, rendered)
+    yield "Cameras", cameras.compare_cameras(pipeline)
     folders = out_of_distribution.iter_variant_folders(clusters)
     outcomes = [analyze_pair(pipeline, folder, Settings()) for folder in folders]
-    yield "\n".join(out_of_distribution.format_table(outcomes)) + "\n"
+    yield "Unfamiliar fruit and light", "\n".join(out_of_distribution.format_table(outcomes))
 
 
 def evaluate_accuracy(
     real: Path,
     /,
     *,
-    runs: Path = Path("export/.cache/runs"),
     models: Path | None = None,
     clusters: PositiveCount = OUT_OF_DISTRIBUTION_CLUSTERS,
-    out: Path | None = None,
 ) -> None:
-    """Write the accuracy page, with real photos first.
+    """Measure the networks on real photos and on rendered pairs.
 
-    `python -m export evaluate-accuracy REAL --out PAGE.md` measures the networks that `fieldcam
-    size` would use, end to end. REAL holds the folders `fruitlets`, `tomato_green` and
-    `apples_green`, which docs/reference/data-sets.md describes. The held-out detectors come from
-    `make train-held-out`.
-
-    Missing rendered pairs are rendered first and cached, which takes about 20 minutes.
+    This prints the accuracy page's tables for single photos. REAL holds the folders `fruitlets`,
+    `tomato_green` and `apples_green`, which docs/reference/data-sets.md describes. Missing rendered
+    pairs are rendered first and cached, which takes about 30 minutes.
 
     Args:
         real: The folder with the real photos.
-        runs: The folder of held-out runs.
         models: A folder with other networks and their manifest.
         clusters: The number of pairs of each unfamiliar variant.
-        out: The Markdown file to write once the page is complete.
     """
-    sections = []
     networks = find_models(named=models)
-    for section in iter_sections(networks, real, runs, clusters):
-        print(section, file=sys.stderr if out else sys.stdout, flush=True)
-        sections.append(section)
-    if out:
-        write_durably(out, "\n".join(sections).encode())
+    hashes = ", ".join(f"{role} `{digest[:12]}`" for role, digest in networks.hashes.items())
+    print(f"fieldcam {__version__}, {hashes}.\n")
+    for title, table in iter_tables(networks, real, clusters):
+        print(f"## {title}\n\n{table}", flush=True)
