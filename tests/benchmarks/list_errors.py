@@ -5,6 +5,8 @@ same blocks of 70 clusters on two visits, whose sizes have a camera's errors. Th
 error are against the forecast from the same block's exact sizes. An interval is judged against the
 crop load of the whole orchard, and the target is anywhere from 50% below to 50% above that. Counts
 are right, and no list is repaired. Seeds below `FIRST_SEED` are for development.
+
+The phone cases have the stereo camera's daylight errors, and not errors measured with a phone.
 """
 
 import argparse

@@ -2,7 +2,8 @@
 
 The files are those of `python -m export evaluate-passes --uncached`, with `--seed 721 --camera
 zed-mini --clusters 30` and `--seed 722 --clusters 15`. The tracker was tuned on them, so these
-limits catch regressions and say nothing about accuracy.
+limits catch regressions and say nothing about accuracy. In particular, the goal for rates from
+another cluster is 7%. The flash loops miss it with 11%, and their limit only pins that result.
 """
 
 from collections import Counter
