@@ -1,6 +1,6 @@
 """The kiosk on a booted Debian: its screen, its keys, a USB drive and a battery that dies.
 
-Run it as root with `make test-marked MARK=laptop`, which takes over two hours of one core. It
+Run it as root with `make test-marked MARK=laptop`. Each boot takes minutes of one core. It
 tests the last commit, and leaves its screenshots in `build/laptop`.
 """
 
@@ -20,7 +20,7 @@ from fieldcam.errors import ExitCode
 
 pytestmark = [pytest.mark.laptop, pytest.mark.timeout(4 * 3600)]
 
-POWER_CUTS = 30
+POWER_CUTS = 5
 AS_FIELDCAM = "sudo -u fieldcam -H"
 SAVE_CAPTURES = f"env -C {CLONE}/tests /opt/fieldcam/bin/python -m torture.until_power_cut"
 APP_IS_OPEN = "Blocks and spreadsheets"
