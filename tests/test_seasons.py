@@ -13,3 +13,8 @@ def test_season_keeps_the_invariants(seed: int) -> None:
 @pytest.mark.integration
 def test_repaired_block_gets_the_advice_of_a_flawless_season() -> None:
     assert check_season(LARGE_BLOCK_EVERY - 1)
+
+
+@pytest.mark.integration
+def test_glance_at_fruit_that_another_crew_added_gets_a_question() -> None:
+    check_season(85010)

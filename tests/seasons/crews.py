@@ -135,17 +135,23 @@ class Crew:
             self._answer(self._unanswered.pop(0))
         self.quit()
 
-    def answer_after_sync(self, tag_id: int) -> None:
-        """Answer the questions that another crew's photos of a cluster have raised."""
-        listed = self._load_list(tag_id)
-        if (row := listed.lookalike) is not None:
+    def answer_after_sync(self, shared_tag_id: int) -> None:
+        """Answer the questions that another crew's photos have raised, and check a shared list.
+
+        A glance can raise one at any cluster, by showing a fruitlet that was added by hand.
+        """
+        for tag_id in self.orchard.clusters:
+            listed = self._load_list(tag_id)
+            if (row := listed.lookalike) is None:
+                continue
+            assert listed.has_question, f"5: tag {tag_id} hides a possible duplicate"
             other = listed.find(row.may_be or 0)
             assert other is not None
             is_same = other.diameter_mm == pytest.approx(row.diameter_mm)
             self.tell(tag_id, "answers a question after the sync")
             self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, row), is_same)
-        if (tag_id, self.day) in self.orchard.repaired:
-            self._repair(tag_id)
+        if (shared_tag_id, self.day) in self.orchard.repaired:
+            self._repair(shared_tag_id)
         self.quit()
 
     def _load_list(self, tag_id: int) -> FruitletList:
