@@ -63,7 +63,7 @@ from fieldcam.importing.requests import (
 )
 from fieldcam.importing.storing import exclude_pass, finish_scan, save_files, store_pass
 from fieldcam.importing.validation import Validator
-from fieldcam.importing.view_selection import Decoder, VideoReader
+from fieldcam.importing.view_selection import Decoder, PassExtractor
 from fieldcam.importing.withdrawal import (
     check_whole_passes,
     find_imported_captures,
@@ -377,7 +377,7 @@ class _ImportJob:
                 tuple(Stop(k, None, ScanState.TODO) for k in self._season.route), True
             )
         options = self._cache, request.is_phone, calibration, self._tag_size_mm, route, on_frame
-        readers = [VideoReader(*options) for _ in self._analyzers]
+        readers = [PassExtractor(*options) for _ in self._analyzers]
         with ExitStack() as stack:
             for reader in readers:
                 stack.callback(reader.decoder.close)
@@ -392,7 +392,7 @@ class _ImportJob:
                 self._measure_recording(parts, future, fraction)
 
     def _start_reading(
-        self, parts: Sequence[Video], calibration: str | None, reader: VideoReader
+        self, parts: Sequence[Video], calibration: str | None, reader: PassExtractor
     ) -> _PendingRead:
         """Read a recording, and queue the analysis of its passes. This runs in the background."""
         part_contents = reader.read(parts)

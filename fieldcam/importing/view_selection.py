@@ -110,7 +110,7 @@ def _call(function: str, path: Path, arguments: tuple[object, ...]) -> Iterator[
 
 
 @dataclass(frozen=True, slots=True)
-class VideoReader:
+class PassExtractor:
     """A reader that finds the passes in videos and extracts their views. Not thread-safe."""
 
     cache: Cache
@@ -224,7 +224,7 @@ def _explain_damage(video: Video, contents: VideoContents) -> list[str]:
 class _StereoPlayback:
     """One run of the walk's state machine through the parts of a stereo recording."""
 
-    def __init__(self, reader: VideoReader, previews: PreviewProcess) -> None:
+    def __init__(self, reader: PassExtractor, previews: PreviewProcess) -> None:
         self.guides: list[dict[int, Guide]] = []
         """For each part, the last guide while the camera pointed at each tag."""
         self._reader = reader

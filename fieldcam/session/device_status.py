@@ -32,7 +32,7 @@ class Disk:
 
 
 @dataclass(frozen=True, slots=True)
-class DeviceStatus:
+class EquipmentStatus:
     """The last camera, the disk space, the recent results and the sync state of a data folder."""
 
     camera: Exposure | None
@@ -43,7 +43,7 @@ class DeviceStatus:
     sync: SyncSummary
 
 
-def load_device_status(folder: Path) -> DeviceStatus:
+def load_device_status(folder: Path) -> EquipmentStatus:
     """Load the last camera used, the disk space and recent results for a data folder."""
     with open_read_only(folder) as store:
         capture_bytes = estimate_capture_bytes(store)
@@ -60,7 +60,7 @@ def load_device_status(folder: Path) -> DeviceStatus:
             event = entry.events[0]
             if isinstance(event, events.Analyzed) and event.tag_read is not None:
                 results.append(store.objects.path(event.file.name))
-        return DeviceStatus(
+        return EquipmentStatus(
             camera,
             Disk(space.free_bytes, space.reserve_bytes, captures_left),
             tuple(results[:MAX_CHECKED_RESULTS]),

@@ -31,7 +31,7 @@ from fieldcam.tracking.reconstruction import (
     MIN_SEPARATION,
     SIZE_SPREAD_MM,
     Landmark,
-    Observation,
+    LandmarkObservation,
     Reconstruction,
     build_observations,
     list_sizes_mm,
@@ -185,7 +185,7 @@ def _reconstruct_passes(views: Sequence[View]) -> list[Reconstruction]:
             passes.setdefault(view.part.whole.fruit, {})[view] = pose
     reconstructions = []
     for poses in sorted(passes.values(), key=len, reverse=True):
-        tracks: dict[Hashable, list[Observation]] = {}
+        tracks: dict[Hashable, list[LandmarkObservation]] = {}
         for observation in (
             observation for view in poses for observation in build_observations(view)
         ):

@@ -53,7 +53,7 @@ _combine_views_cached = lru_cache(maxsize=256)(combine_views)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Observation:
+class LandmarkObservation:
     """One detection in one view, with its 3D center and covariance in that camera's frame."""
 
     view: View
@@ -96,7 +96,7 @@ class Observation:
 class Landmark:
     """One physical object, with its observations in a visit's views and its fused 3D center."""
 
-    observations: tuple[Observation, ...]
+    observations: tuple[LandmarkObservation, ...]
     center_mm: F64
     covariance_mm2: F64
 
@@ -267,7 +267,9 @@ class Reconstruction:
         return TargetPrior(tag_mm, np.array(cameras_mm), np.array(viewing_rays))
 
 
-def make_landmark(observations: Sequence[Observation], poses: Mapping[View, Pose]) -> Landmark:
+def make_landmark(
+    observations: Sequence[LandmarkObservation], poses: Mapping[View, Pose]
+) -> Landmark:
     """Fuse observations into a landmark at the precision-weighted mean of their centers."""
     placed = [
         _transform_observation(observation, poses[observation.view]) for observation in observations
@@ -278,7 +280,7 @@ def make_landmark(observations: Sequence[Observation], poses: Mapping[View, Pose
 
 
 @lru_cache(maxsize=256)
-def _transform_observation(observation: Observation, pose: Pose) -> tuple[F64, F64]:
+def _transform_observation(observation: LandmarkObservation, pose: Pose) -> tuple[F64, F64]:
     """Return a detection's (3,) center and (3, 3) precision in the reconstruction's frame."""
     center_mm = pose.invert(observation.center_mm)
     covariance = observation.covariance_mm2 + pose.compute_error_mm2(center_mm)
@@ -366,7 +368,7 @@ def apply_numbers(
 
 
 @lru_cache(maxsize=64)
-def build_observations(view: View) -> tuple[Observation, ...]:
+def build_observations(view: View) -> tuple[LandmarkObservation, ...]:
     """Return a view's detections with their 3D centers and covariances in the camera frame.
 
     A detection without depth is put at the median range of the target, or else of all fruit, or
@@ -400,7 +402,7 @@ def build_observations(view: View) -> tuple[Observation, ...]:
         onto_ray = np.outer(center_mm, center_mm) / (center_mm @ center_mm)
         covariance = along_mm**2 * onto_ray + across_mm**2 * (np.eye(3) - onto_ray)
         observations.append(
-            Observation(view, fruitlet, np.asarray(center_mm, np.float64), covariance)
+            LandmarkObservation(view, fruitlet, np.asarray(center_mm, np.float64), covariance)
         )
     return tuple(observations)
 

@@ -16,7 +16,7 @@ import numpy as np
 from fieldcam.cli import main
 from fieldcam.demo.block import VISITS
 from fieldcam.importing.cache import open_cache
-from fieldcam.importing.view_selection import Decoder, VideoReader
+from fieldcam.importing.view_selection import Decoder, PassExtractor
 from fieldcam.types import TAG_SIZE_MM, ImageU8, WalkRoute
 from fieldcam.types.videos import VideoContents, VideoInfo
 from fieldcam.vision.tags import detect_tags, render_tag_cells
@@ -75,7 +75,7 @@ def write_video(path: Path, frames: Iterable[ImageU8], frames_per_s: float = FRA
 def read_videos(calibration: Path, *parts: Path) -> list[VideoContents]:
     """Return what an import would find in the parts of a stereo recording, on an open route."""
     with TemporaryDirectory() as folder, open_cache(Path(folder), lambda: None) as cache:
-        reader = VideoReader(cache, False, calibration, TAG_SIZE_MM, WalkRoute(), lambda *_: None)
+        reader = PassExtractor(cache, False, calibration, TAG_SIZE_MM, WalkRoute(), lambda *_: None)
         with closing(reader.decoder):
             return reader.read([reader.decoder.open_video(each, False) for each in parts])
 

@@ -14,7 +14,7 @@ from fieldcam._util.system import MEDIA_FOLDERS
 from fieldcam.calibration.drift import TagSizes
 from fieldcam.commands.state import WalkState
 from fieldcam.session.device_status import (
-    DeviceStatus,
+    EquipmentStatus,
     load_device_status,
     measure_tag_sizes,
     read_batteries,
@@ -107,7 +107,7 @@ class DeviceScreen(Page):
         if self.state is not None and self.state.gps is not None:
             self.walk.refresh()
 
-    def _set_equipment(self, state: WalkState, found: DeviceStatus) -> None:
+    def _set_equipment(self, state: WalkState, found: EquipmentStatus) -> None:
         """Show the equipment status, and recheck the tag sizes if there are new results."""
         self._never_synced = found.sync.reached_at is None
         self._show_status(state, found)
@@ -122,7 +122,7 @@ class DeviceScreen(Page):
         # The calibration check is slow, so it runs after the rest is shown.
         self.load_in_background(partial(measure_tag_sizes, found.results), show)
 
-    def _show_status(self, state: WalkState, found: DeviceStatus) -> None:
+    def _show_status(self, state: WalkState, found: EquipmentStatus) -> None:
         """Redraw the table of camera, calibration, disk, sync, battery and other statuses."""
         panels = (
             (
