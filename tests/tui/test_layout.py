@@ -1,6 +1,8 @@
 """Nothing is cut off in the smallest window, and the pictures grow with a large one."""
 
 import errno
+import gc
+import weakref
 from dataclasses import replace
 from pathlib import Path
 
@@ -161,3 +163,18 @@ def test_small_window_ignores_keys(tmp_path: Path, opened: str, size: tuple[int,
         assert driven.title == "Help"
 
     assert not drive(SMALL, script).walk.asked
+
+
+def test_footer_releases_the_keys_that_it_has_replaced() -> None:
+    async def script(driven: AppDriver) -> None:
+        footer = driven.app.screen.query_one(Footer)
+        keys = []
+        for _ in range(10):
+            footer.call_later(footer.recompose)
+            await driven.pilot.pause()
+            keys.append(weakref.ref(footer.children[0]))
+        gc.collect()
+        # Textual's layout caches hold the last few.
+        assert [key() for key in keys[:3]] == [None] * 3
+
+    drive(SMALL, script)

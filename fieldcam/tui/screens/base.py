@@ -34,6 +34,16 @@ MIN_SIZE = (80, 24)
 """The minimum number of columns and rows."""
 
 
+class KeyFooter(Footer):
+    """A footer that releases its old key widgets, which a walk replaces at every cluster."""
+
+    async def recompose(self) -> None:
+        """Replace the key widgets."""
+        await super().recompose()
+        # Each key watches `compact`, and Textual drops closed watchers only when that changes.
+        self.mutate_reactive(Footer.compact)
+
+
 class FullScreen(Screen[None]):
     """A full screen with a top bar, a body and a footer."""
 
@@ -54,7 +64,7 @@ class FullScreen(Screen[None]):
         with Vertical(id="page"):
             yield TopBar()
             yield from self.body()
-            yield Footer(show_command_palette=False, compact=True)
+            yield KeyFooter(show_command_palette=False, compact=True)
 
     @property
     def appearance(self) -> Appearance:
