@@ -2,6 +2,7 @@
 
 import json
 import os
+import sys
 from bisect import bisect
 from collections.abc import Callable
 from contextlib import suppress
@@ -225,16 +226,21 @@ def measure_memory() -> Run:
                     continue
                 checked_s = monotonic()
                 assert app.status() != psutil.STATUS_ZOMBIE, "The walk has ended early."
-                children = sorted(app.children(recursive=True), key=psutil.Process.create_time)
-                # The first subprocess paints the new tags, and is no part of the app.
-                used_mb = sum(map(measure_resident_mb, (app, *children[1:])))
+                used_mb = measure_resident_mb(app)
                 peaks_mb[views // 100] = max(peaks_mb[views // 100], used_mb)
                 views = (folder / "log").read_text().count('"VerdictReady"')
+    sys.stderr.write(f"Peak of each 100 views, in MB: {list(map(round, peaks_mb))}\n")
     return {MEMORY_GROWTH: max(peaks_mb[-2:]) - max(peaks_mb[:2]), MEMORY: max(peaks_mb[:5])}
 
 
-def measure_resident_mb(process: psutil.Process) -> float:
-    try:
-        return float(process.memory_info().rss) / 1e6
-    except psutil.NoSuchProcess:
-        return 0.0
+def measure_resident_mb(app: psutil.Process) -> float:
+    """Return the resident memory of the long walk with its subprocesses."""
+    # The first subprocess paints the new tags, and is no part of the app.
+    children = sorted(app.children(recursive=True), key=psutil.Process.create_time)[1:]
+    total_bytes = app.memory_info().rss
+    for child in children:
+        with suppress(psutil.NoSuchProcess):
+            # Between fork and exec, a child reports the app's memory as its own.
+            if child.cmdline() != app.cmdline():
+                total_bytes += child.memory_info().rss
+    return float(total_bytes) / 1e6
