@@ -52,13 +52,13 @@ UNTAGGED_WEIGHT = 0.7
 REMEDIES = {
     ReasonCode.TAG_HIDDEN: "The tag was hidden or cut off. Keep all of it in the picture.",
     ReasonCode.SEVERAL_TAGS: "It was beside another tag, which may have got its fruitlets. Film"
-    " each of the two with its own fruit and tag in the center.",
+    " each of the two with its own fruit and tag in the middle.",
     ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
     ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
     ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
     ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
-    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the center.",
+    ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",
     ReasonCode.CARD_SWUNG: "The card swung, or the fruit moved. Hold the card still.",
     ReasonCode.BAD_FIT: "The fruit could not be followed. Move slowly, and keep the spur still.",
 }
