@@ -56,11 +56,9 @@ def write_clip(path: Path, filmed: PhoneLoop, started_at: datetime) -> None:
     part.replace(path)
 
 
-def render_phone(folder: Path, seed: int, clusters: int) -> None:
-    """Write the clips of a block's first clusters on both days, unless they exist."""
-    block = plan_phone_block(seed)
-    for cluster in range(clusters):
-        for day in DAYS:
-            if not (path := get_clip_path(folder, cluster, day)).exists():
-                write_clip(path, plan_clip(block, cluster, day), get_start(cluster, day))
-                print(f"Rendered cluster {cluster} on day {day}.", file=sys.stderr)
+def render_clips(folder: Path, block: BlockPlan, cluster: int) -> None:
+    """Write a cluster's clips of both days, unless they exist."""
+    for day in DAYS:
+        if not (path := get_clip_path(folder, cluster, day)).exists():
+            write_clip(path, plan_clip(block, cluster, day), get_start(cluster, day))
+            print(f"Rendered cluster {cluster} on day {day}.", file=sys.stderr)

@@ -1,7 +1,9 @@
 """Import a phone's rendered clips as one block, and score its sizes, rates and crop load."""
 
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from export.data.render_phone import (
@@ -10,9 +12,9 @@ from export.data.render_phone import (
     is_windy,
     plan_clip,
     plan_phone_block,
-    render_phone,
+    render_clips,
 )
-from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
+from export.data.render_sweeps import DAYS, MAX_CLUSTERS, ShownFruitlet, ViewTruth
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
@@ -20,6 +22,7 @@ from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
 from fieldcam._util.command_line import Count, PositiveCount
+from fieldcam.errors import InputError
 from fieldcam.importing.requests import ImportRequest, Outcome
 from fieldcam.importing.run import run_import
 from fieldcam.store.seasons import StoredSeason
@@ -88,7 +91,9 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     yield f"\n{compare_forecasts(clusters)}"
 
 
-def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = FOLDER) -> None:
+def evaluate_phone(
+    *, seed: Count, clusters: PositiveCount = 32, cache: Path = FOLDER, processes: PositiveCount = 2
+) -> None:
     """Score the sizes and growth rates from a phone's rendered clips.
 
     `python -m export evaluate-phone --seed N` renders a loop per cluster and day, and imports
@@ -99,16 +104,20 @@ def evaluate_phone(*, seed: Count, clusters: PositiveCount = 32, cache: Path = F
         seed: The seed of the block. The mode was tuned on 731.
         clusters: The number of clusters, of which half are in wind.
         cache: The folder for the clips and the data folder.
+        processes: The number of processes that render.
     """
+    if not 3 <= clusters <= MAX_CLUSTERS:
+        raise InputError(f"--clusters must be from 3 to {MAX_CLUSTERS}, so that one is in wind.")
     folder = cache / str(seed)
-    render_phone(folder, seed, clusters)
+    block = plan_phone_block(seed)
+    with ProcessPoolExecutor(processes) as pool:
+        list(pool.map(partial(render_clips, folder, block), range(clusters)))
     paths = [get_clip_path(folder, index, day) for day in DAYS for index in range(clusters)]
     request = ImportRequest(tuple(paths), folder / "data", BLOCK, True, tag_size_mm=TAG_SIZE_MM)
     # The simulator's days may be long past, which would otherwise hold them back.
     report = run_import(replace(request, is_forced=True))
     with open_read_only(folder / "data") as store:
         season = store.choose_season(BLOCK)
-    block = plan_phone_block(seed)
     passed = [load_cluster(season, block, index) for index in range(clusters)]
     print(*format_report(passed), "", *(each.label for each in report.retakes), sep="\n")
     for each in report.files:

@@ -1,1 +1,0 @@
-"""What fieldcam uses of embreex."""
