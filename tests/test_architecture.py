@@ -27,7 +27,7 @@ HEAVY = {
     "scipy",
     "networkx",
     "textual",
-    "embreex",
+    "numba",
     "aiohttp",
     "matplotlib",
 }

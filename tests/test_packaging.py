@@ -85,7 +85,7 @@ import sys
 
 class Missing:
     def find_spec(self, name, *_):
-        if name in "torch torchvision onnx safetensors transformers pycocotools embreex".split():
+        if name in "torch torchvision onnx safetensors transformers pycocotools numba".split():
             raise ModuleNotFoundError(name=name)
 
 sys.meta_path.insert(0, Missing())

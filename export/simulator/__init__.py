@@ -1,7 +1,7 @@
 """A synthetic orchard: tagged clusters that grow over days, rendered with ground truth.
 
 It is used for tests, for evaluation, for training the networks and for recording the demo. It needs
-embreex, but not PyTorch. All output is determined by seeds.
+Numba, but not PyTorch. All output is determined by seeds.
 """
 
 from export.simulator.capture import SimulatedCapture, get_calibration, render_capture

@@ -99,25 +99,9 @@ def jitter_color(rng: np.random.Generator, color: F32, spread: float) -> F32:
 
 def smooth_noise(points: F32, period: float) -> F32:
     """Return smooth noise from -1 to 1 at (N, 3) points, with one cell per `period`."""
-    scaled = points / period
-    low = np.floor(scaled)
-    t = (scaled - low).astype(np.float32)
-    t = t * t * (3 - 2 * t)
-    i = low.astype(np.int32) & (_TILE - 1)
-    j = (i + 1) & (_TILE - 1)
-    flat = _LATTICE.reshape(-1)
-    out = np.zeros(len(points), np.float32)
-    for corner in range(8):
-        x = j[:, 0] if corner & 1 else i[:, 0]
-        y = j[:, 1] if corner & 2 else i[:, 1]
-        z = j[:, 2] if corner & 4 else i[:, 2]
-        weight = (
-            (t[:, 0] if corner & 1 else 1 - t[:, 0])
-            * (t[:, 1] if corner & 2 else 1 - t[:, 1])
-            * (t[:, 2] if corner & 4 else 1 - t[:, 2])
-        )
-        out += weight * flat[(x * _TILE + y) * _TILE + z]
-    return out
+    from export.simulator.kernels import interpolate_lattice
+
+    return interpolate_lattice(_LATTICE, points / period)
 
 
 def blocky_noise(points: F32, period: float) -> F32:

@@ -18,6 +18,8 @@ from fieldcam.types import TAG_SIZE_MM, Floats, ImageU8
 F32 = npt.NDArray[np.float32]
 I32 = npt.NDArray[np.int32]
 Rgb = F32 | tuple[float, float, float]
+MISS = -1
+"""The index of the triangle or the mesh for a ray that hits none."""
 CARD_MM = TAG_SIZE_MM * 1.36
 """The width of a card. Its tag has equal margins on the left, right and top."""
 CARD_LENGTH_MM = 2 * CARD_MM

@@ -1,4 +1,4 @@
-"""Ray-traced rendering of one camera's view with Embree, with per-pixel geometry.
+"""Ray-traced rendering of one camera's view, with per-pixel geometry.
 
 Scenes are lit by flash lamps next to the lenses and by weak daylight, against a distant backdrop.
 """
@@ -18,6 +18,7 @@ from export.simulator.meshes import (
     CARD_MM,
     F32,
     I32,
+    MISS,
     Mesh,
     MeshPart,
     TriangleSoup,
@@ -27,7 +28,6 @@ from export.simulator.meshes import (
 from export.simulator.scene import Scene
 from fieldcam.types import TAG_SIZE_MM, BoolMask, Calibration, ImageU8, Region
 
-MISS = -1
 COARSE_PX = 4
 REFERENCE_MM = 440.0
 """The range at which a lamp's strength is specified."""
@@ -36,8 +36,8 @@ _SUBPIXELS = np.array(
     np.float32,
 )  # fmt: skip
 """The subpixel offsets at which outlines are supersampled."""
-_CHUNK = 65_536
-"""The number of rays shaded at once, chosen to fit the CPU cache."""
+SHADOW_BIAS_MM = 0.15
+"""A hit this close to a point is on the point's own surface."""
 _NEIGHBORS = ((0, 0), (0, -1), (0, 1), (-1, 0), (1, 0), (-1, -1), (-1, 1), (1, -1), (1, 1))
 I64 = npt.NDArray[np.int64]
 _SAMPLES = 12
@@ -61,7 +61,7 @@ class Hits:
 
     def select(self, chosen: npt.NDArray[np.int64]) -> Hits:
         """Return the hits at the given (n,) indices."""
-        return Hits(self.triangle[chosen], self.weights[chosen], self.distance[chosen])
+        return Hits(self.triangle[chosen], self.weights.take(chosen, axis=0), self.distance[chosen])
 
     @property
     def found(self) -> BoolMask:
@@ -69,38 +69,20 @@ class Hits:
         return np.asarray(self.triangle != MISS)
 
 
-class RayCaster:
-    """A ray caster for one scene."""
+def find_hits(soup: TriangleSoup, origin_mm: F32, directions: F32) -> Hits:
+    """Cast rays in (N, 3) directions from one (3,) origin."""
+    from export.simulator.kernels import cast_rays
 
-    def __init__(self, soup: TriangleSoup) -> None:
-        # Imported here, so that the commands can print their help without the render extra.
-        from embreex.mesh_construction import TriangleMesh
-        from embreex.rtcore_scene import EmbreeScene
+    vertices_mm = np.asarray(soup.vertices_mm - origin_mm, np.float32)
+    return Hits(*cast_rays(vertices_mm, soup.triangles, np.asarray(directions, np.float32)))
 
-        self.soup = soup
-        self._scene = EmbreeScene()
-        TriangleMesh(self._scene, soup.vertices_mm, soup.triangles)
 
-    def first_hits(self, origins_mm: F32, directions: F32) -> Hits:
-        """Cast (N, 3) rays. A single (3,) origin is shared by all."""
-        starts = np.ascontiguousarray(np.broadcast_to(origins_mm, directions.shape), np.float32)
-        found = self._scene.run(
-            starts, np.ascontiguousarray(directions, np.float32), query="INTERSECT", output=1
-        )
-        u, v = found["u"], found["v"]
-        weights = np.stack([1 - u - v, u, v], axis=-1).astype(np.float32)
-        return Hits(found["primID"].astype(np.int32), weights, found["tfar"].astype(np.float32))
-
-    def blocked(self, points_mm: F32, target_mm: F32) -> BoolMask:
-        """Return whether each of (N, 3) points is occluded from a (3,) target."""
-        path = (target_mm - points_mm).astype(np.float32)
-        starts = points_mm + normalize(path) * np.float32(0.15)
-        hit = self._scene.run(
-            np.ascontiguousarray(starts, np.float32),
-            np.ascontiguousarray(path, np.float32),
-            query="OCCLUDED",
-        )
-        return np.asarray(hit != MISS, bool)
+def find_occluded(soup: TriangleSoup, points_mm: F32, origin_mm: F32) -> BoolMask:
+    """Return which of (N, 3) surface points are occluded from a camera or light at (3,)."""
+    paths_mm = points_mm - origin_mm
+    lengths_mm = np.sqrt(np.einsum("ij,ij->i", paths_mm, paths_mm))
+    hits = find_hits(soup, origin_mm, paths_mm)
+    return np.asarray((1 - hits.distance) * lengths_mm > SHADOW_BIAS_MM)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -161,7 +143,7 @@ class SceneLight:
         )
 
     def shade(
-        self, caster: RayCaster, points_mm: F32, normals: F32, toward_camera: F32, albedo: F32,
+        self, soup: TriangleSoup, points_mm: F32, normals: F32, toward_camera: F32, albedo: F32,
         part: ImageU8, gloss: F32,
     ) -> F32:  # fmt: skip
         """Return the (N, 3) linear RGB radiance from (N, 3) points toward the camera."""
@@ -178,25 +160,28 @@ class SceneLight:
             path = normalize(lamp - points_mm)
             cosine = np.einsum("ij,ij->i", outward, path)
             lit = np.where(cosine > 0, np.abs(cosine) ** falloff, -thin * cosine)
-            lit *= self._irradiance(caster, lamp, points_mm, lit > 0)
+            lit *= self._irradiance(soup, lamp, points_mm, lit > 0)
             diffuse += lit[:, None] * self.lamp_color
             glossy = np.flatnonzero((gloss > 0) & (cosine > 0) & (lit > 0))
-            half = normalize(path[glossy] + toward_camera[glossy])
-            spark = np.einsum("ij,ij->i", half, outward[glossy]).clip(0, 1) ** 40
+            half = normalize((path + toward_camera).take(glossy, axis=0))
+            spark = np.einsum("ij,ij->i", half, outward.take(glossy, axis=0)).clip(0, 1) ** 40
             shine[glossy] += spark * gloss[glossy] * lit[glossy]
         return np.asarray(albedo * diffuse + 0.6 * shine[:, None] * self.lamp_color, np.float32)
 
-    def _irradiance(self, caster: RayCaster, lamp_mm: F32, points_mm: F32, facing: BoolMask) -> F32:
+    def _irradiance(
+        self, soup: TriangleSoup, lamp_mm: F32, points_mm: F32, facing: BoolMask
+    ) -> F32:
         """Return one light's strength at (N, 3) points, or 0 if shadowed or facing away."""
         chosen = np.flatnonzero(facing)
+        facing_mm = points_mm.take(chosen, axis=0)
         if self.sun is not None and lamp_mm is self.sun.position_mm:
             bright = np.full(len(chosen), self.sun.strength, np.float32)
         else:
-            path = lamp_mm - points_mm[chosen]
+            path = lamp_mm - facing_mm
             squared = np.einsum("ij,ij->i", path, path).clip(60.0**2)
             bright = self.lamp_strength / len(self.lamps_mm) * REFERENCE_MM**2 / squared
         arriving = np.zeros(len(points_mm), np.float32)
-        arriving[chosen] = np.where(caster.blocked(points_mm[chosen], lamp_mm), 0, bright)
+        arriving[chosen] = np.where(find_occluded(soup, facing_mm, lamp_mm), 0, bright)
         return arriving
 
     def turn(self, rotation: F32) -> SceneLight:
@@ -305,7 +290,6 @@ class Renderer:
         self.light = light
         moved = [m.transform(pose.rotation, pose.translation_mm) for m in scene.meshes]
         self.soup: TriangleSoup = join_meshes(moved)
-        self.caster = RayCaster(self.soup)
         self._card = paint_card(scene.tag_id)
 
     def view(self, camera_x_mm: float, region: Region) -> CameraView:
@@ -316,11 +300,10 @@ class Renderer:
         shape = (region.height, region.width)
         object_id = self._object_ids(hits).reshape(shape)
         rough = np.flatnonzero(_outlines(object_id).ravel())
-        smooth = color[rough]
-        for shift in _SUBPIXELS:
-            smooth += self._subpixel_colors(
-                camera_x_mm, positions[rough] + shift, rough, object_id, color
-            )
+        subpixels = (positions[rough] + _SUBPIXELS[:, None]).reshape(-1, 2)
+        pixels = np.tile(rough, len(_SUBPIXELS))
+        samples = self._subpixel_colors(camera_x_mm, subpixels, pixels, object_id, color)
+        smooth = color[rough] + samples.reshape(len(_SUBPIXELS), len(rough), 3).sum(axis=0)
         color[rough] = smooth / (len(_SUBPIXELS) + 1)
         depth_mm = np.where(hits.found, hits.distance, np.float32(np.inf))
         fruitlet = np.where(hits.found, self.soup.fruitlet[hits.triangle], np.int16(-1))
@@ -386,7 +369,7 @@ class Renderer:
 
     def is_visible_from(self, points_mm: F32, camera_x_mm: float) -> BoolMask:
         """Return which of (N, 3) surface points are visible from a camera."""
-        return ~self.caster.blocked(points_mm, np.array([camera_x_mm, 0, 0], np.float32))
+        return ~find_occluded(self.soup, points_mm, np.array([camera_x_mm, 0, 0], np.float32))
 
     def points_mm(self, view: CameraView) -> F32:
         """Return the (h, w, 3) surface points of a left view."""
@@ -401,9 +384,7 @@ class Renderer:
         missed = np.flatnonzero(~hits.found)
         color = np.empty((len(rays), 3), np.float32)
         color[missed] = self.light.sample_backdrop(rays[missed, :2])
-        for start in range(0, len(found), _CHUNK):
-            part = found[start : start + _CHUNK]
-            color[part] = self._shade(origin, rays[part], hits.select(part))
+        color[found] = self._shade(origin, rays.take(found, axis=0), hits.select(found))
         return color
 
     def _object_ids(self, hits: Hits) -> I32:
@@ -416,7 +397,7 @@ class Renderer:
         The camera is at (camera_x_mm, 0, 0).
         """
         rays = self._rays(positions)
-        return rays, self.caster.first_hits(np.array([camera_x_mm, 0, 0], np.float32), rays)
+        return rays, find_hits(self.soup, np.array([camera_x_mm, 0, 0], np.float32), rays)
 
     def _rays(self, positions: F32) -> F32:
         """Return (N, 3) directions with z = 1 through (N, 2) image positions."""
@@ -426,31 +407,25 @@ class Renderer:
 
     def _shade(self, origin: F32, rays: F32, hits: Hits) -> F32:
         """Return the (N, 3) lit, textured colors of the surfaces that the rays hit."""
+        from export.simulator.kernels import interpolate_vertices
+
         soup = self.soup
         triangle = hits.triangle
         weights = hits.weights
-        corners = soup.triangles[triangle]
-
-        def at(values: F32) -> F32:
-            return np.asarray(
-                values[corners[:, 0]] * weights[:, :1]
-                + values[corners[:, 1]] * weights[:, 1:2]
-                + values[corners[:, 2]] * weights[:, 2:]
-            )
-
-        normals = normalize(at(soup.normals))
+        corners = soup.triangles.take(triangle, axis=0)
+        normals = normalize(interpolate_vertices(soup.normals, corners, weights))
+        base_color = interpolate_vertices(soup.albedo, corners, weights)
+        local = interpolate_vertices(soup.local, corners, weights)
         part = soup.part[triangle]
         object_id = soup.object_id[triangle]
         albedo = compute_reflectance(
-            at(soup.albedo), at(soup.local), part, object_id, self.scene.style, self._card
+            base_color, local, part, object_id, self.scene.style, self._card
         )
         toward = -normalize(rays)
         facing = np.einsum("ij,ij->i", normals, toward)
         albedo = add_hair(albedo, part, facing, self.scene.style.wool)
         points = origin + rays * hits.distance[:, None]
-        return self.light.shade(
-            self.caster, points, normals, toward, albedo, part, soup.gloss[triangle]
-        )
+        return self.light.shade(soup, points, normals, toward, albedo, part, soup.gloss[triangle])
 
 
 def _pixel_centers(region: Region) -> F32:
@@ -485,7 +460,7 @@ def find_tag_occluders(scene: Scene, pose: CameraPose, cameras_x_mm: tuple[float
         near = [k for k, mesh in moved.items() if _may_occlude(mesh, origin, points.mean(axis=0))]
         if near:
             soup = join_meshes([moved[k] for k in near])
-            hits = RayCaster(soup).first_hits(origin, points - origin)
+            hits = find_hits(soup, origin, points - origin)
             first = hits.triangle[hits.found & (hits.distance < _ON_CARD)]
             occluders |= {near[object_id] for object_id in soup.object_id[first].tolist()}
     return occluders
