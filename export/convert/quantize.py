@@ -12,7 +12,7 @@ from export.convert.manifest import update_manifest
 from export.convert.quantization import quantize
 from export.data.render_orchard import TUNING, iter_pair_folders
 from export.evaluate.sizes import analyze_pair
-from fieldcam.types import Matcher, Settings
+from fieldcam.types import Matcher
 from fieldcam.vision import segmentation
 from fieldcam.vision import stereo as raft
 from fieldcam.vision.model_registry import Models, NetworkRole, Precision, find_models
@@ -47,7 +47,7 @@ def record_inputs(models: Models, folders: Sequence[Path]) -> dict[NetworkRole, 
     )
     pipeline = Pipeline(segmenter, {Matcher.RAFT: matcher})
     for folder in folders:
-        analyze_pair(pipeline, folder, Settings())
+        analyze_pair(pipeline, folder)
     return {
         NetworkRole.SEGMENTATION: mask_recorder.inputs,
         NetworkRole.STEREO: stereo_recorder.inputs,

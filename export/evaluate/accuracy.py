@@ -16,7 +16,6 @@ from fieldcam import __version__
 from fieldcam._util.command_line import PositiveCount
 from fieldcam.errors import InputError
 from fieldcam.io.images import read_image
-from fieldcam.types import Settings
 from fieldcam.vision.model_registry import Models, find_models
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.segmentation import Segmenter
@@ -87,7 +86,7 @@ def evaluate_boxes(models: Models, folder: Path) -> str:
 def evaluate_rendered(pipeline: Pipeline, sets: dict[str, Path]) -> str:
     """Return the table of sizing errors, with one column per labeled folder of rendered pairs."""
     folders = [list(iter_pair_folders(path)) for path in sets.values()]
-    outcomes = [[analyze_pair(pipeline, folder, Settings()) for folder in each] for each in folders]
+    outcomes = [[analyze_pair(pipeline, folder) for folder in each] for each in folders]
     columns = [sizes.compute_metrics(each) for each in outcomes]
     rows = {
         "pairs": "{0.pairs}",
@@ -167,7 +166,7 @@ def iter_tables(models: Models, real: Path, clusters: int) -> Iterator[tuple[str
     yield "Rendered pairs", evaluate_rendered(pipeline, rendered)
     yield "Cameras", cameras.compare_cameras(pipeline)
     folders = out_of_distribution.iter_variant_folders(clusters)
-    outcomes = [analyze_pair(pipeline, folder, Settings()) for folder in folders]
+    outcomes = [analyze_pair(pipeline, folder) for folder in folders]
     yield "Unfamiliar fruit and light", "\n".join(out_of_distribution.format_table(outcomes))
 
 

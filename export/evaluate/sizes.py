@@ -12,7 +12,7 @@ from export.data.rendered import Json, RenderedPair, read_truth
 from export.evaluate.boxes import box_iou
 from export.simulator.scoring import WELL_VISIBLE
 from fieldcam.report.documents.result import result_document
-from fieldcam.types import Expectation, Settings
+from fieldcam.types import Expectation
 from fieldcam.vision.pipeline import Pipeline
 
 SAME_BOX_IOU = 0.3
@@ -35,7 +35,6 @@ class Metrics:
     within_95_fraction: float
     """Fraction within 1.96 standard deviations."""
     sized_fraction_well_visible: float
-    sized_fraction: float
     false_positive_fraction: float
     retake_fraction: float
 
@@ -86,11 +85,11 @@ class Outcome:
         return sum(k is None or not self.truth["fruitlets"][k]["in_target"] for k in self.matches)
 
 
-def analyze_pair(pipeline: Pipeline, folder: Path, settings: Settings) -> Outcome:
+def analyze_pair(pipeline: Pipeline, folder: Path) -> Outcome:
     """Run the pipeline on the rendered pair in `folder`."""
     pair = RenderedPair.load(folder)
     expectation = Expectation(read_truth(folder)["tag"])
-    result = pipeline.analyze(pair.images, pair.calibration, expectation, settings)
+    result = pipeline.analyze(pair.images, pair.calibration, expectation)
     return Outcome.from_report(folder, result_document(result))
 
 
@@ -98,13 +97,12 @@ def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
     """Compute the metrics over all reported sizes, regardless of fruitlet visibility."""
     errors = np.array([e for o in outcomes for e in o.errors_mm.values()])
     in_sds = np.array([e for o in outcomes for e in o.errors_in_sds] or [np.nan])
-    in_cluster = [
-        (f["visible_fraction"] >= WELL_VISIBLE, k in o.errors_mm)
-        for o in outcomes
-        for k, f in enumerate(o.truth["fruitlets"])
-        if f["in_target"]
+    well = [
+        index in outcome.errors_mm
+        for outcome in outcomes
+        for index, fruitlet in enumerate(outcome.truth["fruitlets"])
+        if fruitlet["in_target"] and fruitlet["visible_fraction"] >= WELL_VISIBLE
     ]
-    well = [sized for visible, sized in in_cluster if visible]
     true_total_mm = sum(
         o.truth["fruitlets"][k]["diameter_mm"] for o in outcomes for k in o.errors_mm
     )
@@ -120,7 +118,6 @@ def compute_metrics(outcomes: Sequence[Outcome]) -> Metrics:
         within_1_sd_fraction=round(float((in_sds < 1).mean()), 4),
         within_95_fraction=round(float((in_sds < 1.96).mean()), 4),
         sized_fraction_well_visible=round(sum(well) / max(len(well), 1), 4),
-        sized_fraction=round(sum(s for _, s in in_cluster) / max(len(in_cluster), 1), 4),
         false_positive_fraction=round(
             sum(o.false_positives for o in outcomes) / max(detections, 1), 4
         ),

@@ -14,7 +14,7 @@ from scipy.optimize import minimize
 
 from export.data.render_orchard import DAYLIGHT_TUNING, TUNING, iter_pair_folders
 from export.evaluate.sizes import analyze_pair
-from fieldcam.types import Method, Settings
+from fieldcam.types import Method
 from fieldcam.types.results import Uncertainty
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.outline import Observation
@@ -91,7 +91,7 @@ def _measure_pair(
     pipeline: Pipeline, folder: Path, parameters: SizingParameters
 ) -> Iterator[tuple[float, ...]]:
     observed = observe(pipeline)
-    outcome = analyze_pair(pipeline, folder, Settings())
+    outcome = analyze_pair(pipeline, folder)
     sizes = [size_fruitlet(each, parameters) for each in observed]
     for detection, match in zip(outcome.target, outcome.matches, strict=True):
         size = sizes[detection["id"]]
