@@ -24,7 +24,7 @@ class Cause(StrEnum):
     WRONG_RATE = "wrong rates"
     """Rates between the sizes of two different fruitlets."""
     SIZING = "sizes and cutoff"
-    """Rightly matched fruitlets that an error of a size or of the reference rate misclassifies."""
+    """Correctly matched fruitlets that a sizing error puts on the wrong side of the cutoff."""
 
 
 def forecast_clusters(clusters: Sequence[PassedCluster]) -> tuple[Forecast, Forecast]:
@@ -66,7 +66,7 @@ def split_error(
     }
     unmatched = {int(fruit.fruitlet.fruitlet): fruit.persistence or 0.0 for fruit in exact}
     errors = dict.fromkeys(Cause, 0.0)
-    # Of two rows of one fruitlet, the one without a rate is the duplicate.
+    # Of two rows of one fruitlet, the one with a rate decides its forecast, so it comes first.
     for row in sorted(camera, key=lambda row: row.growth is None):
         fruit_id = fruit_ids.get((DATES[1], row.fruitlet.fruitlet))
         predicted = row.persistence or 0.0

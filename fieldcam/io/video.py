@@ -209,7 +209,9 @@ class VideoReader:
         stream.thread_count = min(DECODER_THREADS, count_usable_cores())
         try:
             packets = self._container.demux(stream)
-            for packet in _thin_packets(packets, self._sample_s) if self._sample_s else packets:
+            if self._sample_s:
+                packets = _thin_packets(packets, self._sample_s)
+            for packet in packets:
                 self.is_damaged |= packet.is_corrupt
                 try:
                     yield from stream.decode(packet)

@@ -384,7 +384,10 @@ def _overrides_camera(scan: Scan, size: events.FruitletEvent) -> bool:
 def _list_other_fruit(
     scan: Scan, views: Mapping[EntryId, View], size: Statement[events.FruitletEvent]
 ) -> frozenset[DetectionRef]:
-    """Return the detections that the operator knew not to be a caliper size's fruitlet."""
+    """Return the detections that were already numbered when a caliper size was entered.
+
+    The operator could see their rows, so a fruitlet that was added by hand is none of them.
+    """
     entries = [size.entry]
     for statement in scan.facts.select(events.Unphotographed):
         if statement.event.number == size.event.number:
