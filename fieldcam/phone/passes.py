@@ -55,7 +55,8 @@ REMEDIES = {
     " each of the two with its own fruit and tag in the middle.",
     ReasonCode.TOO_FAR: "The tag is too small in the picture. Film from 20 to 30 cm.",
     ReasonCode.ZOOMED: "The picture was zoomed, or its distance changed. Keep both the same.",
-    ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little. Take it once around the cluster.",
+    ReasonCode.TOO_LITTLE_MOVEMENT: "The phone moved too little, or lost the tag. Circle the"
+    " cluster once with the tag in view.",
     ReasonCode.STRETCHED: "The tag is not square. Use a flat card and the unedited video.",
     ReasonCode.BLURRED: "The video is blurred. Move more slowly, and a little farther away.",
     ReasonCode.NO_FRUITLETS: "No fruitlet was found. Unless all fell, keep them in the middle.",

@@ -9,6 +9,7 @@ from scipy.spatial.transform import Rotation
 
 from fieldcam.phone.passes import (
     MAX_VIEWS,
+    REMEDIES,
     ViewSelection,
     estimate_attitudes,
     find_passes,
@@ -107,6 +108,11 @@ def test_unusable_pass_has_a_reason_and_no_views(
     tags: list[TagPose | None], flaw: ReasonCode
 ) -> None:
     assert find(tags) == [ViewSelection(8, {}, flaw)]
+
+
+def test_message_for_a_loop_that_lost_its_tag_names_the_tag() -> None:
+    (found,) = find([*film(circle(30))[:7], *[None] * 49])
+    assert found.flaw is not None and "tag" in REMEDIES[found.flaw]
 
 
 def test_attitudes_survive_a_twisting_card_a_flipped_pose_and_a_gap() -> None:
