@@ -13,6 +13,7 @@ from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
 from export.evaluate.study_captures import to_study_date
 from export.simulator import ClusterPlan
 from export.simulator.cameras import PASS_YAWS_DEG
+from fieldcam.tracking.fusion import is_usable
 from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import Association, ScanInput, View
@@ -154,7 +155,7 @@ def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
             cause = "not the cluster's fruit" if None in (before, after) else "two fruitlets mixed"
             yield from (("wrong", 1), (f"wrong: {cause}", 1))
     causes = {each: _explain_loss(cluster, each) for each in after_mm}
-    trackable = {each for each, cause in causes.items() if not cause.startswith("networks")}
+    trackable = {each for each, cause in causes.items() if cause.startswith("tracker")}
     yield from ((f"lost: {cause}", 1) for each, cause in causes.items() if each not in right)
     yield from (("trackable", len(trackable)), ("trackable_right", len(trackable & right)))
     yield from (("right", len(right)), ("stayed", len(after_mm)), ("clusters", 1))
@@ -164,6 +165,8 @@ def _score_rates(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
 
 def _explain_loss(cluster: PassedCluster, fruitlet: int) -> str:
     """Return the first stage at which a fruitlet's rate can have been lost."""
+    if not all(any(map(is_usable, scan.views)) for scan in cluster.scans):
+        return "no usable view on one day"
     errors = [
         [
             abs((each.diameter_mm or math.inf) / true.diameter_mm - 1)

@@ -159,3 +159,12 @@ def test_a_loop_starts_in_front_and_runs_both_ways() -> None:
     front, *oval = PassShape.LOOP.directions_deg
     assert np.abs(oval).max(axis=0) == pytest.approx((55, 30))
     assert not any(front)
+
+
+def test_rates_lost_to_a_refused_pass_are_not_blamed_on_the_networks(
+    clusters: list[PassedCluster],
+) -> None:
+    first, second = clusters[0].scans
+    counts = score_cluster(replace(clusters[0], scans=(first, replace(second, views=()))))
+    assert counts["lost: no usable view on one day"] == counts["stayed"] > 0
+    assert counts["trackable"] == 0
