@@ -202,6 +202,28 @@ def test_bundled_file_agrees_with_the_bundled_weights_on_every_size(
     assert all(len(found[0]) for found in conversion.run_exported(graph, exported[1], images))
 
 
+@pytest.mark.parametrize("rows", [slice(1, None), slice(None, None, -1)], ids=["lost", "swapped"])
+def test_parity_check_tells_a_tie_from_a_faulty_graph(
+    exported: tuple[conversion.FruitletGraph, Path], monkeypatch: pytest.MonkeyPatch, rows: slice
+) -> None:
+    graph, path = exported
+    image = conversion.draw_parity_images()[0]
+    forward = graph.forward
+    is_faulty = False
+
+    def select_other_detections(**inputs: torch.Tensor) -> conversion.Outputs:
+        outputs = forward(**inputs)
+        if is_faulty or torch.equal(inputs["image"], image):
+            return tuple(torch.stack(list(output)[rows]) for output in outputs)
+        return outputs
+
+    monkeypatch.setattr(graph, "forward", select_other_detections)
+    assert conversion.check_parity(graph, path, [image])["boxes_px"] < 0.01
+    is_faulty = True
+    with pytest.raises(InputError):
+        conversion.check_parity(graph, path, [image])
+
+
 def test_onnx_appends_extra_boxes(exported: tuple[conversion.FruitletGraph, Path]) -> None:
     (graph, path), image = exported, conversion.draw_parity_images()[2]
     boxes = torch.tensor([[5.0, 6.0, 40.0, 44.0], [-8.0, 30.0, 90.0, 120.0], [70, 9, 92, 31]])

@@ -107,7 +107,7 @@ def test_torchvision_with_custom_anchors_and_normalization(tmp_path: Path) -> No
     assert len(theirs) and torch.allclose(ours, theirs, atol=0.01)
 
 
-def test_detections_match_torchvision(tmp_path: Path) -> None:
+def test_detections_match_torchvision(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     from torchvision.models.detection import MaskRCNN
     from torchvision.models.detection.backbone_utils import resnet_fpn_backbone
 
@@ -133,6 +133,21 @@ def test_detections_match_torchvision(tmp_path: Path) -> None:
     agreement = graphs.measure_agreement(graph, tmp_path / "mine.onnx", [image])
     assert agreement.is_within_limits
     assert agreement.fruitlets
+
+    # A tie moves boxes in one image, whereas a faulty graph moves them in all.
+    forward = graph.forward
+    is_faulty = False
+
+    def move_boxes(**inputs: torch.Tensor) -> networks.Outputs:
+        found, *others = forward(**inputs)
+        if is_faulty or torch.equal(inputs["image"], image):
+            found += 0.2
+        return found, *others
+
+    monkeypatch.setattr(graph, "forward", move_boxes)
+    assert graphs.measure_agreement(graph, tmp_path / "mine.onnx", [image]).is_within_limits
+    is_faulty = True
+    assert not graphs.measure_agreement(graph, tmp_path / "mine.onnx", [image]).is_within_limits
 
 
 @pytest.mark.parametrize(
