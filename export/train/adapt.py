@@ -72,7 +72,8 @@ def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
                     f"Skipped {capture.name}: not all of its cluster's fruitlets are outlined.\n"
                 )
             else:
-                clusters[f"{season.block.id} {capture.tag_id}"].append(photo)
+                # The key decides what is held out, so it can't contain the block's random ID.
+                clusters[f"{season.block.name} {capture.day.year} {capture.tag_id}"].append(photo)
     return clusters
 
 

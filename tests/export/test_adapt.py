@@ -106,6 +106,11 @@ def test_better_network_is_installed_for_all_visits_and_can_be_undone(
     assert run(data, "--undo") == 2
 
 
+def test_clusters_are_split_by_names_that_another_import_repeats(walked: Path) -> None:
+    tag_ids = [cluster.tag_id for cluster in BlockPlan.plan(1, CLUSTERS).clusters]
+    assert set(adapt.load_clusters(walked)) == {f"North 2026 {tag_id}" for tag_id in tag_ids}
+
+
 def test_too_few_clusters_are_an_input_error(
     walked: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
