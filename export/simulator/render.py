@@ -1,6 +1,7 @@
 """Ray-traced rendering of one camera's view, with per-pixel geometry.
 
 Scenes are lit by flash lamps next to the lenses and by weak daylight, against a distant backdrop.
+Rows of large arrays are selected with `take`, which is faster than indexing.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ OCCLUDING_PARTS = (MeshPart.LEAF, MeshPart.STEM, MeshPart.BARK, MeshPart.STRING)
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Hits:
-    """The first hits of N rays. Where `triangle` is MISS, the other values are undefined."""
+    """The first hits of N rays. A miss has the triangle MISS and an infinite distance."""
 
     triangle: I32
     """(N,)"""
@@ -305,10 +306,9 @@ class Renderer:
         samples = self._subpixel_colors(camera_x_mm, subpixels, pixels, object_id, color)
         smooth = color[rough] + samples.reshape(len(_SUBPIXELS), len(rough), 3).sum(axis=0)
         color[rough] = smooth / (len(_SUBPIXELS) + 1)
-        depth_mm = np.where(hits.found, hits.distance, np.float32(np.inf))
         fruitlet = np.where(hits.found, self.soup.fruitlet[hits.triangle], np.int16(-1))
         is_skin = hits.found & (self.soup.part[hits.triangle] == MeshPart.FRUIT)
-        maps = depth_mm.reshape(shape), fruitlet.reshape(shape), is_skin.reshape(shape)
+        maps = hits.distance.reshape(shape), fruitlet.reshape(shape), is_skin.reshape(shape)
         return CameraView(region, color.reshape(*shape, 3), *maps)
 
     def view_coarsely(self, camera_x_mm: float) -> CameraView:
@@ -318,7 +318,7 @@ class Renderer:
         rays, hits = self._cast(camera_x_mm, (_pixel_centers(small) + 0.5) * COARSE_PX - 0.5)
         shape = small.height, small.width
         color = self._color(camera_x_mm, rays, hits).reshape(*shape, 3)
-        depth_mm = np.where(hits.found, hits.distance, np.float32(np.inf)).reshape(shape)
+        depth_mm = hits.distance.reshape(shape)
         return CameraView(
             Region.whole(*size_px),
             np.asarray(cv2.resize(color, size_px, interpolation=cv2.INTER_LINEAR), np.float32),
@@ -461,7 +461,7 @@ def find_tag_occluders(scene: Scene, pose: CameraPose, cameras_x_mm: tuple[float
         if near:
             soup = join_meshes([moved[k] for k in near])
             hits = find_hits(soup, origin, points - origin)
-            first = hits.triangle[hits.found & (hits.distance < _ON_CARD)]
+            first = hits.triangle[hits.distance < _ON_CARD]
             occluders |= {near[object_id] for object_id in soup.object_id[first].tolist()}
     return occluders
 
