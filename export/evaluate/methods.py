@@ -18,11 +18,11 @@ from export.data.render_sweeps import (
 )
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
-from export.evaluate.passes import FOLDER
+from export.evaluate.passes import FOLDER, ClusterCount
 from export.evaluate.study_captures import load_pipeline, to_study_date
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset
-from fieldcam._util.command_line import Count, PositiveCount
+from fieldcam._util.command_line import Count
 from fieldcam.io.images import read_pair
 from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Expectation, Method, Settings, StereoPair
@@ -84,7 +84,7 @@ def _keep_views(scans: Sequence[ScanInput], count: int) -> tuple[ScanInput, ...]
 
 
 def evaluate_methods(
-    *, seed: Count, clusters: PositiveCount = 40, camera: CameraPreset = CameraPreset.FLASH_RIG
+    *, seed: Count, clusters: ClusterCount = 40, camera: CameraPreset = CameraPreset.FLASH_RIG
 ) -> None:
     """Compare the paper's sizing and matching with ours, on the same one or two photos.
 

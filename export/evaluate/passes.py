@@ -7,6 +7,7 @@ from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Annotated
 
 import msgspec
 import numpy as np
@@ -33,8 +34,7 @@ from export.evaluate.study_captures import expect_view, get_cache_name, load_pip
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
-from fieldcam._util.command_line import Count, PositiveCount, Switch
-from fieldcam.errors import InputError
+from fieldcam._util.command_line import Count, PositiveCount, Switch, parse_count, parse_with
 from fieldcam.io.images import read_pair
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import (
@@ -45,6 +45,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.serialization import dump_json, unpack_array
 
+ClusterCount = Annotated[int, parse_with(partial(parse_count, least=1, most=MAX_CLUSTERS), "N")]
 FOLDER = Path("export/.cache/passes")
 DISPARITY_CELL_PX = 6
 """A cached disparity map only has to show what hides a fruitlet, so it is coarse."""
@@ -137,7 +138,7 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 def evaluate_passes(
     *,
     seed: Count,
-    clusters: PositiveCount = 40,
+    clusters: ClusterCount = 40,
     camera: CameraPreset = CameraPreset.FLASH_RIG,
     shape: PassShape = PassShape.LOOP,
     uncached: Switch = False,
@@ -161,8 +162,6 @@ def evaluate_passes(
         uncached: Analyze the views as a walk does.
         processes: The number of processes.
     """
-    if clusters > MAX_CLUSTERS:
-        raise InputError(f"--clusters can be at most {MAX_CLUSTERS}.")
     block = plan_block(seed, camera)
     folder = FOLDER / f"{camera}-{shape}-{seed}"
     with ProcessPoolExecutor(processes) as pool:

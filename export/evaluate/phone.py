@@ -14,10 +14,11 @@ from export.data.render_phone import (
     plan_phone_block,
     render_clips,
 )
-from export.data.render_sweeps import DAYS, MAX_CLUSTERS, ShownFruitlet, ViewTruth
+from export.data.render_sweeps import DAYS, ShownFruitlet, ViewTruth
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
 from export.evaluate.pass_scores import PassedCluster, compute_figures, score_cluster
+from export.evaluate.passes import ClusterCount
 from export.evaluate.study_captures import to_study_date
 from export.simulator import BlockPlan
 from export.simulator.phone import PhoneLoop
@@ -92,7 +93,7 @@ def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
 
 
 def evaluate_phone(
-    *, seed: Count, clusters: PositiveCount = 32, cache: Path = FOLDER, processes: PositiveCount = 2
+    *, seed: Count, clusters: ClusterCount = 32, cache: Path = FOLDER, processes: PositiveCount = 2
 ) -> None:
     """Score the sizes and growth rates from a phone's rendered clips.
 
@@ -106,8 +107,8 @@ def evaluate_phone(
         cache: The folder for the clips and the data folder.
         processes: The number of processes that render.
     """
-    if not 3 <= clusters <= MAX_CLUSTERS:
-        raise InputError(f"--clusters must be from 3 to {MAX_CLUSTERS}, so that one is in wind.")
+    if clusters < 3:
+        raise InputError("--clusters must be at least 3, so that one is in wind.")
     folder = cache / str(seed)
     block = plan_phone_block(seed)
     with ProcessPoolExecutor(processes) as pool:

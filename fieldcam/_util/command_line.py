@@ -137,10 +137,12 @@ def parse_positive_number(text: str) -> float:
     return value
 
 
-def parse_count(text: str, least: int = 0) -> int:
-    """Parse an integer of at least `least` with up to nine digits."""
+def parse_count(text: str, least: int = 0, most: int | None = None) -> int:
+    """Parse an integer from `least` to `most` with up to nine digits."""
     if not (text.isascii() and text.isdigit() and len(text) < 10 and int(text) >= least):
         raise ValueError(f"{text!r} is not a whole number of at least {least}")
+    if most is not None and int(text) > most:
+        raise ValueError(f"{text} is more than the maximum of {most}")
     return int(text)
 
 
