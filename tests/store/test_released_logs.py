@@ -13,7 +13,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {events.PassRecorded, events.PassExcluded}
+UNRELEASED: set[type[events.Event]] = set()
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -48,6 +48,16 @@ def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
     assert [each.result.pass_view for each in views if each.result] == list(range(12))
     assert [each.is_kept for each in views] == [True] + [False] * 11
     assert {south.get_tag_size_mm(each) for each in views} == {27.5}
+
+
+def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
+    entries = read_log(LOGS[0].with_name("0.8.0.jsonl"))
+    block = next(entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated))
+    season = fold(entries, block)
+    (capture,) = season.get_scan(11, date(2026, 5, 21)).captures
+    recorded = capture.facts.last(events.PassRecorded)
+    assert recorded is not None and recorded.is_complete
+    assert [capture.tag_id for capture in season.withdrawn.values()] == [23]
 
 
 def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
