@@ -2,11 +2,11 @@
 
 import numpy as np
 import pytest
+from support.sketched_captures import ClusterSketch, SketchedVisit, sketch_visits
 
 from export.simulator.capture import compute_camera_pose, draw_shot, get_calibration
 from export.simulator.plan import BlockPlan
 from export.simulator.scene import build_scene, lay_out_cluster
-from export.simulator.sketch import ClusterSketch, SketchedVisit, sketch_visits
 from fieldcam.types.serialization import load_result
 from fieldcam.vision.tags import detect_tags
 

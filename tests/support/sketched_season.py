@@ -9,12 +9,6 @@ import numpy as np
 
 from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
-from export.simulator.sketch import (
-    ClusterSketch,
-    SketchedVisit,
-    downsample_calibration,
-    sketch_visits,
-)
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.commands.blocks import import_route
 from fieldcam.commands.scans import to_pixel
@@ -49,6 +43,12 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.serialization import parse_result
+from support.sketched_captures import (
+    ClusterSketch,
+    SketchedVisit,
+    downsample_calibration,
+    sketch_visits,
+)
 
 SEED = 13
 TREES, PER_TREE = 10, 5

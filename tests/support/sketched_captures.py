@@ -2,7 +2,7 @@
 
 Positions match the rendered orchard, and sizes have the camera's typical errors. Fruitlets are
 painted as spheres with a stalk and a calyx, with depth and object IDs for occlusion. A hundred
-sketches take seconds, so a new user can explore a whole season.
+sketches take seconds, so a test can store a whole season.
 """
 
 from __future__ import annotations
