@@ -845,7 +845,7 @@ class Block:
         """Return the rows of `fieldcam export csv`: one dict per fruitlet and capture.
 
         Retaken captures and fruitlets of neighboring clusters are included. For the measurements
-        that count, keep the rows that have a `state`.
+        in use, keep the rows that have a `state`.
         docs/reference/file-formats.md describes the columns.
         """
         from fieldcam.dataset.export import FRUITLET_COLUMNS, iter_fruitlet_rows

@@ -288,7 +288,7 @@ class CaptureMachine:
         self._aim.steady_since_s = self._aim.time_s + SWITCH_S
 
     def repeat_pass(self, tag_id: int) -> None:
-        """Take another pass of a cluster, even if an earlier one still counts."""
+        """Take another pass of a cluster, even if an earlier one is still valid."""
         self.reopen_scan(tag_id)
         self._passes_by_tag[tag_id] = 0
         self._retaking = tag_id

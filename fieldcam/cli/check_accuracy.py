@@ -172,7 +172,7 @@ def _store_result(data: Path, calibration: Path, result: AccuracyResult) -> None
         earlier = store.load_catalog().find_accuracy_check(name)
         has_failed = earlier is not None and earlier.outcome is AccuracyOutcome.FAIL
         if has_failed and result.outcome is AccuracyOutcome.INCONCLUSIVE:
-            narrate("This calibration failed an earlier check, which counts until one passes.")
+            narrate("This calibration failed an earlier check, which applies until one passes.")
         else:
             assert result.bias_pct is not None  # It has at least one ball.
             figures = len(result.balls), result.bias_pct.value, result.sd_pct

@@ -191,7 +191,7 @@ def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[even
 def switch_target(visit: OpenVisit) -> CommandOutcome:
     """Make the next cluster the tagged one in all of the scan's views, wrapping around.
 
-    The choice is stored with the last view that counts and shows several clusters. A view that was
+    The choice is stored with the last usable view that shows several clusters. A view that was
     searched only around the other cluster is analyzed again.
     """
     visit.require_capture()
@@ -288,7 +288,7 @@ def _describe_outline(found: Detection, is_span: bool, is_replacement: bool) -> 
 
 
 def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, day: date) -> str:
-    """Add a fruit that was pointed at in a photo whose sizes don't count; return a message.
+    """Add a fruit that was pointed at in a photo whose sizes are not used; return a message.
 
     The outline alone would not reach the list, so the fruit is also recorded as added by hand.
     """
@@ -296,7 +296,7 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
     if not listed.used:
-        raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
+        raise CommandRefusedError("This cluster has no usable photo. Take one first.")
     photo = season.captures[outlined.capture]
     corrections = align_corrections(photo.facts.statements, photo.correction)
     earlier_outlines = [event for event in corrections if isinstance(event, events.Outlined)]
@@ -307,7 +307,7 @@ def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, 
     number = Pick.of_new(season, tag_id, day, listed).number
     added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=seen_at)
     visit.store.append(outlined, added, *store_numbers(season, tag_id, day))
-    return f"Added fruitlet {number} without a size, because this photo does not count."
+    return f"Added fruitlet {number} without a size, because this photo is not usable."
 
 
 def _require_analyzed(visit: OpenVisit, capture: EntryId) -> DisplayedCapture:

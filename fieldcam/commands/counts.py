@@ -30,7 +30,7 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
     if (tag_id, day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
     if scan.state is ScanState.BY_CALIPERS:
-        raise CommandRefusedError(f"{name} has no photo that counts. Its sheet is its count.")
+        raise CommandRefusedError(f"{name} was measured with calipers, so it needs no count.")
     if scan.state is ScanState.SKIPPED:
         raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     listed = season.load_list(tag_id, day)

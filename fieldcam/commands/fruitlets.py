@@ -184,7 +184,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     if any(event.number == pick.number for event in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
     if not (scan.views or scan.state.is_finished):
-        raise CommandRefusedError("This cluster has no photo that counts. Take one first.")
+        raise CommandRefusedError("This cluster has no usable photo. Take one first.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
         if warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm):

@@ -184,7 +184,7 @@ def record_finish(
     why: str = "",
     is_by_person: bool = False,
 ) -> bool:
-    """Accept a scan's views that count, reject the other analyzed ones, and store its numbers.
+    """Accept a scan's usable views, reject the other analyzed ones, and store its numbers.
 
     Args:
         visit: The visit.

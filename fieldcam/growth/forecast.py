@@ -114,7 +114,7 @@ class FruitletForecast:
 
     @property
     def rate_mm_per_day(self) -> float | None:
-        """The growth rate, or None if it has none that counts."""
+        """The growth rate, or None if it has no valid one."""
         return None if self.growth is None else self.growth.rate_mm_per_day
 
 

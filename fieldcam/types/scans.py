@@ -82,7 +82,7 @@ class ListedFruitlet:
     number: int
     presence: Presence
     diameter_mm: float | None = None
-    """The size that counts: by hand, or else the weighted mean of today's views."""
+    """The size in use: by hand, or else the weighted mean of today's views."""
     sd_mm: float | None = None
     before: Presence | None = None
     """Its state on the previous visit, or None if it is new."""
@@ -148,7 +148,7 @@ class FruitletList:
     turn_deg: int = 0
     """How far to move around the cluster from the last view, if the next step is a move."""
     used: tuple[EntryId, ...] = ()
-    """Today's views that count, in the order in which they were taken."""
+    """Today's usable views, in the order in which they were taken."""
     cluster_mm: tuple[float, float, float] | None = None
     """The cluster's center in its tag's frame, if the next view need search only there."""
     final_step: NextStep = NextStep.RETAKE

@@ -180,7 +180,7 @@ def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
 
 
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
-    """Format the views that count and, for single photos, how many more are probably needed."""
+    """Format the usable views and, for single photos, how many more are probably needed."""
     taken = len(listed.used)
     if is_live or not listed.next_step.is_move:
         return format_count(taken, "view") if taken else ""
