@@ -284,9 +284,9 @@ def _describe_scan(scan: ImportedScan) -> dict[str, object]:
 
 def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
     """Yield a heading for each day, and each cluster's views, sizes and notes below it."""
-    for day, own in groupby(scans, key=lambda scan: scan.day):
+    for day, day_scans in groupby(scans, key=lambda scan: scan.day):
         yield f"\nClusters on {day}:"
-        for scan in own:
+        for scan in day_scans:
             listed = scan.listed
             parts = [f"{len(listed.used)} of {format_count(scan.views, 'view')} usable"]
             if sizes := [f"{row.diameter_mm:.2f}" for row in listed.fruitlets if row.diameter_mm]:

@@ -63,8 +63,8 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
     """Load a cluster's caliper sheet for a day. Screens must call this from a worker thread."""
     entered = season.get_scan(tag_id, day).caliper_sheet
     last_sizes = {}
-    for listed_on, listed in season.load_lists(tag_id).by_day.items():
-        for row in listed.fruitlets:
+    for listed_on, scan_list in season.load_lists(tag_id).by_day.items():
+        for row in scan_list.fruitlets:
             if listed_on < day and row.diameter_mm and row.source:
                 last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, row.source)
     rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}

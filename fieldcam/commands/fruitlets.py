@@ -112,8 +112,8 @@ def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, eve
 
 def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
     """Return whether a visit after the pick's day found fruitlet `number` on the tree."""
-    for day, listed in season.load_lists(pick.tag_id).by_day.items():
-        row = listed.find(number)
+    for day, scan_list in season.load_lists(pick.tag_id).by_day.items():
+        row = scan_list.find(number)
         if day > pick.day and row is not None and row.presence in (Presence.SIZED, Presence.SEEN):
             return True
     return False
@@ -389,10 +389,10 @@ def _is_confirmed_on_other_day(
     season: StoredSeason, tag_id: int, numbers: Container[int], since: date, day: date
 ) -> bool:
     """Return whether a visit other than `day`, from `since` on, confirms one of the numbers."""
-    for other_day, listed in season.load_lists(tag_id).by_day.items():
+    for other_day, scan_list in season.load_lists(tag_id).by_day.items():
         if other_day < since or other_day == day:
             continue
-        confirmed = (row for row in listed.fruitlets if row.refs and row.is_confirmed)
+        confirmed = (row for row in scan_list.fruitlets if row.refs and row.is_confirmed)
         if any(row.number in numbers for row in confirmed):
             return True
     return False
@@ -443,11 +443,11 @@ def _renumber(
     """
     first_day = since or day
     changed = {}
-    for listed_on, listed in season.load_lists(tag_id).all_by_day.items():
-        is_other_unknown = listed_on != day and listed.outcome is ScanOutcome.UNKNOWN
+    for listed_on, scan_list in season.load_lists(tag_id).all_by_day.items():
+        is_other_unknown = listed_on != day and scan_list.outcome is ScanOutcome.UNKNOWN
         if listed_on < first_day or is_other_unknown:
             continue
-        for fruitlet in listed.fruitlets:
+        for fruitlet in scan_list.fruitlets:
             if fruitlet.number in changes:
                 for ref in fruitlet.refs:
                     changed[ref] = changes[fruitlet.number]

@@ -141,7 +141,7 @@ def find_suspect_trees(
     fastest = Counter(tree for rate, tree, _ in rated if rate >= slowest)
     unchanged = Counter(tree for rate, tree, _ in rated if rate == 0)
     return {
-        tree: [size for _, own, size in rated if own == tree]
+        tree: [size for _, fruit_tree, size in rated if fruit_tree == tree]
         for tree, count in counts.items()
         if MIN_SAMPLE <= count <= len(rated) / 3
         and (fastest[tree] >= NEARLY_ALL * fastest.total() or unchanged[tree] >= NEARLY_ALL * count)

@@ -189,7 +189,7 @@ def _infer_order(
             DateOrder, key=lambda order: sum(order in by_order for by_order in parsed.values())
         )
     numeric = filter(None, (_NUMBERS.fullmatch(strip_time(text)) for text in parsed))
-    if any(len(found[4]) == 2 for found in numeric):  # The year may have two digits.
+    if any(len(date_match[4]) == 2 for date_match in numeric):  # The year may have two digits.
         possible = _filter_single_season(possible, parsed)
     for text, candidates in parsed.items():
         if len({candidates[order] for order in possible}) > 1:

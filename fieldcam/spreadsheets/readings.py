@@ -133,5 +133,7 @@ def _count_shrunk(cells: Sequence[FruitOnDay]) -> int:
     for fruit in sorted(cells, key=lambda fruit: fruit.day):
         if fruit.diameter_mm is not None:
             sizes_mm.setdefault((fruit.cluster, fruit.fruit), []).append(fruit.diameter_mm)
-    steps = (before - after for own in sizes_mm.values() for before, after in pairwise(own))
+    steps = (
+        before - after for series_mm in sizes_mm.values() for before, after in pairwise(series_mm)
+    )
     return sum(step > MAX_SHRUNK_MM for step in steps)

@@ -85,17 +85,17 @@ def _read_sizes(by_fruit: Mapping[Fruit, Mapping[date, FruitOnDay]]) -> Sighting
     if kinds[Placeholder.EMPTY] >= kinds[Placeholder.MISSING] > 0:
         meanings[Placeholder.MISSING] = Presence.NOT_SEEN
     bearing = {cluster for (cluster, _), sized in sightings.items() if sized}
-    for fruit, found in sightings.items():
-        first, last = min(found, default=date.max), max(found, default=date.min)
+    for fruit, fruit_sightings in sightings.items():
+        first, last = min(fruit_sightings, default=date.max), max(fruit_sightings, default=date.min)
         for visit in (visit for visit in visits if fruit[0] in visit.clusters):
             days = visit.days_of[fruit[0]]
-            if first < days[0] <= last and found.keys().isdisjoint(days):
-                found[days[-1]] = Sighting(Presence.NOT_SEEN)
+            if first < days[0] <= last and fruit_sightings.keys().isdisjoint(days):
+                fruit_sightings[days[-1]] = Sighting(Presence.NOT_SEEN)
         # A row without any size says something only about a cluster that never had fruit.
-        if found or fruit[0] not in bearing:
+        if fruit_sightings or fruit[0] not in bearing:
             for cell in endings[fruit]:
                 if presence := cell.presence or meanings.get(cell.placeholder):
-                    found[cell.day] = Sighting(presence)
+                    fruit_sightings[cell.day] = Sighting(presence)
     return sightings
 
 

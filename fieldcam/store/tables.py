@@ -69,9 +69,9 @@ _PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
 
 def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
     """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
-    for day, listed in season.load_lists(tag_id).by_day.items():
+    for day, scan_list in season.load_lists(tag_id).by_day.items():
         sheet = season.get_scan(tag_id, day).caliper_sheet
-        for row in listed.fruitlets:
+        for row in scan_list.fruitlets:
             by_hand = sheet.get(row.number)
             yield _locate(season, day, tag_id) | {
                 "number": row.number,
@@ -248,11 +248,11 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
     captures: dict[int | None, list[Capture]] = {tag: [] for tag in (*written, *season.clusters)}
     for capture in season.captures.values():
         captures.setdefault(capture.tag_id, []).append(capture)
-    for tag_id, own in captures.items():
+    for tag_id, tag_captures in captures.items():
         if is_canceled():
             return
-        if written.get(tag_id) != (key := _compute_rows_key(season, tag_id, own)):
-            rows, is_readable = _build_cluster_rows(season, tag_id, own, key)
+        if written.get(tag_id) != (key := _compute_rows_key(season, tag_id, tag_captures)):
+            rows, is_readable = _build_cluster_rows(season, tag_id, tag_captures, key)
             if not store.transact(write_cluster, tag_id, rows):
                 return
             is_complete &= is_readable

@@ -99,6 +99,7 @@ def fit_sphere(
     if found.diameter_mm is None or found.range_mm is None:
         return None
     radius_px = found.diameter_mm / 2 * calibration.px_per_mm(found.range_mm)
+    # On average, a sphere's visible surface is a third of its diameter nearer than its center.
     shift_px = calibration.disparity_px(found.range_mm + found.diameter_mm / 3)
     centers_px = np.array(found.center_px) - [(0, 0), (shift_px, 0)]
     left, right = (
@@ -107,8 +108,10 @@ def fit_sphere(
     )
     if left is None or right is None:
         return None
-    axes = np.array([left[0], right[0]])
-    sines = np.array([left[1], right[1]])
+    left_axis, left_sine = left
+    right_axis, right_sine = right
+    axes = np.array([left_axis, right_axis])
+    sines = np.array([left_sine, right_sine])
     slopes = axes[:, 0] / axes[:, 2]
     if slopes[0] <= slopes[1]:
         return None

@@ -128,13 +128,15 @@ def read_clip(
         _check_single(path, seen)
         has_tag = any(preview.tags for preview in seen)
         reading = VideoContents(has_tag=has_tag, is_damaged=reader.is_damaged, end_s=times_s[-1])
-        for found in find_passes(times_s, seen, np.array(thumbnails, np.float64)):
-            if found.flaw is not None:
-                reading.flaws.append((found.tag_id, found.flaw))
+        for clip_pass in find_passes(times_s, seen, np.array(thumbnails, np.float64)):
+            if clip_pass.flaw is not None:
+                reading.flaws.append((clip_pass.tag_id, clip_pass.flaw))
                 continue
-            tags = {times_s[k]: seen[k].find_tag(found.tag_id) for k in found.segment}
+            tags = {times_s[k]: seen[k].find_tag(clip_pass.tag_id) for k in clip_pass.segment}
             trail = tuple(make_trajectory_point(time_s, tag) for time_s, tag in tags.items() if tag)
-            reading.passes.append(replace(_save_pass(found, waiting, sha256, objects), trail=trail))
+            reading.passes.append(
+                replace(_save_pass(clip_pass, waiting, sha256, objects), trail=trail)
+            )
     yield reading
 
 

@@ -25,7 +25,7 @@ def remove_faults(xml: str, find_error: Callable[[str], str]) -> tuple[str, dict
     """
     first, *nodes, last = re.split(r"(?<=>)\n(?=<)", xml)
     names = [_NAME.findall(node) for node in nodes]
-    index_of = {name: k for k, own in enumerate(names) for name in own}
+    index_of = {name: k for k, node_names in enumerate(names) for name in node_names}
     needs = [
         {index_of[name] for name in _REFERENCE.findall(_HINT.sub("", node)) if name in index_of}
         for node in nodes

@@ -209,7 +209,9 @@ def list_cameras(backend: IBackend | None = None) -> tuple[AttachedCamera, ...]:
 def _inspect_camera(device: usb.core.Device, interfaces: CameraInterfaces) -> AttachedCamera:
     """Read a camera's names, USB location, speed and power requirement."""
     usual = (device.iManufacturer, device.iProduct, device.iSerialNumber, 0, 0)
-    indices = tuple(own or other for own, other in zip(interfaces.names, usual, strict=True))
+    indices = tuple(
+        index or default for index, default in zip(interfaces.names, usual, strict=True)
+    )
     names, error = read_strings(device, indices)
     return AttachedCamera(
         CameraNames(*names),
