@@ -63,7 +63,7 @@ test-torture: $(VENV)/.test-ready ## Check that kills and full disks lose no dat
 bench: $(VENV)/.test-ready ## Compare the speed with that of BASE=COMMIT, and check the limits
 	PYTHONPATH=tests $(BIN)/python -m benchmarks.regression $(BASE) $(BENCH_ARGS)
 
-train-held-out: $(VENV)/.export-ready ## Train two detectors that never see those frames
+train-held-out: $(VENV)/.export-ready ## Train two detectors that never see the real fruitlet frames
 	@test -d $(REAL)/fruit || { echo "$(REAL)/fruit is missing; see docs/reference/data-sets.md." >&2; exit 2; }
 	$(RENDER) --first 4000 --count 175
 	$(RENDER) --first 504000 --count 130 --randomize

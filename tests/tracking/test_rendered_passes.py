@@ -50,6 +50,7 @@ def clusters() -> list[PassedCluster]:
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("light", "count", "right_pct", "wrong_pct", "other_pct"),
+    # The flash loops miss the goal of 7% for other clusters; see docs/explanation/accuracy.md.
     [("daylight", 30, 68, 2, 7), ("flash", 15, 68, 3, 12)],
 )
 def test_enough_rates_are_right_and_few_are_wrong(
