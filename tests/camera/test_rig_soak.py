@@ -28,11 +28,16 @@ def pages() -> int:
     return int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
 
 
-def one_cycle(bench: Bench, rng: random.Random) -> int:
-    """Capture until the rig is unplugged and return the number of pairs."""
+def one_cycle(bench: Bench, rng: random.Random, *, waits_for_pair: bool) -> int:
+    """Capture until the rig is unplugged and return the number of pairs.
+
+    With `waits_for_pair`, the random delay starts at the first pair. Otherwise, a busy machine
+    would almost always unplug the rig while it is being opened.
+    """
     pairs = 0
     pulled = threading.Timer(rng.uniform(0, MAX_PULL_S), bench.emulated.unplug)
-    pulled.start()
+    if not waits_for_pair:
+        pulled.start()
     ends_s = time.monotonic() + PATIENCE_S
     try:
         with bench.finder.open_rig() as rig:
@@ -40,6 +45,8 @@ def one_cycle(bench: Bench, rng: random.Random) -> int:
             while True:
                 rig.capture(2.0)
                 pairs += 1
+                if waits_for_pair and pairs == 1:
+                    pulled.start()
                 rig.preview(2.0)
                 assert time.monotonic() < ends_s, "the pulled plug was not noticed"
     except DeviceError:
@@ -53,7 +60,7 @@ def run_cycles(bench: Bench, rng: random.Random, cycles: int) -> int:
     """Unplug the rig repeatedly and return the number of pairs."""
     pairs = 0
     for cycle in range(1, cycles + 1):
-        pairs += one_cycle(bench, rng)
+        pairs += one_cycle(bench, rng, waits_for_pair=cycle % 2 == 0)
         if cycle % 10 == 0:
             gc.collect()  # Garbage that waits for a full collection would look like a leak.
     return pairs
