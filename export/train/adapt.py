@@ -73,7 +73,8 @@ def load_clusters(data: Path) -> dict[str, list[ClusterPhoto]]:
                 )
             else:
                 # The key decides what is held out, so it can't contain the block's random ID.
-                clusters[f"{season.block.name} {capture.day.year} {capture.tag_id}"].append(photo)
+                first_year = min(season.visits).year
+                clusters[f"{season.block.name} {first_year} {capture.tag_id}"].append(photo)
     return clusters
 
 

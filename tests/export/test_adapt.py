@@ -3,7 +3,7 @@
 import json
 import shutil
 from dataclasses import replace
-from datetime import timedelta
+from datetime import date, timedelta
 from pathlib import Path
 
 import msgspec
@@ -109,6 +109,19 @@ def test_better_network_is_installed_for_all_visits_and_can_be_undone(
 def test_clusters_are_split_by_names_that_another_import_repeats(walked: Path) -> None:
     tag_ids = [cluster.tag_id for cluster in BlockPlan.plan(1, CLUSTERS).clusters]
     assert set(adapt.load_clusters(walked)) == {f"North 2026 {tag_id}" for tag_id in tag_ids}
+
+
+def test_cluster_is_not_divided_at_new_year(data: Path) -> None:
+    with open_store(data) as store:
+        season = store.choose_season(None)
+        capture = list_accepted_captures(season)[0]
+        visit = store.ensure_visit(season.block.id, date(2027, 1, 1))
+        key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
+        store.save_result(key, encoded(load_reviewed_capture(season, capture).result), 1.0)
+        store.append(Decided(key, Action.ACCEPT))
+    clusters = adapt.load_clusters(data)
+    assert len(clusters) == CLUSTERS
+    assert sum(map(len, clusters.values())) == CLUSTERS + 1
 
 
 def test_too_few_clusters_are_an_input_error(
