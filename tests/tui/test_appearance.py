@@ -1,5 +1,7 @@
 """The app's appearance on terminals with different capabilities."""
 
+import gc
+import weakref
 from dataclasses import replace
 from pathlib import Path
 from subprocess import CompletedProcess
@@ -196,6 +198,24 @@ def test_repeated_frame_is_drawn_again_only_if_it_was_dropped(
         assert (driven.get_drawn("#main") is not drawn) is is_dropped
 
     drive(SMALL, script, Appearance(ImageStyle.SIXEL))
+
+
+@pytest.mark.parametrize("appearance", [PIXELS, COLORLESS], ids=["pixels", "diagram"])
+def test_old_frames_are_freed_without_the_garbage_collector(appearance: Appearance) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        images = []
+        for _ in range(6):
+            frame = live_frame()
+            images.append(weakref.ref(frame.image))
+            await driven.send(frame)
+        assert [image() is None for image in images[:3]] == [True] * 3
+
+    gc.disable()
+    try:
+        drive(SMALL, script, appearance)
+    finally:
+        gc.enable()
 
 
 def test_picture_is_sent_again_only_if_text_covered_it() -> None:

@@ -104,7 +104,9 @@ class Picture(Widget):
         self.sketch: Sketch | StripSketch | None = None
         self._drawn = Drawn()
         self._placeholder = ""
-        self._is_drawing = self._is_outdated = False
+        self._in_progress: Sketch | StripSketch | None = None
+        """The sketch that the worker thread is drawing."""
+        self._is_outdated = False
         self._was_dropped = False
         """Whether the last picture never reached the terminal, so that a repeat must be drawn."""
         self._cells: Cells = (0, 0)
@@ -180,18 +182,21 @@ class Picture(Widget):
 
     def _redraw(self) -> None:
         """Start drawing. A frame that comes meanwhile waits, and replaces one that was waiting."""
-        self._is_outdated = self._is_drawing
-        if self._is_drawing:
+        self._is_outdated = self._in_progress is not None
+        if self._is_outdated:
             return
         if self.sketch is None or not all(self.size):
             self._show(Drawn(text=self._placeholder))
         else:
-            self._is_drawing = True
-            self._draw(self.sketch, self.size)
+            self._in_progress = self.sketch
+            self._draw(self.size)
 
-    # Without a description, Textual would format the whole result, including its arrays.
-    @work(thread=True, group="picture", exit_on_error=False, description="picture")
-    def _draw(self, sketch: Sketch | StripSketch, cells: Cells) -> None:
+    @work(thread=True, group="picture", exit_on_error=False)
+    def _draw(self, cells: Cells) -> None:
+        # A finished Textual worker is in a reference cycle. If the sketch were its argument, every
+        # live frame would stay in memory until the garbage collector ran.
+        sketch = self._in_progress
+        assert sketch is not None
         drawn = Drawn(text="This picture cannot be shown.")
         try:
             if isinstance(sketch, StripSketch):
@@ -204,7 +209,7 @@ class Picture(Widget):
             self.call_later(self._finish, drawn, cells)
 
     def _finish(self, drawn: Drawn, cells: Cells) -> None:
-        self._is_drawing = False
+        self._in_progress = None
         if cells == self.size and self.sketch is not None:
             self._show(drawn)
         if self._is_outdated:
