@@ -137,7 +137,10 @@ def iter_parity_outputs(
     """
     copies = [image.roll((shift_px, shift_px), dims=(1, 2)) for shift_px in PARITY_SHIFTS_PX]
     for shifted, actual in zip(copies, run_exported(graph, path, copies), strict=True):
-        yield [output.numpy() for output in graph(**graph.make_inputs(shifted))], actual
+        expected = [output.numpy() for output in graph(**graph.make_inputs(shifted))]
+        # Two empty outputs always agree, which would hide a fault that the image itself showed.
+        if shifted is copies[0] or len(expected[0]):
+            yield expected, actual
 
 
 def measure_parity(expected: Sequence[FloatMap], actual: Sequence[FloatMap]) -> dict[str, float]:
@@ -158,7 +161,7 @@ def check_parity(graph: Graph, path: Path, images: Sequence[Tensor]) -> dict[str
     for image in images:
         for expected, actual in iter_parity_outputs(graph, path, image):
             differences = measure_parity(expected, actual)
-            if all(differences[name] <= limit for name, limit in limits.items()):
+            if all(value <= limits.get(name, np.inf) for name, value in differences.items()):
                 break
         else:
             raise InputError(

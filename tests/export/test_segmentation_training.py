@@ -224,6 +224,14 @@ def test_parity_check_tells_a_tie_from_a_faulty_graph(
         conversion.check_parity(graph, path, [image])
 
 
+def test_parity_is_not_retried_on_copies_without_detections(
+    exported: tuple[conversion.FruitletGraph, Path],
+) -> None:
+    graph, path = exported
+    outputs = conversion.iter_parity_outputs(graph, path, torch.zeros(3, 224, 256))
+    assert [len(expected[0]) for expected, _ in outputs] == [0]
+
+
 def test_onnx_appends_extra_boxes(exported: tuple[conversion.FruitletGraph, Path]) -> None:
     (graph, path), image = exported, conversion.draw_parity_images()[2]
     boxes = torch.tensor([[5.0, 6.0, 40.0, 44.0], [-8.0, 30.0, 90.0, 120.0], [70, 9, 92, 31]])
