@@ -50,6 +50,7 @@ def one_cycle(bench: Bench, rng: random.Random, *, waits_for_pair: bool) -> int:
                 rig.preview(2.0)
                 assert time.monotonic() < ends_s, "the pulled plug was not noticed"
     except DeviceError:
+        assert pairs or not waits_for_pair, "the rig did not recover from the last unplugging"
         pulled.join()
         assert time.monotonic() < ends_s, "it hung"
     bench.emulated.plug()
@@ -83,4 +84,3 @@ def test_random_unplugging_leaks_nothing(
     assert baseline.find_leaks() == []
     assert bench.backend.open_handles == 0
     assert grown < GROWTH_BYTES
-    assert pairs > CYCLES / 4
