@@ -6,7 +6,7 @@ the real command in a terminal, so the first screen includes starting Python.
 
 import os
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date, timedelta
+from datetime import timedelta
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
@@ -23,11 +23,12 @@ from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
 from fieldcam.commands.scans import to_pixel
 from fieldcam.journal import events
-from fieldcam.store.store import Store
+from fieldcam.session.setup import to_visit_date
+from fieldcam.store.store import Store, now
 from fieldcam.types import Action, EntryId
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
-"""The days count back from today, so that the app resumes the last visit."""
+"""The days count back from the app's current visit date, so that it resumes the last visit."""
 FIRST_SCREEN = Figure("first screen of a farm's season", goal=1.0)
 NEXT_CLUSTER = Figure("key press to the next cluster", "ms")
 FORECAST = Figure("forecast of a block", goal=1.0)
@@ -40,7 +41,7 @@ View = tuple[events.Captured, events.Analyzed, list[tuple[events.Pixel, int]]]
 def make_views(store: Store) -> dict[int, list[View]]:
     """Store one cluster's files, and return each day's events, which all clusters then repeat."""
     block, spheres, views = store.ensure_block(events.BlockCreated("Sample")), ring(), {}
-    visit = store.ensure_visit(block, date.today())
+    visit = store.ensure_visit(block, to_visit_date(now()))
     for day in DAYS:
         own = views[day] = list[View]()
         for view in made_scan(day, spheres := later(spheres), *ORBITS_DEG).views:
@@ -72,7 +73,7 @@ def make_season(data: Path) -> None:
             block = store.ensure_block(events.BlockCreated(f"Block{number}"))
             store.append(*(events.TagAssigned(block, tag, str(tag // 7)) for tag in TAGS))
             for day in DAYS:
-                visit = store.ensure_visit(block, date.today() - timedelta(day))
+                visit = store.ensure_visit(block, to_visit_date(now()) - timedelta(day))
                 for tag_id in TAGS:
                     store.transact(add_scan, store, visit, tag_id, views[day])
         store.append(events.WalkOpened(block, visit))
