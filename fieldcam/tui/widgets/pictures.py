@@ -191,7 +191,8 @@ class Picture(Widget):
             self._in_progress = self.sketch
             self._draw(self.size)
 
-    @work(thread=True, group="picture", exit_on_error=False)
+    # Without a description, Textual would format the arguments for every frame.
+    @work(thread=True, group="picture", exit_on_error=False, description="picture")
     def _draw(self, cells: Cells) -> None:
         # A finished Textual worker is in a reference cycle. If the sketch were its argument, every
         # live frame would stay in memory until the garbage collector ran.
