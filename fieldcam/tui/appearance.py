@@ -49,9 +49,6 @@ FILLS = {
 def _make_theme(name: str, dark: bool, line: str, **colors: str) -> Theme:
     variables = {f"fill-{tone}": color for tone, color in FILLS.items()} | {
         "line": line,
-        "footer-background": colors["panel"],
-        "footer-key-foreground": colors["primary"],
-        "footer-description-foreground": colors["foreground"],
         "scrollbar": line,
         "scrollbar-background": colors["background"],
     }

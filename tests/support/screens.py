@@ -158,6 +158,10 @@ class AppDriver:
         assert await self.pilot.click(widget, offset), f"{widget} is covered"
         await self.settle()
 
+    def find_in_footer(self, label: str) -> tuple[int, int]:
+        """Return the offset of a label's first cell in the footer."""
+        return self.text.splitlines()[-1].index(label), 0
+
     async def click_ring(self, picture: str, text: str) -> None:
         """Click the middle of the ring with this label in the picture with this selector."""
         view = self.app.screen.query_one(picture, Picture)

@@ -1,8 +1,6 @@
 """Nothing is cut off in the smallest window, and the pictures grow with a large one."""
 
 import errno
-import gc
-import weakref
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,14 +10,13 @@ from support.factories.clusters import later, ring
 from support.factories.states import AIM, in_folder, live_frame, verdict, with_season, with_step
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, revisited, without
-from textual.widgets import Footer
 
 from fieldcam.camera.usb3vision.pyusb_transport import to_device_error
 from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE
 from fieldcam.session.messages import CameraFailed, CameraReady
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import list_key_commands
-from fieldcam.tui.widgets.basic import PlainText
+from fieldcam.tui.widgets.basic import KeyFooter, PlainText
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import DirectionPanel
 from fieldcam.types import DataKind, Status
@@ -51,12 +48,13 @@ SCREENS = {
 def check_nothing_is_cut_off(driven: AppDriver) -> None:
     for widget in driven.visible:
         assert not widget.show_horizontal_scrollbar, driven.text
-        if isinstance(widget, PlainText) and widget.id != "block":  # A long name is shortened.
-            if isinstance(widget.content, str):
-                shown = driven.read(widget).replace(" ", "")
-                assert shown == "".join(widget.content.split()), driven.text
-        elif isinstance(widget, Footer):
-            assert widget.max_scroll_x == 0 and "? Help" in driven.read(widget), driven.text
+        may_be_shortened = widget.id == "block"
+        if isinstance(widget, PlainText) and isinstance(widget.content, str):
+            shown = driven.read(widget).replace(" ", "")
+            assert may_be_shortened or shown == "".join(widget.content.split()), driven.text
+        if isinstance(widget, KeyFooter):
+            assert len(str(widget.content)) <= widget.size.width, driven.text
+            assert "? Help" in driven.read(widget), driven.text
 
 
 @pytest.mark.parametrize("key", SCREENS, ids=SCREENS.values())
@@ -165,16 +163,28 @@ def test_small_window_ignores_keys(tmp_path: Path, opened: str, size: tuple[int,
     assert not drive(SMALL, script).walk.asked
 
 
-def test_footer_releases_the_keys_that_it_has_replaced() -> None:
+def test_footer_changes_its_keys_without_creating_widgets(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
-        footer = driven.app.screen.query_one(Footer)
-        keys = []
-        for _ in range(10):
-            footer.call_later(footer.recompose)
-            await driven.pilot.pause()
-            keys.append(weakref.ref(footer.children[0]))
-        gc.collect()
-        # Textual's layout caches hold the last few.
-        assert [key() for key in keys[:3]] == [None] * 3
+        await driven.send(AIM)
+        widgets = list(driven.app.screen.query("*"))
+        assert "Retake" not in driven.read("KeyFooter")
+        await driven.send(verdict(tmp_path, Status.ACCEPT))
+        assert "Retake" in driven.read("KeyFooter")
+        assert list(driven.app.screen.query("*")) == widgets
 
     drive(SMALL, script)
+
+
+@pytest.mark.parametrize("size", [SMALL, LARGE])
+def test_footer_explains_and_presses_the_key_under_the_pointer(size: tuple[int, int]) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        footer = driven.app.screen.query_one(KeyFooter)
+        await driven.pilot.hover(footer, driven.find_in_footer("Undo"))
+        assert footer.tooltip == "Undo the last step"
+        await driven.click(footer, driven.find_in_footer(" ? Help"))
+        assert driven.title == "Walk"
+        await driven.click(footer, driven.find_in_footer("? Help"))
+        assert driven.title == "Help"
+
+    drive(size, script)

@@ -39,8 +39,7 @@ def test_status_colors_are_readable_in_sunlight(theme: Theme, name: str) -> None
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)
 def test_bars_are_readable_in_sunlight(theme: Theme) -> None:
     assert contrast(theme.foreground, theme.panel) >= MIN_CONTRAST
-    key, ground = (theme.variables[f"footer-{name}"] for name in ("key-foreground", "background"))
-    assert contrast(key, ground) >= MIN_CONTRAST
+    assert contrast(theme.primary, theme.panel) >= MIN_CONTRAST
 
 
 @pytest.mark.parametrize("tone", Tone)

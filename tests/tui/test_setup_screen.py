@@ -415,8 +415,11 @@ def test_everything_works_by_mouse(north: WalkSetup) -> None:
 
 async def click(driven: AppDriver, label: str) -> None:
     """Click the button, or the key in the footer, that has this label."""
-    buttons = driven.app.screen.query("BigButton, FooterKey")
-    await driven.click(next(each for each in buttons if label in driven.read(each)))
+    for button in driven.app.screen.query("BigButton"):
+        if label in driven.read(button):
+            await driven.click(button)
+            return
+    await driven.click("KeyFooter", driven.find_in_footer(label))
 
 
 def test_setup_is_reachable_except_from_prompt(north: WalkSetup) -> None:

@@ -12,7 +12,6 @@ from support.factories.states import live_frame, with_step
 from support.requests import ask
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
-from textual.widgets import Footer
 
 from fieldcam.commands.state import WalkState
 from fieldcam.dataset.best_views import VisitComparison, load_comparison, rank_view
@@ -21,6 +20,7 @@ from fieldcam.dataset.strips import load_tiles
 from fieldcam.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.terminal import LINK
+from fieldcam.tui.widgets.basic import KeyFooter
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch
@@ -195,7 +195,8 @@ def test_route_and_cluster_screens_show_the_strip(done: WalkState) -> None:
         assert not driven.get_drawn("#photo").cards
         await driven.press("left", "v")
         await driven.resize(SMALL)
-        assert driven.app.screen.query_one(Footer).max_scroll_x == 0
+        footer = driven.app.screen.query_one(KeyFooter)
+        assert len(str(footer.content)) <= footer.size.width
         table = driven.app.screen.query_one(FruitletTable)
         await driven.click_card("#before", 4)
         assert table.picked_number == 4

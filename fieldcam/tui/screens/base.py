@@ -9,7 +9,6 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.events import Resize
 from textual.screen import Screen
-from textual.widgets import Footer
 from textual.worker import get_current_worker
 
 from fieldcam._util.crash_log import log_internal_error
@@ -25,23 +24,13 @@ from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import PlainText, TopBar
+from fieldcam.tui.widgets.basic import KeyFooter, PlainText, TopBar
 from fieldcam.types import WalkRoute, cluster_name
 
 _Found = TypeVar("_Found")
 _Params = ParamSpec("_Params")
 MIN_SIZE = (80, 24)
 """The minimum number of columns and rows."""
-
-
-class KeyFooter(Footer):
-    """A footer that releases its old key widgets, which a walk replaces at every cluster."""
-
-    async def recompose(self) -> None:
-        """Replace the key widgets."""
-        await super().recompose()
-        # Each key watches `compact`, and Textual drops closed watchers only when that changes.
-        self.mutate_reactive(Footer.compact)
 
 
 class FullScreen(Screen[None]):
@@ -64,7 +53,7 @@ class FullScreen(Screen[None]):
         with Vertical(id="page"):
             yield TopBar()
             yield from self.body()
-            yield KeyFooter(show_command_palette=False, compact=True)
+            yield KeyFooter()
 
     @property
     def appearance(self) -> Appearance:

@@ -290,7 +290,7 @@ class WalkScreen(RoutePage):
         is_asking = has_question(state)
         labels = get_answer_labels(state.fruitlets if is_asking else FruitletList())
         offered = is_asking, labels, state.shown is None, _has_photos(state)
-        if offered != self._offered:  # Rebuilding the footer takes longer than all the rest.
+        if offered != self._offered:  # Listing the keys is too slow to do for each live frame.
             self._offered = offered
             self._show_answers(is_asking, labels)
             self.refresh_bindings()

@@ -1,4 +1,4 @@
-"""The widgets that all screens share: text, buttons, tables, the band and the top bar."""
+"""The widgets that all screens share: text, buttons, tables, the band, top bar and footer."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, datetime
@@ -9,10 +9,12 @@ from rich.text import Text
 from textual import work
 from textual.app import ComposeResult
 from textual.containers import Horizontal, VerticalScroll
+from textual.content import Content
 from textual.coordinate import Coordinate
-from textual.events import Click, Mount
+from textual.events import Click, Mount, MouseDown, MouseMove
 from textual.message import Message
 from textual.scrollbar import ScrollBarRender
+from textual.style import Style
 from textual.visual import VisualType
 from textual.widget import Widget
 from textual.widgets import Button, DataTable, ProgressBar, Static
@@ -237,6 +239,42 @@ class TopBar(Horizontal):
 def read_machine_status() -> tuple[datetime, tuple[Battery, ...]]:
     """Return the current time and the batteries."""
     return datetime.now(), read_batteries()
+
+
+class KeyFooter(PlainText):
+    """The screen's keys, as one line of text in which each can be clicked.
+
+    Textual's footer has a widget for each key, and replaces them all whenever one changes. A walk
+    changes the keys twice at the start of each pass, which would block the app for about 0.3 s.
+    """
+
+    ALLOW_SELECT = False
+
+    def on_mount(self) -> None:
+        """Follow the changes of the screen's keys."""
+        self.screen.bindings_updated_signal.subscribe(self, lambda _: self._show_keys())
+
+    def _show_keys(self) -> None:
+        """Display the first key and the label of each available action."""
+        labels: dict[str, Content] = {}
+        for active in self.screen.active_bindings.values():
+            binding = active.binding
+            if binding.show and active.enabled and binding.action not in labels:
+                key = self.app.get_key_display(binding)
+                label = Content.assemble((key, "bold $primary"), " ", binding.description)
+                meta = {"key": binding.key, "tooltip": binding.tooltip}
+                labels[binding.action] = label.stylize(Style.from_meta(meta))
+        gap = "  " if self.screen.has_class("-wide") else " "
+        self.update(Content(gap).join(labels.values()))
+
+    def on_mouse_down(self, event: MouseDown) -> None:
+        """Press the key under the pointer."""
+        if key := event.style.meta.get("key"):
+            self.app.simulate_key(key)
+
+    def on_mouse_move(self, event: MouseMove) -> None:
+        """Explain the key under the pointer."""
+        self.tooltip = event.style.meta.get("tooltip") or None
 
 
 class PlainScrollBar(ScrollBarRender):
