@@ -188,3 +188,14 @@ def test_footer_explains_and_presses_the_key_under_the_pointer(size: tuple[int, 
         assert driven.title == "Help"
 
     drive(size, script)
+
+
+def test_footer_of_a_new_screen_does_not_jump(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def script(driven: AppDriver) -> None:
+        await driven.send(AIM)
+        lines: list[str] = []
+        monkeypatch.setattr(KeyFooter, "update", lambda _, content: lines.append(str(content)))
+        await driven.press("o")
+        assert lines and all("  ? Help" in line for line in lines)
+
+    drive(LARGE, script)

@@ -24,7 +24,7 @@ from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.widgets.basic import KeyFooter, PlainText, TopBar
+from fieldcam.tui.widgets.basic import WIDE_COLUMNS, KeyFooter, PlainText, TopBar
 from fieldcam.types import WalkRoute, cluster_name
 
 _Found = TypeVar("_Found")
@@ -36,7 +36,7 @@ MIN_SIZE = (80, 24)
 class FullScreen(Screen[None]):
     """A full screen with a top bar, a body and a footer."""
 
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (WIDE_COLUMNS, "-wide")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS = [(0, "-short"), (30, "-tall")]  # noqa: RUF012 (Textual's own form)
     about: ClassVar[str] = ""
     """The screen's description on its help page."""

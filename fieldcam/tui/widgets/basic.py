@@ -26,6 +26,8 @@ from fieldcam.tui.text.walk import Band, format_progress
 
 STATUS_INTERVAL_S = 10.0
 LOW_DISK_BYTES = 1_000_000_000
+WIDE_COLUMNS = 110
+"""The width from which screens use their wide layout."""
 Cell = str | tuple[str, str]
 """Text, optionally with a style that may name a color of the theme, such as "bold $success"."""
 
@@ -264,7 +266,7 @@ class KeyFooter(PlainText):
                 label = Content.assemble((key, "bold $primary"), " ", binding.description)
                 meta = {"key": binding.key, "tooltip": binding.tooltip}
                 labels[binding.action] = label.stylize(Style.from_meta(meta))
-        gap = "  " if self.screen.has_class("-wide") else " "
+        gap = "  " if self.app.size.width >= WIDE_COLUMNS else " "
         self.update(Content(gap).join(labels.values()))
 
     def on_mouse_down(self, event: MouseDown) -> None:
