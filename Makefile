@@ -13,8 +13,8 @@ WORKERS ?= $(shell expr $$(nproc) + 1)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/reference/data-sets.md describes this folder.
 REAL ?= ../shared/real
-# The last release, 0.7.0.
-BASE ?= 9d6f3794
+# The last release, 0.8.0.
+BASE ?= d2b4dc63
 RENDER := $(BIN)/python -m export render-windows --close --out export/.cache/close
 
 # Some containers set this, which makes every test subprocess recompile fieldcam.
