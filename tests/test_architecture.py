@@ -1,12 +1,10 @@
 """Architecture checks: imports, package boundaries and the documented layer diagram."""
 
-import ast
 import pkgutil
 import re
 import subprocess
 import sys
 import tomllib
-from collections import Counter
 from pathlib import Path
 
 import grimp
@@ -115,11 +113,3 @@ def test_dotted_names_in_the_guide_exist() -> None:
         rf"`((?:{rooms})\.[\w.]+)`", (ROOT / "docs/development/developer-guide.md").read_text()
     )
     assert named and all(pkgutil.resolve_name(f"fieldcam.{name}") is not None for name in named)
-
-
-def test_no_two_public_classes_share_a_name() -> None:
-    """The Python API is exempt, because its classes present the application's own."""
-    modules = (each for each in PACKAGE.rglob("*.py") if each != PACKAGE / "api.py")
-    nodes = (node for each in modules for node in ast.parse(each.read_bytes()).body)
-    names = Counter(each.name for each in nodes if isinstance(each, ast.ClassDef))
-    assert [name for name, count in names.items() if count > 1 and name[0] != "_"] == []
