@@ -175,16 +175,23 @@ def _window(pose: Pose, placed: Iterable[tuple[Sphere, F64]]) -> DisparityWindow
     """Draw the disparity of fruitlets (discs) and a leaf (strip) on a far background."""
     region = Region(420, 240, 1020, 840)
     disparity = np.full((region.height, region.width), CAMERA.disparity_px(BEHIND_MM), np.float32)
-    rows, columns = np.mgrid[region.y0 : region.y1, region.x0 : region.x1]
+    rows = np.arange(region.y0, region.y1)
+    columns = np.arange(region.x0, region.x1)
     for sphere, center in placed:
         radius = (sphere.diameter_mm or 8.0) / 2
         x, y = _project(*center)
-        inside = np.hypot(columns - x, rows - y) <= radius / center[2] * CAMERA.focal_px
-        disparity[inside] = CAMERA.disparity_px(center[2] - 0.7 * radius)
+        radius_px = radius / center[2] * CAMERA.focal_px
+        # Only the disc's bounding box is computed, because most tests draw dozens of views.
+        in_rows = np.abs(rows - y) <= radius_px
+        in_columns = np.abs(columns - x) <= radius_px
+        box = np.ix_(in_rows, in_columns)
+        inside = np.hypot(columns[in_columns] - x, rows[in_rows, None] - y) <= radius_px
+        fruit_px = CAMERA.disparity_px(center[2] - 0.7 * radius)
+        disparity[box] = np.where(inside, fruit_px, disparity[box])
     if pose.leaf_mm:
         x, _, z = pose.center_mm
         edges = [_project(x + pose.leaf_mm[k], 0, z)[0] for k in ("from", "to")]
-        disparity[(columns >= edges[0]) & (columns <= edges[1])] = CAMERA.disparity_px(z - 40)
+        disparity[:, (columns >= edges[0]) & (columns <= edges[1])] = CAMERA.disparity_px(z - 40)
     return DisparityWindow(region, disparity)
 
 
