@@ -17,6 +17,8 @@ from typing import Self
 from support.processes import restore_default_signal_handling
 
 PATIENCE_S = 60.0
+OVERLAP_BYTES = 8192
+"""Output that was searched is not searched again, except for this much, where a text may begin."""
 ESCAPE = re.compile(
     r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[PX^_][^\x1b]*\x1b\\|.)"
 )
@@ -48,7 +50,7 @@ class Terminal:
         return self._seen.decode(errors="replace")
 
     def forget(self) -> None:
-        """Discard the output so far, because `seen` slows down as it grows."""
+        """Discard the output so far."""
         while self.read_output(0):
             pass
         self._seen.clear()
@@ -61,7 +63,9 @@ class Terminal:
     def wait_for(self, text: str, since: int = 0, patience_s: float = PATIENCE_S) -> None:
         """Wait until the text appears after character offset `since`."""
         until_s = monotonic() + patience_s
-        while text not in ESCAPE.sub("", self.seen[since:]):
+        start = len(self.seen[:since].encode())
+        while text not in ESCAPE.sub("", self._seen[start:].decode(errors="replace")):
+            start = max(start, len(self._seen) - OVERLAP_BYTES)
             assert monotonic() < until_s, f"{text!r} never came: {self.seen[-2000:]!r}"
             assert self._status is None or self.read_output(0), f"ended before {text!r}"
             self.read_output(0.05)
