@@ -4,17 +4,14 @@ A stereo camera's views are chosen by the walk's own state machine, as if the vi
 phone's are chosen in `worker/clips.py`, from all of a video's frames at once.
 """
 
-import gc
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
-from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import (
     CRASHES,
@@ -44,6 +41,7 @@ from fieldcam.types.videos import (
     VideoContents,
     make_trajectory_point,
 )
+from fieldcam.worker.decoder import run_generator
 from fieldcam.worker.previews import PreviewProcess
 
 MAX_SHORTFALL_S = 1.5
@@ -80,7 +78,7 @@ class Decoder:
         time_s = 0.0
         try:
             for item in self._process.iterate(
-                _call, function, path, arguments, timeout_s=TIMEOUT_S
+                run_generator, function, path, arguments, MEMORY_BYTES, timeout_s=TIMEOUT_S
             ):
                 time_s = item if isinstance(item, float) else time_s
                 yield item
@@ -98,15 +96,6 @@ class Decoder:
         if self._process is not None:
             self._process.close()
         self._process = None
-
-
-def _call(function: str, path: Path, arguments: tuple[object, ...]) -> Iterator[object]:
-    """Run a generator of `worker/clips.py` under the subprocess's memory limit."""
-    system.limit_resources(MEMORY_BYTES)
-    # PyAV's objects refer to each other, so only the collector frees the last video's 200 MB of
-    # frames. It counts objects and not bytes, and may not run before the limit is reached.
-    gc.collect()
-    yield from getattr(import_module("fieldcam.worker.clips"), function)(path, *arguments)
 
 
 @dataclass(frozen=True, slots=True)
