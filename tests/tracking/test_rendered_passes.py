@@ -8,6 +8,7 @@ another cluster is 7%. The flash loops miss it with 11%, and their limit only pi
 
 from collections import Counter
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 from random import Random
 
@@ -35,10 +36,15 @@ LOOPS = Path(__file__).parents[1] / "samples/loops"
 BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
 
 
+@cache
+def load_loop(light: str, path: Path) -> PassedCluster:
+    """Load a loop once, so that all tests share its tracking."""
+    return load_cluster(path, plan_block(*BLOCKS[light]))
+
+
 def load_loops(light: str, limit: int | None = None) -> list[PassedCluster]:
-    block = plan_block(*BLOCKS[light])
     paths = sorted((LOOPS / light).glob("*.json.gz"))
-    return [load_cluster(each, block) for each in paths[:limit]]
+    return [load_loop(light, path) for path in paths[:limit]]
 
 
 @pytest.fixture(scope="module")
