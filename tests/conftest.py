@@ -109,6 +109,8 @@ def sketched_season(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def walked_demo(tmp_path_factory: pytest.TempPathFactory) -> WalkedDemo:
     """The demo's data folder, walked once for all workers. Copy it before changing it."""
+    if folder := os.environ.get("FIELDCAM_WALKED_DEMO"):  # The demo step of .ci/run has left it.
+        return WalkedDemo(Path(folder))
     base = tmp_path_factory.getbasetemp()
     shared = base.parent if "PYTEST_XDIST_WORKER" in os.environ else base
     walked = WalkedDemo(shared / "demo")
