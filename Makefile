@@ -8,8 +8,7 @@ SUPPORTED := import sys; sys.exit(not (3, 11) <= sys.version_info[:2] < (3, 14))
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
 	$$p -c '$(SUPPORTED)' >/dev/null 2>&1 && { echo $$p; break; }; done)
 INSTALL := $(PIP) install --quiet --constraint constraints.txt --editable
-# One more worker than there are cores, because tests also wait for I/O.
-WORKERS ?= $(shell expr $$(nproc) + 1)
+WORKERS ?= $(shell nproc)
 PYTEST = $(BIN)/python -m pytest --numprocesses $(WORKERS) --dist worksteal --ignore tests/export
 # docs/reference/data-sets.md describes this folder.
 REAL ?= ../shared/real
@@ -43,6 +42,8 @@ format: $(VENV)/.test-ready ## Format the code and wrap the Markdown
 	$(BIN)/ruff format .
 	$(BIN)/rumdl fmt .
 
+# One more worker than there are cores, because these tests also wait for other programs.
+test-integration: WORKERS = $(shell expr $$(nproc) + 1)
 test-integration: $(VENV)/.test-ready ## Run the slower tests
 	$(PYTEST) -m 'integration and not workflow and not slow' $(PYTEST_ARGS)
 

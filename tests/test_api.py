@@ -101,6 +101,7 @@ def test_readme_example(capsys: Capture) -> None:
     assert capsys.readouterr().out.count("<Forecast") == 2
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 def test_paths_arrays_and_the_command_give_the_same_sizes(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
@@ -150,6 +151,7 @@ def test_spans_match_the_command_and_the_outline(capsys: Capture) -> None:
         assert run(capsys, *command, invalid)[0] == 2
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 @pytest.mark.parametrize(
     "points", [(700, 500), [(1, 2, 3)], "700,500", 7, [(float("nan"), 1)], [(1440, 5)], [(5, -1)]]
@@ -169,6 +171,7 @@ def test_flags_and_callbacks_of_the_wrong_type_are_input_errors() -> None:
         data.block().forecast(progress=text)
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("samples")
 def test_forecasts_match_the_command(capsys: Capture, tmp_path: Path) -> None:
     table = fieldcam.read_calipers("gala.csv").forecast(bloom_clusters=70, target=110)

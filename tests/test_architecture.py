@@ -43,6 +43,7 @@ def imports() -> grimp.ImportGraph:
     return grimp.build_graph("fieldcam", cache_dir=None)
 
 
+@pytest.mark.integration
 def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
     modules = (
         name for room in UI_PACKAGES for name in imports.find_descendants(f"fieldcam.{room}")
@@ -51,6 +52,7 @@ def test_ui_process_loads_no_vision_library(imports: grimp.ImportGraph) -> None:
     assert loaded_by(f"import {', '.join(sorted(at_once))}") & HEAVY == {"textual"}
 
 
+@pytest.mark.integration
 def test_the_command_line_defers_heavy_imports() -> None:
     parse = "from fieldcam.cli.reference import build_reference; build_reference()"
     assert not loaded_by(parse) & HEAVY
@@ -67,6 +69,7 @@ def test_no_import_cycles(imports: grimp.ImportGraph) -> None:
     assert next(nx.simple_cycles(nx.DiGraph(arrows)), None) is None
 
 
+@pytest.mark.integration
 def test_caliper_forecast_does_not_load_the_database() -> None:
     table = ROOT / "tests/samples/forecast/blanks.csv"
     loaded = loaded_by(f"import fieldcam; fieldcam.read_calipers({str(table)!r}).forecast()")

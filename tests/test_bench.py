@@ -45,6 +45,7 @@ def test_checkouts_take_turns(tmp_path: Path) -> None:
     assert order == [base, CURRENT] * 2
 
 
+@pytest.mark.integration
 def test_base_runs_its_own_code(tmp_path: Path) -> None:
     (tmp_path / "fieldcam.py").write_text("print('base'); raise SystemExit")
     assert Checkout(tmp_path).run_workload("time_pair", tmp_path) == "base\n"

@@ -45,6 +45,7 @@ def scan(pipeline: FakePipeline, pair: Pair) -> fieldcam.Scan:
     return scan
 
 
+@pytest.mark.integration
 def test_scans_give_growth_rates(scan: fieldcam.Scan, pipeline: FakePipeline, pair: Pair) -> None:
     for orbit_deg in (40, -40):
         assert scan.next_step in ("left", "right", "up", "down")

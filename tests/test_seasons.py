@@ -5,6 +5,7 @@ from seasons.orchard import LARGE_BLOCK_EVERY
 from seasons.simulation import check_season
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("seed", [5, 7])
 def test_season_keeps_the_invariants(seed: int) -> None:
     check_season(seed)

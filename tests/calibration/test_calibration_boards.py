@@ -62,6 +62,7 @@ def board_images(head: Rig) -> Images:
     return {board: photograph(head, printed, held(), rng) for board, printed in PRINTED.items()}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("board", [CHECKERBOARD, CHARUCO], ids=lambda board: str(board.kind))
 def test_corners_are_accurate(head: Rig, board_images: Images, board: Board) -> None:
     view = detect_board(board, BoardPair("1", *board_images[board]))
@@ -82,12 +83,14 @@ def test_corners_are_accurate(head: Rig, board_images: Images, board: Board) -> 
         assert np.abs(off).max() < 0.25
 
 
+@pytest.mark.integration
 def test_partial_charuco_board_is_enough(head: Rig) -> None:
     left, right = photograph(head, PRINTED[CHARUCO], held(x_mm=-190.0), np.random.default_rng(1))
     view = detect_board(CHARUCO, BoardPair("1", left, right))
     assert not isinstance(view, FailedDetection) and 9 <= len(view.board_mm) < 40
 
 
+@pytest.mark.integration
 def test_legacy_charuco_layout_is_detected(head: Rig, board_images: Images) -> None:
     older = printed_charuco(9, 6, 20.0, older=True)
     view = detect_board(
@@ -110,6 +113,7 @@ def test_wrong_marker_family_is_named(head: Rig) -> None:
     )
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("blind_to", DETECTION_FLAGS)
 def test_checkerboard_detection_tries_several_flags(
     board_images: Images, monkeypatch: pytest.MonkeyPatch, blind_to: int

@@ -70,6 +70,7 @@ def test_repeated_or_truncated_echo_is_one_camera(tmp_path: Path) -> None:
             load_rectified(path)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("name", ["ros1_echo.yml", "ros2_echo.yml"])
 def test_printed_calibration_may_be_truncated_anywhere(tmp_path: Path, name: str) -> None:
     text = (CASES / name).read_text()
@@ -185,6 +186,7 @@ def test_rectified_cameras_must_match_in_center_and_focal_length(
     assert "--rectify" in refused.value.hint
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("mode", ["w:gz", "w:bz2", "w:xz", "w"])
 def test_stereo_tarball_is_a_raw_pair(tmp_path: Path, mode: str) -> None:
     path = tmp_path / "calibrationdata"

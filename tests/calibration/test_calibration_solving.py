@@ -74,6 +74,7 @@ def test_camera_parameters_are_recovered(seed: int) -> None:
     assert probe.range_mm(probe.disparity_px(pose.place_mm[2])) == pytest.approx(pose.place_mm[2])
 
 
+@pytest.mark.integration
 def test_outlier_views_are_dropped() -> None:
     rng = np.random.default_rng(11)
     rig = random_rig(rng)
@@ -179,6 +180,7 @@ def fisheye_views(
         yield BoardView(str(name), BOARD.corners_mm, left, right)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("focal_px", [450.0, 600.0])
 def test_fisheye_lens_is_reported_without_asking_for_more_views(focal_px: float) -> None:
     with pytest.raises(CalibrationError, match="has fisheye distortion") as caught:

@@ -59,6 +59,7 @@ def assert_same_camera(found: Calibration, expected: Calibration) -> None:
 SERIAL = st.text(st.characters(min_codepoint=33, max_codepoint=126), min_size=1, max_size=32)
 
 
+@pytest.mark.integration
 @given(left=SERIAL, right=SERIAL)
 @example(left="0", right="'")
 @example(left='"', right="\\")
@@ -77,6 +78,7 @@ def test_serial_numbers_round_trip(
     assert storage.getNode("P2").mat().shape == (3, 4)
 
 
+@pytest.mark.integration
 @settings(max_examples=20)
 @given(seed=st.integers(0, 10_000))
 def test_every_layout_round_trips(tmp_path_factory: pytest.TempPathFactory, seed: int) -> None:

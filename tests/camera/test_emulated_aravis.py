@@ -13,6 +13,8 @@ from support.emulated_camera.scenes import gradients
 from support.emulated_camera.sensor import Sensor
 from support.emulated_camera.shapes import LEFT_SERIAL, RIGHT_SERIAL, Shape, make_emulated_rig
 
+pytestmark = pytest.mark.integration
+
 TOOL = "arv-tool-0.8"
 PYTHON = Path("/usr/bin/python3")
 """The system Python, for which the distribution packages PyGObject."""
@@ -131,7 +133,6 @@ def test_aravis_reads_back_written_values(plugged: PluggedBus) -> None:
         assert line in found, line
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("mode", ["SYNC", "ASYNC"])
 def test_aravis_streams_without_failures(plugged: PluggedBus, mode: str) -> None:
     found = streamed(plugged, mode)

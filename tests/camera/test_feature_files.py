@@ -176,6 +176,7 @@ def test_invalid_feature_file_is_rejected(data: bytes, phrase: str) -> None:
         load_feature_file(data)
 
 
+@pytest.mark.integration
 def test_zip_with_a_false_size_is_rejected() -> None:
     """Both headers of the zip bomb give its size as 1 byte."""
     bomb = zipped(SMALL + b" " * (64 * 2**20))
@@ -264,6 +265,7 @@ def test_fuzz_random_references_resolve_or_are_rejected(data: st.DataObject) -> 
     ask_everything(content, MemoryRegisters(bytearray(b"\1\2\0\0" * 64)))
 
 
+@pytest.mark.integration
 def test_the_file_that_fuzzing_starts_from_is_valid() -> None:
     with closing(NodeMap(load_feature_file(RICH), MemoryRegisters())) as features:
         assert features.read("K") == 6
@@ -364,6 +366,7 @@ def test_missing_category_member_is_listed_in_position(
     assert "lists this feature, but does not declare it." in capsys.readouterr().out
 
 
+@pytest.mark.integration
 def test_a_real_cameras_file_is_listed(
     real: Path, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:

@@ -42,6 +42,7 @@ def test_only_a_static_interpreter_gets_a_stand_in(
     assert not any(link.parent.exists() for link in links)
 
 
+@pytest.mark.integration
 @pytest.mark.usefixtures("broken_library")
 def test_error_and_doctor_give_the_loaders_reason() -> None:
     with pytest.raises(GenicamLibraryError, match=r"libfoo\.so\.1"):

@@ -18,6 +18,7 @@ PADDINGS: dict[str, Callable[[bytes], bytes]] = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("padding", PADDINGS)
 @pytest.mark.parametrize("restart_interval", [0, 4, 80])
 def test_only_frames_without_a_hole_are_decoded(padding: str, restart_interval: int) -> None:

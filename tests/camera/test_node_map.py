@@ -90,6 +90,7 @@ def test_a_node_map_outlives_the_thread_that_opened_it() -> None:
     assert features.read("Width") == 0
 
 
+@pytest.mark.integration
 def test_a_real_cameras_file_is_evaluated(real: Path) -> None:
     class Ones(MemoryRegisters):
         def read(self, address: int, length: int) -> bytes:

@@ -66,7 +66,6 @@ def assert_pair(pair: RawPair) -> None:
 
 
 @pytest.mark.parametrize("shape", Shape)
-@pytest.mark.workflow
 def test_every_layout_gives_pairs_and_previews(tmp_path: Path, shape: Shape) -> None:
     bench = Bench(tmp_path, shape)
     with bench.opened() as rig:

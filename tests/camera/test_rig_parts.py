@@ -73,6 +73,7 @@ def test_boolean_auto_feature_is_turned_off() -> None:
     assert (done.values, done.warnings, registers.memory[0]) == ({"GainAuto": False}, [], 0)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("wanted", "phrase"),
     [
@@ -161,6 +162,7 @@ def line_features(*sources: str, extra: str = "") -> tuple[NodeMap, MemoryRegist
     return node_map(*nodes, registers=registers), registers
 
 
+@pytest.mark.integration
 def test_flash_is_disabled_with_an_available_line_source() -> None:
     """`Off` is optional in the standard: Flea3 and Grasshopper3 do not have it."""
     cases = (
@@ -179,6 +181,7 @@ def test_flash_is_disabled_with_an_available_line_source() -> None:
         assert features.read("LineMode") == "Output"
 
 
+@pytest.mark.integration
 def test_disabling_the_flash_changes_no_other_line() -> None:
     for line, phrase in (("Line7", "accepts Line0, Line1"), ("", "fires its flash on its own")):
         features, registers = line_features("ExposureActive", "Off")

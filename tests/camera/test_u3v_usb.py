@@ -503,6 +503,7 @@ def test_kernel_driver_using_the_camera_is_named(tmp_path: Path) -> None:
     assert find_holder(3, 7, tmp_path) is None
 
 
+@pytest.mark.integration
 def test_bundled_libusb_is_loaded_when_the_system_has_none() -> None:
     # pyusb caches the loaded library, so this needs a new process.
     script = """

@@ -87,7 +87,6 @@ def run(bus: VideoBus, *argv: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, env=bus.environment, capture_output=True, text=True)
 
 
-@pytest.mark.workflow
 @BOTH_FORMATS
 def test_the_cameras_own_bytes_are_stored_once(
     bus: VideoBus, app: FunctionProcess, formats: tuple[Format, ...], tmp_path: Path

@@ -55,6 +55,7 @@ BAD_PAIRS: dict[str, Spoil] = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("spoil", BAD_PAIRS.values(), ids=BAD_PAIRS)
 def test_invalid_pairs_give_one_line_error(
     capsys: Capture, pair: tuple[Path, Path, Path], data: Path, spoil: Spoil

@@ -68,7 +68,6 @@ def folder(tmp_path: Path, pairs: list[Pair]) -> Path:
     return place
 
 
-@pytest.mark.workflow
 def test_folder_becomes_active_calibration(
     tmp_path: Path, folder: Path, head: Rig, capsys: Capture
 ) -> None:

@@ -101,6 +101,7 @@ def test_terminal_escape_codes_are_not_printed(capsys: Capture, usb_bus: UsbBus)
     assert "?[31mRed" in run(capsys, "list")[1]
 
 
+@pytest.mark.integration
 def test_features_show_values_read_from_the_camera(
     capsys: Capture, stereo_cameras: EmulatedRig
 ) -> None:
@@ -134,6 +135,7 @@ def test_long_values_are_wrapped_in_terminal() -> None:
     assert {len(line) - len(line.lstrip()) for line in narrow[3:]} == {wide[0].index("values")}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("bits", [b"\xff" * 8, b"\0\0\0\0\0\0\xf0\x7f"])
 def test_non_finite_value_is_omitted(
     capsys: Capture, stereo_cameras: EmulatedRig, bits: bytes
@@ -247,6 +249,7 @@ def test_missing_libusb_gives_installation_instructions(
         assert (code, out) == (ExitCode.DEVICE, "") and "libusb-1.0-0" in err
 
 
+@pytest.mark.integration
 def test_unencodable_character_is_replaced(tmp_path: Path) -> None:
     rig = HEAD.replace("Made", "Made µ")
     exposure = '<Float Name="Exposure"><Value>1.5</Value><Unit>µs</Unit></Float>'

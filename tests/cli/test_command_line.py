@@ -94,6 +94,7 @@ def test_size_text_names_training_data(
     assert "trained" in out or "Sizes are measured with custom networks" in out
 
 
+@pytest.mark.integration
 def test_size_writes_the_overlay(
     capsys: Capture,
     tmp_path: Path,
@@ -167,6 +168,7 @@ def test_models_list_verify_and_add(capsys: Capture, tmp_path: Path, data: Path)
     assert json.loads(out) in json.loads(listed)["models"]
 
 
+@pytest.mark.integration
 def test_doctor_fails_if_the_sample_tag_is_misread(
     capsys: Capture, data: Path, pipeline: FakePipeline
 ) -> None:
@@ -175,6 +177,7 @@ def test_doctor_fails_if_the_sample_tag_is_misread(
     assert health["self-test"] == "bad"
 
 
+@pytest.mark.integration
 def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePipeline) -> None:
     result = pipeline.answer(Expectation())
     assert result.tag is not None
@@ -210,6 +213,7 @@ def test_doctor_test_pair_has_tag_in_both_images() -> None:
     assert shift == pytest.approx(CAMERA.disparity_px(RANGE_MM), abs=1)
 
 
+@pytest.mark.integration
 def test_the_installed_command_gives_its_exit_status() -> None:
     command = [sys.executable, "-c", "from fieldcam.cli import entry_point; entry_point()"]
     done = subprocess.run([*command, "tags", "missing.png"], capture_output=True, text=True)

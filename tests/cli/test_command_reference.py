@@ -13,10 +13,12 @@ from fieldcam.errors import ExitCode
 PAGE = Path(__file__).resolve().parents[2] / "docs/reference/cli.md"
 
 
+@pytest.mark.integration
 def test_page_matches_generated_reference() -> None:
     assert PAGE.read_text() == build_reference(), "run `make update-reference`"
 
 
+@pytest.mark.integration
 def test_page_lists_every_command_and_exit_status() -> None:
     page = build_reference()
     for name in NAMES:
@@ -24,6 +26,7 @@ def test_page_lists_every_command_and_exit_status() -> None:
     assert all(f"| {int(code)} | {code.meaning} |" in page for code in ExitCode)
 
 
+@pytest.mark.integration
 def test_options_with_their_values_and_choices() -> None:
     page = build_reference()
     assert "* `--calibration PATH`: The camera's calibration; see `--rectify`." in page

@@ -12,6 +12,8 @@ from support.walks.stored import small_store
 from fieldcam.errors import ExitCode
 from fieldcam.journal.events import BlockCreated
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture
 def field(tmp_path: Path) -> Path:

@@ -21,6 +21,7 @@ def table(path: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(path.read_text().splitlines()))
 
 
+@pytest.mark.integration
 def test_annotations_and_captures_get_separate_tables(
     capsys: Capture, field: Path, tmp_path: Path
 ) -> None:
@@ -44,6 +45,7 @@ def test_annotations_and_captures_get_separate_tables(
     assert note["date"] == taken[0]["date"]
 
 
+@pytest.mark.integration
 def test_existing_table_is_not_overwritten(capsys: Capture, field: Path, tmp_path: Path) -> None:
     there = tmp_path / "annotations.csv"
     there.write_text("precious")

@@ -41,6 +41,7 @@ def export_trees(capsys: Capture, field: Path, out: Path) -> tuple[dict[str, geo
     return {each.properties["tree"]: each for each in found.features}, narrated
 
 
+@pytest.mark.integration
 def test_trees_have_correct_coordinates(field: Path, tmp_path: Path, capsys: Capture) -> None:
     (tree,) = export_trees(capsys, field, tmp_path / "one.geojson")[0].values()
     longitude, latitude = tree.geometry.coordinates
@@ -71,6 +72,7 @@ def test_corrections_from_screens_apply(field: Path, tmp_path: Path, capsys: Cap
         store.append(Undone(moved))
 
 
+@pytest.mark.integration
 def test_missing_position_is_not_invented(tmp_path: Path, capsys: Capture) -> None:
     field = grown_field(tmp_path / "field")
     code, out, err = run(capsys, "--data", field, "export", "geojson", tmp_path / "no.geojson")

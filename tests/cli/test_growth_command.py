@@ -40,11 +40,13 @@ def calipers(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.integration
 def test_table_is_labeled_with_the_block_name(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers, "--block", "North", "--json")
     assert json.loads(out)["block"] == "North"
 
 
+@pytest.mark.integration
 def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> None:
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json")
     found = json.loads(out)
@@ -66,6 +68,7 @@ def test_json_has_keys_that_scripts_rely_on(capsys: Capture, calipers: Path) -> 
             assert {"2026-05-14", "2026-05-18"} <= set(each["sizes_mm"])
 
 
+@pytest.mark.integration
 def test_json_has_days_since_spray(capsys: Capture, calipers: Path) -> None:
     days = ["2026-05-12", "2026-05-09", "2026-05-19"]
     sprayed = [f"--sprayed={day}" for day in days]
@@ -81,12 +84,14 @@ def test_json_has_days_since_spray(capsys: Capture, calipers: Path) -> None:
     assert json.loads(out)["days_since_spray"] is None
 
 
+@pytest.mark.integration
 def test_visits_may_be_named(capsys: Capture, calipers: Path) -> None:
     days = ("--from", "2026-05-10", "--to", "2026-05-18")
     _, out, _ = run(capsys, "growth", "--calipers", str(calipers), "--json", *days)
     assert json.loads(out)["days"] == 8
 
 
+@pytest.mark.integration
 def test_text_starts_with_conclusion(capsys: Capture, calipers: Path) -> None:
     plan = ("--bloom-clusters", "200", "--target", "60", "--sprayed", "2026-05-12")
     code, out, _ = run(capsys, "growth", "--calipers", str(calipers), *plan)
@@ -127,6 +132,7 @@ def test_photo_option_with_calipers_has_a_remedy(capsys: Capture, calipers: Path
     assert "Leave out --same-day" in err
 
 
+@pytest.mark.integration
 def test_decimal_comma_is_accepted_as_in_setup(capsys: Capture, calipers: Path) -> None:
     def run_with_target(target: str) -> tuple[int, str, str]:
         plan = ("--bloom-clusters", "200", "--target", target)
@@ -146,6 +152,7 @@ def test_one_visit_is_not_enough(capsys: Capture, tmp_path: Path) -> None:
     assert "Block gala has only one visit (2026-05-10), but a growth forecast needs two." in err
 
 
+@pytest.mark.integration
 def test_table_with_non_utf_8_name_gets_report(capsys: Capture, tmp_path: Path) -> None:
     table = tmp_path / os.fsdecode(b"caf\xe9.csv")
     table.write_text(
@@ -157,6 +164,7 @@ def test_table_with_non_utf_8_name_gets_report(capsys: Capture, tmp_path: Path) 
     assert "caf" in page.read_text() and "caf" in out
 
 
+@pytest.mark.integration
 def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None:
     text = calipers.read_text()
     first = text.splitlines()[0].split("diam.")[1].rstrip(",")
@@ -170,6 +178,7 @@ def test_implausible_dates_give_warning(capsys: Capture, calipers: Path) -> None
     assert "in the future" in out.partition("Warnings:")[2]
 
 
+@pytest.mark.integration
 def test_interpretation_of_empty_cells_is_reported(capsys: Capture, calipers: Path) -> None:
     _, out, _ = run(capsys, "growth", "--calipers", calipers)
     assert "fruitlets): the fruit fell" in out.partition("Assumptions")[2]

@@ -50,6 +50,7 @@ def test_tags_are_detected_in_a_photograph(
         assert np.hypot(*(corners.mean(axis=0) - tag["center_px"])) < 2
 
 
+@pytest.mark.integration
 def test_apples_are_segmented_in_a_photograph(
     capsys: pytest.CaptureFixture[str], real: Path
 ) -> None:
@@ -68,6 +69,7 @@ def test_apples_are_segmented_in_a_photograph(
         assert x0 - 5 < center[0] < x1 + 5 and y0 - 5 < center[1] < y1 + 5
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("matcher", ["raft", "sgbm"])
 def test_disparity_is_computed_for_a_real_pair(
     capsys: pytest.CaptureFixture[str], real: Path, tmp_path: Path, matcher: str

@@ -63,6 +63,7 @@ def test_forecast_changes_only_after_activation(capsys: Capture, field: Path) ->
     assert out == "The original results from walks and imports are already active.\n"
 
 
+@pytest.mark.integration
 def test_json_matches_text(capsys: Capture, field: Path) -> None:
     _, out, _ = run(capsys, "reprocess", "--data", field, "--block", "North", "--json")
     found = json.loads(out)
@@ -79,6 +80,7 @@ def test_json_matches_text(capsys: Capture, field: Path) -> None:
     }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("options", "code"),
     [

@@ -49,6 +49,7 @@ def sides_px(tag: TagPose) -> Floats:
     return np.asarray(np.hypot(*(corners - np.roll(corners, 1, axis=0)).T))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("paper", "size_mm"), [(Paper.A4, TAG_SIZE_MM), (Paper.LETTER, 20.0), (Paper.A4, 100.0)]
 )

@@ -25,6 +25,7 @@ COMMANDS = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("command", COMMANDS.values(), ids=COMMANDS)
 def test_modules_in_working_directory_never_run(tmp_path: Path, command: list[str]) -> None:
     card, marker = tmp_path / "card", tmp_path / "ran"

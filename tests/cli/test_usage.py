@@ -56,6 +56,7 @@ def test_last_data_option_counts_wherever_it_is(line: str, tmp_path: Path, capsy
     assert str(folder) in err
 
 
+@pytest.mark.integration
 def test_every_argument_has_help() -> None:
     for command in iter_commands(build_commands(show_all=True, described=NAMES)):
         if command.default_command is not None:

@@ -21,6 +21,8 @@ from fieldcam.journal.events import Decided
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
 
+pytestmark = pytest.mark.integration
+
 SHARP, BLURRED, DARK = None, ReasonCode.BLURRED, ReasonCode.TOO_DARK
 Flaws = Sequence[ReasonCode | None]
 

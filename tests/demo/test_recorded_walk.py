@@ -26,6 +26,7 @@ SIZE_MM, RATE_MM_PER_DAY = 0.6, 0.15
 """The largest errors. The cutoff between fruitlets that stay and drop is near 0.4 mm/day."""
 
 
+@pytest.mark.integration
 def test_each_fruitlet_gets_its_own_size_and_rate(walked_demo: WalkedDemo) -> None:
     """Each row is compared with the true fruitlet at its position in the photos."""
     scans = iter(walked_demo.document["scans"])
@@ -50,6 +51,7 @@ def test_each_fruitlet_gets_its_own_size_and_rate(walked_demo: WalkedDemo) -> No
     assert states == {"sized": 2 * len(first_mm) - 1, "fallen": 1}
 
 
+@pytest.mark.integration
 def test_data_folder_has_two_finished_visits_and_the_same_advice(
     walked_demo: WalkedDemo, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -67,6 +69,7 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 2}
 
 
+@pytest.mark.integration
 def test_tutorial_shows_current_output(walked_demo: WalkedDemo) -> None:
     """If this fails, run `make update-screenshots`."""
     text = TUTORIAL.read_text(encoding="utf-8")
@@ -122,6 +125,7 @@ def test_season_is_created_atomically(tmp_path: Path, monkeypatch: pytest.Monkey
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.integration
 def test_season_without_a_terminal_names_its_folder(
     walked_demo: WalkedDemo, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -132,6 +136,7 @@ def test_season_without_a_terminal_names_its_folder(
     assert main(["--data", str(tmp_path), "demo", "--season", "--json"]) == ExitCode.BAD_INPUT
 
 
+@pytest.mark.integration
 def test_season_is_the_finished_block_even_after_a_restart(
     walked_demo: WalkedDemo, tmp_path: Path
 ) -> None:

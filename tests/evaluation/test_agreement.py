@@ -34,6 +34,7 @@ def test_few_fruitlets_give_fewer_statistics() -> None:
         assert several is not None and (several.limits_mm is not None) is known
 
 
+@pytest.mark.integration
 @given(SIZES, st.floats(-2, 2))
 def test_a_constant_error_is_all_bias(sizes: list[float], error_mm: float) -> None:
     found = compute_agreement([size + error_mm for size in sizes], sizes)

@@ -47,7 +47,6 @@ def approximate_limits(errors: list[float] | Floats) -> object:
     return pytest.approx([np.mean(errors) - reach, np.mean(errors) + reach], abs=0.15 * reach)
 
 
-@pytest.mark.workflow
 def test_good_camera_agrees_without_a_warning(good: Trial) -> None:
     result = good.evaluate(good.list_rows(0, 4))
     check_agreement(good, result)

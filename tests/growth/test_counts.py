@@ -61,6 +61,7 @@ def test_a_repair_is_not_corrected_again(repaired: list[int], unrepaired: int) -
     assert forecast.fruit_per_tree == pytest.approx(120 + repaired.count(5) / 2)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("target", "code"), [(100, "thin_again"), (120, "none"), (135, "do_not_thin")]
 )
@@ -115,6 +116,7 @@ def test_trees_add_up_to_the_scaled_block_and_the_set_stays_a_percentage() -> No
     assert forecast.set_pct == tree.set_pct == 100
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("counted", "wording"),
     [([], "misses are unchecked"), ([4] * 9, "(9 so far)"), (MISSED, "about 30 too few")],

@@ -78,12 +78,14 @@ def evaluated(tmp_path: Path, capsys: Capture, years: int) -> tuple[int, str, st
     return run(capsys, "--data", field, "evaluate", "--block", "North", "--calipers", calipers)
 
 
+@pytest.mark.integration
 def test_table_from_another_year_is_reported(tmp_path: Path, capsys: Capture) -> None:
     code, _, err = evaluated(tmp_path, capsys, -1)
     assert code == 2
     assert "Except for the year, 2025-05-21, 2025-05-25 would match the photos (2026)" in err
 
 
+@pytest.mark.integration
 def test_table_from_the_same_year_is_accepted(tmp_path: Path, capsys: Capture) -> None:
     code, out, _ = evaluated(tmp_path, capsys, 0)
     assert code == 0 and "year" not in out

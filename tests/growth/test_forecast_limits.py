@@ -142,6 +142,7 @@ def test_a_second_miss_counts_like_the_first(source: SizeSource, chance: float) 
     assert [each.persistence for each in forecast.fruitlets[-2:]] == pytest.approx([chance] * 2)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("source", SOURCES)
 def test_forecasts_are_pinned(source: SizeSource, tmp_path: Path) -> None:
     rows: dict[str, Row] = {}

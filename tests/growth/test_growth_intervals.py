@@ -24,6 +24,7 @@ from fieldcam.tui.text.growth import list_figures
 from fieldcam.types import BlockRecord, SizeSource
 
 
+@pytest.mark.integration
 def test_one_cluster_gives_no_block_interval() -> None:
     here = [made_fruitlet(1, str(k), {0: 8.0, 4: 8.0 + k}) for k in range(4)]
     away = [made_fruitlet(2, str(k), {0: 8.0, 4: NOT_SEEN}) for k in range(4)]
@@ -40,6 +41,7 @@ def test_one_cluster_gives_no_block_interval() -> None:
     assert not any(" to " in caption for _, caption in list_figures(summarize_forecast(growth)))
 
 
+@pytest.mark.integration
 def test_noise_does_not_inflate_the_reference() -> None:
     """Over two days, the errors of the rates are nearly as large as their spread."""
     measured, corrected = np.mean([errors_of_reference(seed) for seed in range(57, 63)], axis=0)
@@ -87,6 +89,7 @@ def with_errors(block: BlockRecord, *sds_mm: float | None) -> BlockRecord:
     return replace(block, fruitlets=tuple(fruitlets))
 
 
+@pytest.mark.integration
 def test_interval_width_follows_size_uncertainty() -> None:
     """All clusters are alike. If either size has no standard deviation, the usual error applies."""
     ends_mm = np.linspace(9.5, 12.0, 8)
@@ -114,6 +117,7 @@ def test_interval_contains_the_forecast_and_90_percent_of_samples(forecast_value
     assert 0.9 <= inside.mean() <= 0.96
 
 
+@pytest.mark.integration
 def test_scale_error_of_a_visit_does_not_average_away(monkeypatch: pytest.MonkeyPatch) -> None:
     """Use many exact sizes around the cutoff, so that only the shared error remains."""
     grown_mm = np.linspace(0, 2, 600)

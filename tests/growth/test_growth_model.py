@@ -267,6 +267,7 @@ SIZES = st.integers(70, 120).map(lambda tenths: tenths / 10)
 LATER_SIZES = st.integers(100, 160).map(lambda tenths: tenths / 10)
 
 
+@pytest.mark.integration
 @settings(max_examples=25)
 @given(st.lists(st.tuples(SIZES, st.none() | LATER_SIZES), min_size=21, max_size=60))
 def test_forecast_matches_the_spreadsheet_rule(pairs: list[tuple[float, float | None]]) -> None:
@@ -294,6 +295,7 @@ def planned() -> BlockRecord:
     return measured_block(BlockPlan.plan(41, 70), Measuring(SizeSource.CAMERA, (0, 2, 4, 8)), 41)
 
 
+@pytest.mark.integration
 def test_the_trend_has_a_forecast_for_each_visit_after_the_first(planned: BlockRecord) -> None:
     steps = [(each.start.first, each.end.first) for each in compute_growth_report(planned).trend]
     days = [(0, 2), (0, 4), (4, 8)]
@@ -331,6 +333,7 @@ def test_uncertain_match_is_flagged_and_not_in_the_reference(source: SizeSource)
     assert (match.tag_id, match.fruitlet, match.certainty, match.day) == (2, "fast", 0.53, on(4))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("certain", [0, 1])
 def test_uncertain_matches_give_no_rates_even_if_there_are_no_others(certain: int) -> None:
     fruitlets = [made_fruitlet(tag, "1", {0: 8.0, 4: 12.0}) for tag in range(40)]

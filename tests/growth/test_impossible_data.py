@@ -44,6 +44,7 @@ def test_many_absurd_sizes_are_named(tmp_path: Path, wrong_mm: float, code: str)
     assert found["crop"]["fruit_per_tree"] == pytest.approx(140, abs=5)
 
 
+@pytest.mark.integration
 def test_a_tree_that_alone_lost_everything_counts_once_confirmed(tmp_path: Path) -> None:
     def frost(k: int, mm: float) -> float:
         return grow(k, mm) if k < 210 else 0

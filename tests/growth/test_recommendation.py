@@ -231,6 +231,7 @@ def test_unreliable_data_gives_no_advice(
     assert advise(fruitlets, CropPlan(200, 10)) is expected
 
 
+@pytest.mark.integration
 def test_unseen_fruitlets_withhold_advice_until_the_question_is_answered() -> None:
     unseen = [made_fruitlet(tag, "3", {0: 8.0, 4: NOT_SEEN}) for tag in range(40)]
     fruitlets = make_clusters(40) + unseen  # 150 fruit per tree, or 100 if the unseen ones fell.
@@ -349,6 +350,7 @@ def test_an_overthinned_block_is_not_thinned_again(
     assert report.recommendation.code is DO_NOT_THIN
 
 
+@pytest.mark.integration
 def test_a_block_in_which_nothing_grows_normally_raises_the_question_of_the_weather() -> None:
     rng = np.random.default_rng(0)
     start_mm, grown_mm = rng.normal(8.0, 1.0, 300), 2.2 * (1 - rng.random(300) ** 0.4)
@@ -367,6 +369,7 @@ def test_a_cold_week_with_two_groups_gets_advice() -> None:
     assert advise(make_clusters(50, rate=0.4, days=5), CropPlan(100, 60)) is THIN
 
 
+@pytest.mark.integration
 def test_a_mistyped_bloom_count_withholds_advice_that_depends_on_it() -> None:
     trees = [{Setting.BLOOM_CLUSTERS_PER_TREE: count} for count in (70.0, 70.0, 700.0)]
     for target, expected in ((20.0, THIN), (70.0, Question.ODD_TREES)):

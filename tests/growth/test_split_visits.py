@@ -155,6 +155,7 @@ def test_moving_some_trees_keeps_the_forecast(tmp_path: Path, source: SizeSource
     assert sum(withheld) <= 0.1 * len(withheld)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("late_clusters", [3, 40])
 @pytest.mark.parametrize(("late_days", "mark"), [(1, ""), (2, "x"), (2, "?"), (3, "")])
 @pytest.mark.parametrize("late_fruitlets", [(1,), (1, 2, 3)])

@@ -77,6 +77,7 @@ def test_a_smaller_size_is_no_typo_if_fruitlets_are_matched_by_rank() -> None:
     assert not compute_forecast(replace(block, table=TableCells(is_numbered=False))).typos
 
 
+@pytest.mark.integration
 def test_advice_is_withheld_if_it_depends_on_growth_that_could_be_real() -> None:
     block = block_with(*(made_fruitlet(n, "odd", {0: 12.0, 7: 22.0}) for n in range(9)))
     block = replace(

@@ -14,6 +14,8 @@ from fieldcam.importing.requests import Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.types.scans import ScanOutcome
 
+pytestmark = pytest.mark.integration
+
 CLUSTER = tuple(Fruit(tuple(RING[k]), 9.0 - k, 0.7) for k in range(4))
 
 

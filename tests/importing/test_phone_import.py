@@ -41,7 +41,6 @@ def list_sizes(capsys: Capture, data: Path) -> list[list[float]]:
     return sorted(sizes_mm, key=lambda each: each[1])
 
 
-@pytest.mark.workflow
 def test_left_halves_of_the_demo_give_its_true_growth(
     phone_season: PhoneSeason, capsys: Capture
 ) -> None:

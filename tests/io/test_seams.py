@@ -14,6 +14,8 @@ from fieldcam.io.seams import has_seam
 from fieldcam.io.video import VideoReader
 from fieldcam.types import ImageU8
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.fixture(scope="module")
 def photo() -> ImageU8:
@@ -29,7 +31,6 @@ def tear(image: ImageU8, row: int, moved_px: tuple[int, int]) -> ImageU8:
     return np.vstack([np.roll(image, moved_px, axis=(0, 1))[:row], image[row:]])
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("row", [403, 560])
 @pytest.mark.parametrize("moved_px", [(8, 0), (-12, 0), (0, 8), (500, 0)])
 def test_tear_is_found(photo: ImageU8, row: int, moved_px: tuple[int, int]) -> None:
@@ -37,14 +38,12 @@ def test_tear_is_found(photo: ImageU8, row: int, moved_px: tuple[int, int]) -> N
     assert has_seam(torn) and has_seam(compress(torn, 95))
 
 
-@pytest.mark.integration
 def test_only_the_wrapped_side_is_damaged(photo: ImageU8) -> None:
     sides = {"left": (Path("l.png"), photo), "right": (Path("r.png"), np.roll(photo, 500, axis=0))}
     assert find_damaged_sides(sides) == find_damaged_sides(sides, has_all_bytes=True) == ("right",)
 
 
 @pytest.mark.parametrize("quality", [50, 95])
-@pytest.mark.integration
 def test_jpeg_blocks_and_uniform_borders_are_no_seams(photo: ImageU8, quality: int) -> None:
     boxed = np.pad(photo, ((101, 60), (0, 0), (0, 0)))
     assert not any(
@@ -65,7 +64,6 @@ def test_blocks_of_a_video_are_no_seams() -> None:
     assert has_seam(tear(frames[0], 560, (0, 8)))
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("codec", ["libsvtav1", "libx265"])
 def test_large_blocks_of_newer_codecs_are_no_seams(tmp_path: Path, codec: str) -> None:
     reader = VideoReader(encode(tmp_path / "a.mp4", read_frames(first=10, count=8), codec))

@@ -74,6 +74,7 @@ def breaks(path: Path) -> int:
     os.abort()
 
 
+@pytest.mark.integration
 def test_subprocess_returns_the_readers_result(tmp_path: Path) -> None:
     path = tmp_path / "note"
     path.write_bytes(b"12345")
@@ -83,6 +84,7 @@ def test_subprocess_returns_the_readers_result(tmp_path: Path) -> None:
     assert (caught.value.message, caught.value.hint) == ("note is none.", "Give another.")
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("reader", "sentence"),
     [
@@ -100,6 +102,7 @@ def test_reader_that_exceeds_its_limits_is_killed(
         read_in_subprocess(reader, tmp_path / "note", TIGHT)
 
 
+@pytest.mark.integration
 def test_module_next_to_the_file_is_not_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -50,6 +50,7 @@ def act(crews: Sequence[Crew], who: int, kind: str, one: int, other: int) -> Non
     crew.write(stated[kind])
 
 
+@pytest.mark.integration
 @given(STEPS, st.randoms())
 def test_result_depends_neither_on_order_nor_on_repetition(
     steps: list[tuple[int, str, int, int]], rng: Random

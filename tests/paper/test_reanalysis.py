@@ -67,6 +67,7 @@ def reanalyze_block(store: StoreReader) -> list[NamedCluster]:
     return list(reanalysis.reanalyze_clusters(season, clusters, None, Settings()))  # type: ignore[arg-type]
 
 
+@pytest.mark.integration
 def test_names_carry_over_by_pixel(store: StoreReader) -> None:
     for cluster, sizes in zip(reanalyze_block(store), START, strict=True):
         first = cluster.visits[0]
@@ -81,6 +82,7 @@ def test_names_carry_over_by_pixel(store: StoreReader) -> None:
         assert named == pytest.approx(expected)
 
 
+@pytest.mark.integration
 def test_new_fruitlet_has_no_name(store: StoreReader) -> None:
     for cluster in reanalyze_block(store):
         assert 9 not in {place.detection for place in cluster.names}
@@ -100,6 +102,7 @@ def test_captures_with_corrupt_files_are_skipped(
     assert [view for c in reanalyze_block(store) for v in c.visits for view in v.views] == []
 
 
+@pytest.mark.integration
 def test_phone_pass_is_not_analyzed_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(reanalysis, "CaptureAnalyzer")
     with small_store(tmp_path) as phone:
@@ -109,6 +112,7 @@ def test_phone_pass_is_not_analyzed_again(tmp_path: Path, monkeypatch: pytest.Mo
     assert [view.id for view in cluster.visits[0].views] == keys
 
 
+@pytest.mark.integration
 def test_json_has_second_pipeline(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "walked")
     table = caliper_table(tmp_path / "calipers.csv")

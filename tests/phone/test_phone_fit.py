@@ -27,6 +27,7 @@ def measure(views: Sequence[OutlinedView]) -> tuple[Adjustment, list[PassFruit]]
     return fitted, sorted(sizes, key=lambda each: each.diameter_mm or 0)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("focal_px", [1300, 2000])
 def test_sizes_do_not_depend_on_the_guessed_focal_length(focal_px: float) -> None:
     views = film(focal_px=focal_px)
@@ -104,6 +105,7 @@ def shake(
     return shaken
 
 
+@pytest.mark.integration
 def test_fruit_that_fits_no_ball_gets_no_size() -> None:
     tracks = [each.track for each in measure(film())[1]]
     views = shake(film(), tracks[:1], 4)
@@ -114,12 +116,14 @@ def test_fruit_that_fits_no_ball_gets_no_size() -> None:
     assert sorted(filter(None, sizes_mm)) == pytest.approx(DIAMETERS_MM[1:], rel=0.02)
 
 
+@pytest.mark.integration
 def test_pass_that_fits_badly_gets_a_reason() -> None:
     tracks = [each.track for each in measure(film())[1]]
     views = shake(film(), tracks, 3)
     assert find_pass_flaw(views, fit_pass(views, tracks, TAG_SIZE_MM)) is ReasonCode.BAD_FIT
 
 
+@pytest.mark.integration
 def test_followed_link_that_the_fit_contradicts_is_undone() -> None:
     first, second, *others = true = [each.track for each in measure(film())[1]]
     jumped = [first[:9] + second[9:], second[:9], first[9:], *others]

@@ -42,6 +42,7 @@ def count_pure_tracks(result: PassResult, true: list[F64]) -> int:
     return sum(len(set(each)) == 1 and len(each) == len(true) for each in berries)
 
 
+@pytest.mark.integration
 def test_following_tells_apart_what_geometry_cannot() -> None:
     sizes_mm = [BERRY_MM] * len(BUNCH_MM)
     views = film(ALONG[::STEP], swing_mm=5, centers_mm=BUNCH_MM, diameters_mm=sizes_mm)

@@ -44,6 +44,7 @@ def small(*fruitlets: FruitletRecord, source: SizeSource = SizeSource.CALIPERS) 
     return compute_growth_report(block)
 
 
+@pytest.mark.integration
 def test_page_shows_verdict_warnings_and_assumptions() -> None:
     block = measured()
     sprays = [SprayRecord(date(2026, 5, 12))]
@@ -114,6 +115,7 @@ def test_unsized_fruitlet_is_not_called_unseen() -> None:
     assert "6: 8.0 → \N{EN DASH} unsized" in text
 
 
+@pytest.mark.integration
 def test_plot_and_text_show_the_same_target() -> None:
     block = measured()
     text = extract_page_text(

@@ -54,6 +54,7 @@ def test_target_outlines_are_drawn_and_the_rest_is_dimmed() -> None:
     assert overlay(make_analysis_result())[200, 1300].max() == 90
 
 
+@pytest.mark.integration
 def test_possibly_unmeasured_fruit_is_circled() -> None:
     plain = make_analysis_result(CLUSTER)
     changed = (overlay(replace(plain, unsure_px=((480.0, 300.0),))) != overlay(plain)).any(axis=-1)
@@ -71,6 +72,7 @@ def test_verdict_has_its_color(status: Status) -> None:
         assert (found > 800) == (each is status)
 
 
+@pytest.mark.integration
 def test_a_fruitlet_without_a_size_is_drawn_dashed() -> None:
     sized = overlay(make_analysis_result([made_fruitlet(0, (300.0, 220.0))], tag=None))
     hidden = made_fruitlet(0, (300.0, 220.0), None, flags=(Flag.HIDDEN,))
@@ -95,6 +97,7 @@ def test_shapes_beyond_the_border_are_clipped() -> None:
     assert overlay(make_analysis_result(outside)).shape == (1080, 1440, 3)
 
 
+@pytest.mark.integration
 def test_many_fruitlets_and_long_reasons_fit() -> None:
     crowd = [
         made_fruitlet(

@@ -143,6 +143,7 @@ def test_typed_tags_build_a_route_tree_by_tree(tmp_path: Path) -> None:
         assert store.load_season(block).tree_of == {5: "1", 6: "1", 1: "2", 2: "2"}
 
 
+@pytest.mark.integration
 def test_walk_gives_the_same_forecast_as_a_table(made: StoredWalk, tmp_path: Path) -> None:
     rng, lines = np.random.default_rng(0), ["date,cluster,fruit,diameter_mm"]
     sizes = {tag: rng.uniform(8, 11, 6).round(1) for tag in made.tags}
@@ -178,6 +179,7 @@ def test_closed_calipers_offer_to_mark_a_fruitlet_as_dropped(made: StoredWalk) -
     assert entered is not None and entered.presence is Presence.FALLEN
 
 
+@pytest.mark.integration
 def test_camera_then_calipers_warns_about_mixed_instruments(made: StoredWalk) -> None:
     for tag_id in made.tags:
         made.accept(made.visit(0), tag_id)
@@ -199,6 +201,7 @@ def test_calipers_then_camera_matches_by_size_and_says_so(made: StoredWalk) -> N
     assert (first.source, first.count(Presence.SIZED)) == (SizeSource.CALIPERS, 3)
 
 
+@pytest.mark.integration
 def test_evaluate_uses_the_entered_sizes_without_a_file(made: StoredWalk) -> None:
     visit = open_day(made, 0)
     for tag_id in made.tags:

@@ -413,6 +413,7 @@ def test_unusable_pass_is_repeated_only_once(operator: Operator) -> None:
     assert operator.play(operator.hand.hold(1)) is Guide.PRESS
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("wind", "most"), [(0.0, 1), (0.004, 1), (0.05, 2 * PASS_VIEWS)])
 def test_camera_that_rests_on_a_tag_stops_flashing(
     operator: Operator, wind: float, most: int

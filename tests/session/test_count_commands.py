@@ -57,6 +57,7 @@ def read_count(visit: OpenVisit) -> tuple[int, int | None] | None:
     return record.counts[scan].fruitlets, record.unaided[scan]
 
 
+@pytest.mark.integration
 def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(visit: OpenVisit) -> None:
     apply(visit, count(7))
     apply(visit, one_more())
@@ -66,6 +67,7 @@ def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(visit: 
     assert read_count(visit) == (6, 5)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("undo", [do(undo_last), do(undo_fruitlets, TAG_ID)])
 def test_a_count_can_be_undone(visit: OpenVisit, undo: Request) -> None:
     for fruitlets in (6, 4, 4):
@@ -76,6 +78,7 @@ def test_a_count_can_be_undone(visit: OpenVisit, undo: Request) -> None:
     assert read_count(visit) is None
 
 
+@pytest.mark.integration
 def test_a_count_syncs(visit: OpenVisit, tmp_path: Path) -> None:
     apply(visit, count(6))
     with small_store(tmp_path / "office") as office:
@@ -92,6 +95,7 @@ def test_a_count_needs_a_list_to_compare_with(made: StoredWalk) -> None:
         apply(visit, count(6))
 
 
+@pytest.mark.integration
 def test_an_unlikely_count_is_questioned_and_an_impossible_one_refused(visit: OpenVisit) -> None:
     with pytest.raises(ConfirmationRequiredError):
         apply(visit, count(55))
@@ -100,12 +104,14 @@ def test_an_unlikely_count_is_questioned_and_an_impossible_one_refused(visit: Op
     assert read_count(visit) is None
 
 
+@pytest.mark.integration
 def test_a_count_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     apply(visit, count(6))
     apply(visit, do(correct_tag, 12), confirmed=True)
     assert visit.now.season.get_scan(TAG_ID, visit.now.day).count is None
 
 
+@pytest.mark.integration
 def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
     made: StoredWalk,
 ) -> None:
@@ -158,6 +164,7 @@ def fill_sheet(visit: OpenVisit) -> None:
     apply(visit, do(go_to, TAG_ID))
 
 
+@pytest.mark.integration
 def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     fill_sheet(visit)
     apply(visit, do(correct_tag, 12), confirmed=True)
@@ -165,6 +172,7 @@ def test_a_sheet_does_not_stay_with_a_wrong_tag(visit: OpenVisit) -> None:
     assert scan.count is None and not scan.is_calipered
 
 
+@pytest.mark.integration
 def test_a_sheet_follows_additions_and_does_not_lower_a_count_by_eye(visit: OpenVisit) -> None:
     apply(visit, count(6))
     fill_sheet(visit)
@@ -174,6 +182,7 @@ def test_a_sheet_follows_additions_and_does_not_lower_a_count_by_eye(visit: Open
     assert read_count(visit) == (7, 5)
 
 
+@pytest.mark.integration
 def test_a_new_count_is_not_compared_with_discarded_views(
     made: StoredWalk, visit: OpenVisit
 ) -> None:
@@ -184,6 +193,7 @@ def test_a_new_count_is_not_compared_with_discarded_views(
     assert read_count(visit) == (6, 6)
 
 
+@pytest.mark.integration
 def test_a_count_is_compared_with_the_unrepaired_list_of_a_new_analysis(
     made: StoredWalk, visit: OpenVisit
 ) -> None:

@@ -171,6 +171,7 @@ def test_invalid_commands_store_nothing(first: OpenVisit, request_: Request) -> 
     assert first.store.journal.version == version
 
 
+@pytest.mark.integration
 def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None:
     before = get_sizes(finish(second))
     apply(second, do(go_to, TAG_ID))
@@ -181,12 +182,14 @@ def test_match_swaps_two_fruitlets_until_it_is_undone(second: OpenVisit) -> None
     assert get_sizes(second) == before
 
 
+@pytest.mark.integration
 def test_unmatched_fruitlet_is_new_and_the_old_one_is_missing(second: OpenVisit) -> None:
     before = get_sizes(second)
     assert apply(second, on(1, match, 0)) == "Unmatched by hand."
     assert get_sizes(second) == before | {1: None, 7: before[1]}
 
 
+@pytest.mark.integration
 def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
     made: StoredWalk, second: OpenVisit
 ) -> None:
@@ -250,6 +253,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     assert listed.fruitlets[2].found_as == (None if answer else 6)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("command", "arguments"),
     [
@@ -266,6 +270,7 @@ def test_repeated_answer_changes_nothing_more(
     check_repeat(visit, do(command, pick(visit, 6), *arguments))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("command", "arguments"), [(strike, []), (match, [2]), (match, [0]), (enter_size, [2, 9.5])]
 )
@@ -291,6 +296,7 @@ def check_repeat(visit: OpenVisit, request: Request) -> None:
     assert visit.now.load_list(TAG_ID) == once != before
 
 
+@pytest.mark.integration
 def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second: OpenVisit) -> None:
     camera_mm = second.now.load_list(TAG_ID).fruitlets[2].diameter_mm
     for request in (
@@ -310,6 +316,7 @@ def test_size_and_mark_stay_with_their_fruit_when_its_match_is_corrected(second:
     assert {number: each.diameter_mm for number, each in sheet.items()} == {1: 9.0, 3: 9.5}
 
 
+@pytest.mark.integration
 def test_ambiguous_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
     made: StoredWalk,
 ) -> None:

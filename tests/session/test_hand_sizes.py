@@ -75,6 +75,7 @@ def test_size_by_hand_wins_and_the_cameras_is_kept(made: StoredWalk) -> None:
     assert read_counted(visit) == before
 
 
+@pytest.mark.integration
 def test_fruitlet_that_no_photo_shows_takes_a_size_and_gets_a_rate(made: StoredWalk) -> None:
     visit = lose_smallest(made)
     apply(visit, on(6, enter_size, 6, 8.5))
@@ -153,6 +154,7 @@ def get_hand_sizes(visit: OpenVisit) -> dict[int | None, float | None]:
     return {each.refs[0].detection if each.refs else None: each.diameter_mm for each in rows}
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_on_sheet", [False, True])
 @pytest.mark.parametrize("is_new_on_later_visit", [False, True])
 def test_size_by_hand_stays_with_its_fruit_through_retakes(
@@ -173,6 +175,7 @@ def test_size_by_hand_stays_with_its_fruit_through_retakes(
     assert get_hand_sizes(visit) == {0: 10.5} and len(read_counted(visit)) == 6
 
 
+@pytest.mark.integration
 def test_size_by_hand_is_asked_about_if_the_retake_does_not_show_its_fruit(
     made: StoredWalk,
 ) -> None:
@@ -200,6 +203,7 @@ def test_added_fruitlet_can_be_struck(made: StoredWalk) -> None:
     assert read_counted(visit) == before
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_photographed", [True, False])
 def test_added_fruitlet_keeps_its_number_on_the_next_visit(
     made: StoredWalk, is_photographed: bool
@@ -215,6 +219,7 @@ def test_added_fruitlet_keeps_its_number_on_the_next_visit(
     assert list(read_counted(visit)) == [1, 2, 3, 4, 5, 6]
 
 
+@pytest.mark.integration
 def test_size_can_be_given_on_an_earlier_visit(made: StoredWalk) -> None:
     first = scan(made, 0, ring())
     visit = scan(made, 4, later(ring()))
@@ -248,6 +253,7 @@ def test_fall_of_a_fruitlet_that_was_only_added_counts(made: StoredWalk) -> None
     assert read_counted(visit)[7] == (Presence.FALLEN, None)
 
 
+@pytest.mark.integration
 def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
     lose_smallest(made)
     visit = scan(made, 8, later(later(ring())))
@@ -258,6 +264,7 @@ def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
         apply(visit, on(1, enter_size, 1, 12.0, tag_id=TAG_ID))
 
 
+@pytest.mark.integration
 def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -278,6 +285,7 @@ def test_fruitlet_added_by_another_crew_does_not_take_over_a_number(
     assert (read_counted(visit)[1], 7 in read_counted(visit)) == ((SIZED, 11.6), False)
 
 
+@pytest.mark.integration
 def test_added_fruitlet_can_be_joined_after_a_later_visit_has_measured_it(made: StoredWalk) -> None:
     first = scan(made, 0, ring())
     apply(first, one_more(6.9))
@@ -291,6 +299,7 @@ def test_added_fruitlet_can_be_joined_after_a_later_visit_has_measured_it(made: 
     ]
 
 
+@pytest.mark.integration
 def test_size_from_a_wrong_cluster_does_not_go_to_the_right_one(made: StoredWalk) -> None:
     scan(made, 0, ring())
     other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
@@ -302,6 +311,7 @@ def test_size_from_a_wrong_cluster_does_not_go_to_the_right_one(made: StoredWalk
     assert get_hand_sizes(visit) == {}
 
 
+@pytest.mark.integration
 def test_sheet_does_not_guess_between_two_fruitlets_without_a_size(made: StoredWalk) -> None:
     visit = OpenVisit(made.store, made.visit(0))
     for size_mm in (10.5, 6.0, 7.5, 9.0):

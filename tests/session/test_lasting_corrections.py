@@ -83,6 +83,7 @@ def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWa
     assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
 
 
+@pytest.mark.integration
 def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -> None:
     finish(add_views(made, 0, ring()))
     spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
@@ -93,6 +94,7 @@ def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -
     assert visit.now.route.get_state(TAG_ID) is ScanState.OPEN
 
 
+@pytest.mark.integration
 def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:
     visit = finish(add_views(made, 0, ring()))
     before = read_counted(visit)

@@ -23,6 +23,8 @@ from fieldcam.growth.warnings import WarningCode
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types.scans import Ambiguity
 
+pytestmark = pytest.mark.integration
+
 OTHER = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
 """Another cluster."""
 

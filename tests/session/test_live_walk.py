@@ -115,6 +115,7 @@ def test_ten_captures_do_not_wait_for_the_analysis(
     assert len(walk.captures) == 10
 
 
+@pytest.mark.integration
 def test_unplugged_camera_is_reported_and_reopened(walk: WalkHarness) -> None:
     walk.start()
     walk.camera.plugged = False

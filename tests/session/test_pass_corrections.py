@@ -63,6 +63,7 @@ def swing_again(walk: SteppedWalk) -> None:
     walk.play(walk.hand.hold(2), walk.hand.swing(-80, 2), walk.hand.hold(1))
 
 
+@pytest.mark.integration
 def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: SteppedWalk) -> None:
     look_once_more(walk)
     walk.send(do(retake))
@@ -75,6 +76,7 @@ def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: Stepped
     assert [each.number for each in walk.state.fruitlets.fruitlets] == [1, 2, 3, 4, 5]
 
 
+@pytest.mark.integration
 def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWalk) -> None:
     before = walk.state.fruitlets
     for command in (retake, retake, undo_last):
@@ -82,12 +84,14 @@ def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWa
     assert (get_scan(walk).state, walk.state.fruitlets) == (ScanState.BY_CAMERA, before)
 
 
+@pytest.mark.integration
 def test_undo_removes_one_look(walk: SteppedWalk) -> None:
     look_once_more(walk)
     walk.send(do(undo_last))
     assert len(get_scan(walk).views) == ARC_VIEWS
 
 
+@pytest.mark.integration
 def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> None:
     walk.send(STOP_PREVIEW)
     walk.send(one_more())
@@ -99,6 +103,7 @@ def test_retake_without_a_live_view_discards_one_photo(walk: SteppedWalk) -> Non
     assert len(get_scan(walk).views) == ARC_VIEWS
 
 
+@pytest.mark.integration
 def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     before = read_list(walk.state.fruitlets)
     walk.send(do(correct_tag, 12))
@@ -109,6 +114,7 @@ def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     assert (len(get_scan(walk).views), get_scan(walk, 12).state) == (ARC_VIEWS, ScanState.TODO)
 
 
+@pytest.mark.integration
 def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
     finish(add_views(made, 0, ring()))
     visit = add_views(made, 4, later(ring(without=2)))
@@ -151,6 +157,7 @@ def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None
     assert len(visit.now.season.get_scan(TAG_ID, visit.now.day).views) == 1
 
 
+@pytest.mark.integration
 def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedWalk) -> None:
     walk.send(on(1, enter_size, 1, 9.3))
     before = read_list(walk.state.fruitlets)
@@ -162,6 +169,7 @@ def test_size_by_hand_outlasts_a_retake_and_finds_its_fruit_again(walk: SteppedW
     assert (after.keys(), after[1]) == (before.keys(), before[1])
 
 
+@pytest.mark.integration
 def test_size_by_hand_does_not_stay_with_the_wrong_tag(walk: SteppedWalk) -> None:
     walk.send(on(1, enter_size, 1, 9.3))
     walk.send(do(correct_tag, 12))
@@ -179,6 +187,7 @@ def test_undo_does_not_take_an_import_apart(made: StoredWalk, is_finished: bool)
         apply(visit, do(undo_last))
 
 
+@pytest.mark.integration
 def test_views_that_were_rejected_for_their_tag_are_analyzed_again(walk: SteppedWalk) -> None:
     walk.scan(12)
     walk.analyze_all(is_blurred=True)
@@ -187,6 +196,7 @@ def test_views_that_were_rejected_for_their_tag_are_analyzed_again(walk: Stepped
     assert len(walk.harness.analysis.asked) == asked + ARC_VIEWS
 
 
+@pytest.mark.integration
 def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: SteppedWalk) -> None:
     walk.scan(12)
     walk.analyze_all()
@@ -198,6 +208,7 @@ def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: Stepped
     assert get_scan(walk, 12).views == own
 
 
+@pytest.mark.integration
 def test_band_does_not_say_done_for_a_scan_that_undo_has_reopened(walk: SteppedWalk) -> None:
     walk.send(do(undo_last))
     assert (get_scan(walk).state, walk.state.fruitlets.next_step) == (ScanState.OPEN, NextStep.DONE)

@@ -66,6 +66,7 @@ def list_captures(walk: SteppedWalk) -> list[tuple[int | None, Action | None]]:
     return [(each.taken.tag_expected, each.action) for each in found]
 
 
+@pytest.mark.integration
 def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: WalkHarness) -> None:
     walk = start(harness)
     walk.scan(11)
@@ -81,6 +82,7 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     assert [each.cluster_mm is None for each in asked] == [True, False, True, False, False]
 
 
+@pytest.mark.integration
 def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) -> None:
     walk = start(harness)
     walk.scan(11)
@@ -90,6 +92,7 @@ def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) 
     assert asked[-ARC_VIEWS:] == [(11, True)] * ARC_VIEWS
 
 
+@pytest.mark.integration
 def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5))
     second.analyze_all()
@@ -109,6 +112,7 @@ def test_short_pass_is_finished_only_by_a_person(second: SteppedWalk) -> None:
     assert list_captures(second) == [(11, Action.ACCEPT)] * 2
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("degrees", "views"), [(80, ARC_VIEWS + 1), (60, ARC_VIEWS)])
 def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
     second: SteppedWalk, degrees: float, views: int
@@ -175,6 +179,7 @@ def test_undo_removes_the_tag_that_a_photo_added(harness: WalkHarness, is_analyz
     assert walk.state.route.stops == ()
 
 
+@pytest.mark.integration
 def test_new_tag_joins_the_current_tree_with_a_later_view(harness: WalkHarness) -> None:
     block = learn_route(harness)
     walk = start(harness)
@@ -288,6 +293,7 @@ def test_each_command_does_what_it_says_and_can_be_undone(
         check_command(scanned, name, row, row + 1)
 
 
+@pytest.mark.integration
 def test_confirming_or_scanning_again_changes_no_link(scanned: SteppedWalk) -> None:
     scanned.send(do(finish_scan))
     check_confirmation(scanned, TAGS[0], 0)

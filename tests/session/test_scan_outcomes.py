@@ -58,6 +58,7 @@ def open_visit(walk: OrchardWalk, day: int = 4) -> OpenVisit:
     return OpenVisit(walk.harness.store, walk.harness.made.visit(day))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("fruit", "degrees", "headline"),
     [(CLUSTER, 0, "○ INCOMPLETE"), ((), 80, "? NO FRUIT"), (OTHER_CLUSTER, 80, "? CONFIRM")],
@@ -75,6 +76,7 @@ def test_unknown_scan_stays_to_do_until_a_good_loop(
     assert rates == pytest.approx([0.7] * 4) and read_counted(open_visit(walk))
 
 
+@pytest.mark.integration
 def test_one_photo_needs_no_key_and_replaces_a_doubted_loop(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(ask("set_preview", True, False))
@@ -94,6 +96,7 @@ def test_failed_analysis_leaves_the_cluster_to_do(walk: OrchardWalk) -> None:
     assert walk.state.route.get_state(TAG_ID).is_due
 
 
+@pytest.mark.integration
 def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     walk.send(do(finish_scan))
@@ -104,6 +107,7 @@ def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -
     assert open_visit(walk).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fruit", [None, (), (LEAF,), OTHER_CLUSTER])
 def test_count_of_zero_says_bare_until_fruit_is_seen(
     walk: OrchardWalk, fruit: tuple[Fruit, ...] | None
@@ -125,6 +129,7 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
     assert open_visit(walk, 12).now.route.get_state(TAG_ID) is ScanState.TODO
 
 
+@pytest.mark.integration
 def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None:
     circle(walk, ())
     walk.send(on(1, mark_missing, Answer.HIDDEN))
@@ -132,6 +137,7 @@ def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None
     assert not read_counted(open_visit(walk))
 
 
+@pytest.mark.integration
 def test_advice_waits_while_empty_scans_could_change_it(walk: OrchardWalk) -> None:
     def advise(target: int) -> tuple[float | None, str]:
         lists = walk.state.season.load_lists(TAG_ID).all_by_day
@@ -169,6 +175,7 @@ def test_imprecise_size_is_only_seen(tmp_path: Path, sd_mm: float, presence: Pre
         assert visit.now.load_list(TAG_ID).fruitlets[0].presence is presence
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fruit", [(), OTHER_CLUSTER])
 def test_caliper_sheet_measures_a_cluster_whose_scan_failed(
     walk: OrchardWalk, fruit: tuple[Fruit, ...]
@@ -230,6 +237,7 @@ def test_one_retake_discards_all_of_an_empty_scan(walk: OrchardWalk) -> None:
     assert not walk.state.fruitlets.is_empty
 
 
+@pytest.mark.integration
 def test_count_after_a_new_loop_does_not_revive_what_was_called_bare(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
@@ -256,6 +264,7 @@ def test_caliper_size_ends_bare(walk: OrchardWalk) -> None:
     assert walk.state.route.get_state(12).is_due and not read_counted(open_visit(walk), 12)
 
 
+@pytest.mark.integration
 def test_fallen_for_every_row_says_bare_despite_a_doubt(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
     for number in range(1, 5):

@@ -52,6 +52,7 @@ def get_counted_sizes(visit: OpenVisit) -> tuple[float | None, ...]:
     return tuple(size_mm for _, size_mm in read_counted(visit).values())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("by_camera", [True, False])
 def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
     made: StoredWalk, by_camera: bool
@@ -69,6 +70,7 @@ def test_skip_leaves_out_a_finished_scan_until_it_is_undone(
     assert read_counted(visit) == before != {}
 
 
+@pytest.mark.integration
 def test_skipped_views_stay_out_when_the_cluster_is_measured_again(made: StoredWalk) -> None:
     finish(add_views(made, 4, later(ring())))
     apply(go_back(made), do(skip_cluster))
@@ -92,12 +94,14 @@ def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> Non
     assert get_state(visit) is ScanState.SKIPPED
 
 
+@pytest.mark.integration
 def test_sheet_finishes_an_open_scan_everywhere(made: StoredWalk) -> None:
     visit = add_views(made, 4, later(ring())[:3], 0)
     enter_sheet(visit)
     assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
 
 
+@pytest.mark.integration
 def test_stray_photo_does_not_replace_a_sheet(made: StoredWalk) -> None:
     enter_sheet(go_back(made))
     visit = add_views(made, 4, later(ring())[:1], 0)
@@ -112,6 +116,7 @@ def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float)
     assert (get_state(visit), read_counted(visit)) == (ScanState.TODO, {})
 
 
+@pytest.mark.integration
 def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWalk) -> None:
     visit = go_back(made)
     for number in read_list(visit.now.load_list(TAG_ID)):
@@ -120,6 +125,7 @@ def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWal
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
 
 
+@pytest.mark.integration
 def test_failed_analysis_does_not_keep_a_scan_open(made: StoredWalk) -> None:
     visit = add_views(made, 4, later(ring()))
     made.store.append(events.AnalysisFailure(made.take(visit.id, TAG_ID).key, "Error", "Crashed."))
@@ -143,6 +149,7 @@ def test_scan_is_finished_if_its_last_analysis_fails_after_walking_on(tmp_path: 
         assert len(walk.state.season.load_list(TAG_ID, walk.state.day).used) == 4
 
 
+@pytest.mark.integration
 def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -173,6 +180,7 @@ def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
     assert len(read_counted(visit)) == (6 if is_finished else 0)
 
 
+@pytest.mark.integration
 def test_another_crews_open_scan_does_not_take_a_sheet_away(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

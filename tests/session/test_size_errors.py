@@ -69,6 +69,7 @@ SECOND_VIEW = ((11.8, 0.1), (9.2, 0.1), (9.5, 0.1), (None, None))
 MEANS_MM = [8.9, 9.1, 9.5, 11.9]
 
 
+@pytest.mark.integration
 def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Path) -> None:
     field = grown_field(tmp_path / "field", sd_mm=0.1)
     with small_store(field) as store:
@@ -90,6 +91,7 @@ def test_growth_and_screens_use_the_same_mean_size(capsys: Capture, tmp_path: Pa
     assert 12.0 in sizes and 9.2 in sizes
 
 
+@pytest.mark.integration
 def test_unknown_sds_are_omitted(capsys: Capture, tmp_path: Path) -> None:
     field, page = grown_field(tmp_path / "field"), tmp_path / "north.html"
     _, out, _ = run(capsys, "growth", "--data", field, "--json", "--report", page)

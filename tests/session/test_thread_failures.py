@@ -119,6 +119,7 @@ def test_walk_that_cannot_publish_its_state_crashes(
     assert not walk.live.is_responsive
 
 
+@pytest.mark.integration
 def test_app_shows_a_failed_task() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(messages.TaskFailed(InternalError("Marker.")))

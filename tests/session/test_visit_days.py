@@ -95,6 +95,7 @@ def test_caliper_sizes_move_with_their_visit(store: Store, setup: WalkSetup) -> 
     assert build_caliper_record(store.choose_season("North")).visits == (WRONG,)
 
 
+@pytest.mark.integration
 def test_export_and_forecast_have_the_corrected_day(tmp_path: Path, capsys: Capture) -> None:
     folder = grown_field(tmp_path / "data")
     with small_store(folder) as store:

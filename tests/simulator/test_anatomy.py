@@ -16,6 +16,7 @@ def draw(seed: int, diameter_mm: float) -> Anatomy:
     return Anatomy.draw(np.random.default_rng(seed), diameter_mm, 1.08, 0.6)
 
 
+@pytest.mark.integration
 @given(seed=st.integers(0, 10**6), diameter_mm=st.floats(4, 25))
 def test_diameter_is_the_greatest_width_of_the_body(seed: int, diameter_mm: float) -> None:
     body, *_ = make_fruitlet(np.random.default_rng(seed), draw(seed, diameter_mm), STYLE)
@@ -37,6 +38,7 @@ def test_core_has_the_diameter_from_any_direction(
     assert min(widths) == pytest.approx(diameter_mm, rel=0.004)
 
 
+@pytest.mark.integration
 def test_young_fruitlets_are_urns_and_older_ones_are_balls() -> None:
     def measure(diameter_mm: float) -> tuple[float, float]:
         """Return the median length of body and neck, and width of the calyx, in diameters."""

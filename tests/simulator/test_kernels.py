@@ -8,6 +8,7 @@ from export.simulator.kernels import cast_rays, interpolate_lattice, interpolate
 from export.simulator.meshes import MISS, grid_triangles
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("aim", [(0, 0, 0), (0, 0, 6), (-5, 5, 0)])
 def test_rays_in_any_direction_hit_the_nearest_triangle(aim: tuple[int, int, int]) -> None:
     rng = np.random.default_rng(0)
@@ -43,6 +44,7 @@ def test_a_degenerate_triangle_is_never_hit(rays: int) -> None:
     assert hit.tolist() == [MISS] * rays
 
 
+@pytest.mark.integration
 def test_noise_is_a_periodic_smoothstep_interpolation() -> None:
     rng = np.random.default_rng(0)
     lattice = rng.random((4, 4, 4), np.float32)

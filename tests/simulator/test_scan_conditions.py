@@ -1,6 +1,7 @@
 """Scans are simulated with sway, close neighbors and shrinking fruitlets."""
 
 import numpy as np
+import pytest
 
 from export.simulator.plan import BlockPlan
 from export.simulator.scene import build_scene, lay_out_cluster
@@ -20,6 +21,7 @@ def test_spur_and_card_sway_between_views() -> None:
     assert 3 < np.mean(moved_mm) < 8 and 8 < np.mean(turned_deg) < 22
 
 
+@pytest.mark.integration
 def test_crowded_cluster_has_close_neighbors_and_its_tag_on_any_side() -> None:
     crowded = BLOCK.crowd().clusters
     tags_mm = np.array([lay_out_cluster(plan, 0.0).tag_center_mm[:2] for plan in crowded])

@@ -609,6 +609,7 @@ TABLES = st.dictionaries(
 )
 
 
+@pytest.mark.integration
 @given(TABLES)
 def test_wide_table_round_trips(
     tmp_path_factory: pytest.TempPathFactory, cells: dict[tuple[int, int], list[float | None]]
@@ -671,6 +672,7 @@ def test_archive_without_a_workbook_part_is_rejected(good_workbook: bytes, tmp_p
         read_calipers(tmp_path / "a.xlsx")
 
 
+@pytest.mark.integration
 @given(data=st.data())
 def test_fuzz_a_corrupt_workbook_is_read_or_rejected(
     data: st.DataObject, good_workbook: bytes, tmp_path_factory: pytest.TempPathFactory

@@ -182,6 +182,7 @@ def test_slashed_dates_are_parsed_correctly_or_rejected(days: list[date], form: 
         assert all(day.day <= 12 for day in days)
 
 
+@pytest.mark.integration
 @given(st.text(max_size=30))
 def test_fuzz_any_text_is_a_date_or_rejected(text: str) -> None:
     try:
@@ -303,6 +304,7 @@ def test_huge_tables_are_rejected_quickly(tmp_path: Path, content: bytes, messag
         read_sheets(path)
 
 
+@pytest.mark.integration
 def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(workbook_of("<row><c><v>1</v></c></row>" + "<row><c/></row>" * 20_000))
@@ -310,6 +312,7 @@ def test_a_formatted_sheet_is_read(tmp_path: Path) -> None:
     assert [(row.number, row.cells) for row in sheet.rows] == [(1, ("1",))]
 
 
+@pytest.mark.integration
 def test_distant_cell_is_handled_quickly(tmp_path: Path) -> None:
     path = tmp_path / "gala.xlsx"
     path.write_bytes(far_cell(1_048_576, 16_384))
@@ -326,6 +329,7 @@ def test_formula_like_names_are_escaped(name: str) -> None:
     assert format_csv([[name, -0.5, "-0.5", "A-1"]]) == f"'{name},-0.5,-0.5,A-1\n"
 
 
+@pytest.mark.integration
 @given(st.text(max_size=20))
 def test_names_round_trip(name: str) -> None:
     assert unescape_formula(escape_formula(name)) == name

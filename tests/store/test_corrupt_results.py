@@ -35,6 +35,7 @@ def find_first_result(folder: Path) -> Path:
         return store.objects.path(list_events(store.choose_season("North"), Analyzed)[0].file.name)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("harm", HARMS.values(), ids=HARMS)
 def test_corrupt_result_is_left_out_and_reported(
     tmp_path: Path, capsys: Capture, harm: Callable[[Path], object]

@@ -52,6 +52,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
         yield opened
 
 
+@pytest.mark.integration
 def test_two_writers_leave_no_gap(store: Store) -> None:
     command = sys.executable, "-c", WRITER, store.folder.path
     writers = [subprocess.Popen(command) for _ in range(2)]

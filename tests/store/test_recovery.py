@@ -105,6 +105,7 @@ ON_REQUEST: dict[str, Callable[[Path], object]] = {
 }
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("harm", BY_ITSELF.values(), ids=BY_ITSELF)
 def test_opening_a_folder_repairs_it(
     sound: Path, folder: Path, harm: Callable[[Path], object]
@@ -165,6 +166,7 @@ def list_warnings(folder: Path) -> list[str]:
         return [each["code"] for each in data.block("North").forecast().to_dict()["warnings"]]
 
 
+@pytest.mark.integration
 def test_forecast_from_a_cut_log_says_so_until_the_rest_is_back(folder: Path, sound: Path) -> None:
     change_log(lambda log: log[:-100])(folder)
     delete_database(folder)
@@ -176,6 +178,7 @@ def test_forecast_from_a_cut_log_says_so_until_the_rest_is_back(folder: Path, so
     assert "cut_log" not in list_warnings(folder)
 
 
+@pytest.mark.integration
 def test_cut_log_costs_nothing_while_the_database_is_intact(folder: Path) -> None:
     change_log(lambda log: log[:-100])(folder)
     assert "cut_log" not in list_warnings(folder)

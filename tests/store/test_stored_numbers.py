@@ -20,6 +20,8 @@ from fieldcam.dataset.history import load_history
 from fieldcam.dataset.reprocess import activate_results, list_candidates
 from fieldcam.types import Answer
 
+pytestmark = pytest.mark.integration
+
 RISING, FALLING = ring((8.0, 8.1, 8.2, 8.3, 8.4)), ring((8.4, 8.3, 8.2, 8.1, 8.0))
 """The same fruitlets, with errors that reverse their order by size."""
 BY_RISING, BY_FALLING = dict(enumerate((5, 4, 3, 2, 1))), dict(enumerate((1, 2, 3, 4, 5)))
@@ -82,7 +84,6 @@ def test_earlier_day_that_is_imported_later_keeps_the_numbers(walk: StoredWalk) 
     assert get_numbers_by_id(OpenVisit(walk.store, walk.visit(2))) == expected
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize("order", [1, -1])
 @pytest.mark.parametrize("second_day", [0, 1])
 def test_two_crews_that_scan_one_tag_offline_agree_after_sync(

@@ -40,6 +40,7 @@ def list_sizes_mm(walk: StoredWalk) -> list[float]:
     return sorted(each.diameter_mm or 0 for each in listed.fruitlets)
 
 
+@pytest.mark.integration
 def test_one_result_serves_all_views_of_its_pass(walk: StoredWalk, whole: PassResult) -> None:
     keys = walk.add_phone_pass(TAG_ID)
     assert len(group_by_analysis(each for _, each in list_backlog(walk.store))) == 1
@@ -52,6 +53,7 @@ def test_one_result_serves_all_views_of_its_pass(walk: StoredWalk, whole: PassRe
     assert {each.sd_mm for each in rows} == {each.sd_mm for each in whole.fruit}
 
 
+@pytest.mark.integration
 def test_second_pass_adds_one_size_to_each_fruit(walk: StoredWalk, whole: PassResult) -> None:
     larger_mm = [each + 0.1 for each in DIAMETERS_MM]
     again = analyze(film(LOOP + 0.2, diameters_mm=larger_mm))
@@ -64,6 +66,7 @@ def test_second_pass_adds_one_size_to_each_fruit(walk: StoredWalk, whole: PassRe
     assert [len(each.refs) for each in rows] == [24] * 4
 
 
+@pytest.mark.integration
 def test_track_that_names_no_outline_is_rejected(whole: PassResult) -> None:
     with pytest.raises(InvalidResultError):
         parse_result(dump_json(replace(whole, views=whole.views[:-1])))

@@ -70,6 +70,7 @@ def test_backup_target_must_be_folder(laptop: Laptop, capsys: Capture) -> None:
     assert "`fieldcam sync crew@office:inbox`" in capsys.readouterr().err
 
 
+@pytest.mark.integration
 def test_unreachable_remotes_do_not_block_others(
     tmp_path: Path, laptop: Laptop, capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,6 +97,7 @@ def test_truncated_log_is_sent_again(tmp_path: Path, laptop: Laptop) -> None:
     assert log.read_bytes() == whole
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("which", ["objects/*/*", "journal/*/*"])
 def test_backup_can_be_verified_and_is_never_recovered(
     tmp_path: Path, laptop: Laptop, which: str, capsys: Capture
@@ -112,6 +114,7 @@ def test_backup_can_be_verified_and_is_never_recovered(
     assert set(copy.rglob("*")) == before
 
 
+@pytest.mark.integration
 def test_backup_does_not_follow_a_link_out_of_its_folder(tmp_path: Path, laptop: Laptop) -> None:
     copy, elsewhere = tmp_path / "copy", tmp_path / "elsewhere"
     back_up(laptop, copy)

@@ -219,6 +219,7 @@ def make_crews(folder: Path, *routes: range) -> list[Laptop]:
     return laptops
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("routes", [(range(8), range(8)), (range(4), range(4, 8))])
 def test_routes_combine_and_each_crew_keeps_its_place(
     tmp_path: Path, routes: tuple[range, range]
@@ -235,6 +236,7 @@ def test_routes_combine_and_each_crew_keeps_its_place(
             assert not store.choose_season("North").conflicts
 
 
+@pytest.mark.integration
 def test_corrected_date_moves_the_work_of_both_crews_and_sizes_that_arrive_late(
     tmp_path: Path,
 ) -> None:
@@ -270,6 +272,7 @@ def read_season(laptop: Laptop) -> object:
         return describe(season), load_clusters(season)
 
 
+@pytest.mark.integration
 def test_different_sizes_for_one_added_fruitlet_are_a_conflict(tmp_path: Path) -> None:
     one, other = Laptop(grown_field(tmp_path / "one")), Laptop(tmp_path / "other")
     exchange(tmp_path / "inbox", one, other)

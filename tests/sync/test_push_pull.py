@@ -39,6 +39,7 @@ def inbox(tmp_path: Path) -> Path:
     return tmp_path / "inbox"
 
 
+@pytest.mark.integration
 def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox: Path) -> None:
     one, two, office = Laptop(tmp_path / "one"), Laptop(tmp_path / "two"), Office(tmp_path / "home")
     one.walk(11, 12)
@@ -56,6 +57,7 @@ def test_captures_of_two_laptops_are_merged_and_confirmed(tmp_path: Path, inbox:
     assert (standing.captures, standing.confirmed, standing.waiting) == (2, 2, 0)
 
 
+@pytest.mark.integration
 def test_copy_on_same_disk_does_not_count_as_safe(
     tmp_path: Path, inbox: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -152,6 +154,7 @@ def test_spare_laptop_pulls_everything(tmp_path: Path, inbox: Path) -> None:
     assert content(spare.path) == content(laptop.path)
 
 
+@pytest.mark.integration
 def test_copied_folder_is_a_new_device_and_loses_no_row(tmp_path: Path, inbox: Path) -> None:
     one = Laptop(tmp_path / "one")
     one.walk(11)
@@ -189,6 +192,7 @@ def test_machines_that_share_a_key_lose_no_row(tmp_path: Path, inbox: Path) -> N
     assert content(office.path) >= (content(one.path) | content(two.path))
 
 
+@pytest.mark.integration
 def test_rows_after_lost_rows_are_sent(tmp_path: Path, inbox: Path) -> None:
     """An older log and database were restored."""
     laptop, office = Laptop(tmp_path / "one"), Office(tmp_path / "home")
@@ -231,6 +235,7 @@ def test_memory_or_a_view_of_a_disk_is_not_another_disk(
     assert laptop.get_sync_status().waiting == 1
 
 
+@pytest.mark.integration
 def test_log_file_does_not_cover_rows_it_lacks(tmp_path: Path, inbox: Path) -> None:
     """A device that relays the rows of others may not have all of them."""
     laptop, between = Laptop(tmp_path / "one"), Laptop(tmp_path / "between")
@@ -264,6 +269,7 @@ def test_block_walked_by_two_crews_is_merged(tmp_path: Path, inbox: Path) -> Non
             assert len(season.get_scan(11, FIRST_DAY).captures) == 2
 
 
+@pytest.mark.integration
 def test_spare_laptop_resumes_block_of_several_crews(tmp_path: Path, inbox: Path) -> None:
     """Each crew created the block, and the one that counts here may have the higher ID."""
     for number in range(6):
@@ -297,6 +303,7 @@ def test_demo_data_syncs_but_never_mixes_with_real_data(
     assert images(other) == images(demo)
 
 
+@pytest.mark.integration
 def test_event_of_a_later_version_is_kept_synced_and_warned_about(
     tmp_path: Path, inbox: Path
 ) -> None:

@@ -46,6 +46,7 @@ def test_notifications_work_without_listener(environment: dict[str, str]) -> Non
     assert manager.ping_interval_s is None
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("answers", [True, False])
 def test_ui_loop_feeds_watchdog_while_worker_responds(
     tmp_path: Path, answers: bool, monkeypatch: pytest.MonkeyPatch

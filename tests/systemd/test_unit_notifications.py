@@ -53,6 +53,7 @@ def test_latest_notification_of_each_unit_is_shown_once(
     assert pop_unit_messages() == ()
 
 
+@pytest.mark.integration
 def test_screen_shows_notification(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.setattr("fieldcam.tui.app.UNITS_EVERY_S", 0.01)

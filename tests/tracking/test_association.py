@@ -139,6 +139,7 @@ def test_struck_out_detection_is_excluded() -> None:
     assert len(track(made_visit(0, view))) == 5
 
 
+@pytest.mark.integration
 def test_paper_method_matches_the_reference_implementation() -> None:
     rng = np.random.default_rng(8)
     same = total = 0

@@ -59,6 +59,7 @@ def test_position_behind_a_leaf_means_not_seen() -> None:
     assert presences([START, missing_at(2, LEAF)]) == [Presence.SIZED, Presence.NOT_SEEN]
 
 
+@pytest.mark.integration
 def test_views_past_the_leaf_show_that_it_fell() -> None:
     past = made_scan(2, remaining(later(ring())), 20, 30, 40)
     both = made_visit(2, *missing_at(2, LEAF).views, *past.views)
@@ -109,6 +110,7 @@ def test_detection_marked_as_not_a_fruitlet_is_not_the_fruitlet(deeper_mm: float
     assert presences([START, with_leftover(deeper_mm, struck_out=True)])[1] is Presence.FALLEN
 
 
+@pytest.mark.integration
 def test_fruitlet_that_reappears_had_not_fallen() -> None:
     back = made_visit(4, made_view("c", later(later(ring()))))
     assert presences([START, missing_at(2), back]) == [
@@ -116,6 +118,7 @@ def test_fruitlet_that_reappears_had_not_fallen() -> None:
     ]  # fmt: skip
 
 
+@pytest.mark.integration
 def test_fallen_stays_fallen_behind_a_leaf() -> None:
     visits = [START, missing_at(2), missing_at(4, LEAF, 2)]
     assert presences(visits) == [Presence.SIZED, Presence.FALLEN, Presence.FALLEN]
@@ -163,6 +166,7 @@ def test_fall_probability_rises_with_each_clear_visit() -> None:
     assert 0 < hidden < once < update_fall_probability(once, 0.1) < 1
 
 
+@pytest.mark.integration
 def test_new_fruitlet_keeps_a_missing_one_from_counting_as_fallen() -> None:
     first, rest = made_scan(0, ring()), later(ring()[1:])
     stranger = Sphere(9, np.array([0.0, 0.0, -12.0]), 14.0)

@@ -37,6 +37,7 @@ def with_flaw(view: View, code: ReasonCode) -> View:
     return replace(view, result=replace(view.result, verdict=verdict))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("is_tag_read", [True, False])
 def test_views_from_several_angles_complement_each_other(is_tag_read: bool) -> None:
     views = [
@@ -174,6 +175,7 @@ def test_appearance_tells_apart_twins_that_the_arrangement_cannot(kinds: list[in
     assert sorted(list_track_ids(track(before, after))) == [(k, kinds.index(k)) for k in range(4)]
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("names", "used"), [("xab", "ab"), ("axb", "ab"), ("axy", "xy"), ("abxyz", "xyz")]
 )
@@ -206,6 +208,7 @@ def test_partly_hidden_fruitlet_with_a_wrong_depth_gets_no_second_row(
     assert sizes_mm[hidden.id] == pytest.approx(hidden.diameter_mm)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("others", "ambiguity"), [(1, None), (3, Ambiguity.MIXED_VIEWS)])
 def test_loop_outweighs_one_view_that_does_not_fit(
     others: int, ambiguity: Ambiguity | None
@@ -229,6 +232,7 @@ def test_followed_view_need_not_prove_that_it_is_of_the_cluster(is_followed: boo
     assert list_used(side) == (["side"] if is_followed else [])
 
 
+@pytest.mark.integration
 def test_loop_outweighs_two_earlier_views_of_another_cluster() -> None:
     loop = [made_view(str(k), ring(), pose) for k, pose in enumerate(list_loop_poses())]
     assert list_used(*made_scan(0, OTHER_CLUSTER, 1, 20).views, *loop) == [each.id for each in loop]

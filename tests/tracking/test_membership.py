@@ -22,6 +22,8 @@ from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Presence
 from fieldcam.types.scans import Ambiguity, FruitletList, NextStep
 
+pytestmark = pytest.mark.integration
+
 
 def list_last(*scans: ScanInput) -> FruitletList:
     return list_fruitlets(track_fruitlets(scans), scans[-1].day)

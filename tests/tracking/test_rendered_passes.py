@@ -32,6 +32,7 @@ from fieldcam.evaluation.comparison import compare_scans
 from fieldcam.evaluation.scans import TrialScan
 from fieldcam.types import Presence, Sighting
 
+pytestmark = pytest.mark.integration
 LOOPS = Path(__file__).parents[1] / "samples/loops"
 BLOCKS = {"daylight": (721, CameraPreset.ZED_MINI), "flash": (722, CameraPreset.FLASH_RIG)}
 
@@ -49,11 +50,10 @@ def load_loops(light: str, limit: int | None = None) -> list[PassedCluster]:
 
 @pytest.fixture(scope="module")
 def clusters() -> list[PassedCluster]:
-    """The few loops that the fast tests have time for."""
+    """A few loops, for the tests that track them again."""
     return load_loops("daylight", limit=6)
 
 
-@pytest.mark.integration
 @pytest.mark.parametrize(
     ("light", "count", "right_pct", "wrong_pct", "other_pct"),
     # The flash loops miss the goal of 7% for other clusters; see docs/explanation/accuracy.md.
@@ -72,7 +72,6 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
 
 
-@pytest.mark.integration
 def test_pairing_by_size_gives_the_agreement_of_the_true_identities() -> None:
     """The caliper table has the true sizes with 0.3 mm of noise."""
     rng = np.random.default_rng(0)
@@ -117,7 +116,6 @@ def test_order_of_the_views_changes_no_fruitlet(clusters: list[PassedCluster]) -
         assert describe(replace(cluster, scans=tuple(scans))) == describe(cluster)
 
 
-@pytest.mark.integration
 def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> None:
     counts, lines = list(map(score_cluster, clusters)), list(format_report(clusters))
     lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))

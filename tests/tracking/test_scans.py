@@ -39,6 +39,7 @@ def scan_past_leaf(*orbits_deg: float, leaf_to_mm: float = 60.0) -> ScanInput:
     return made_visit(2, *(made_view(f"2/{each.orbit_deg}", spheres, each) for each in poses))
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("orbits_deg", "steps"),
     [
@@ -73,6 +74,7 @@ def test_later_visit_is_done_once_every_fruitlet_is_sized() -> None:
     assert [each.rate_mm_per_day for each in listed.fruitlets] == pytest.approx([GROWN / 2] * 6)
 
 
+@pytest.mark.integration
 def test_fallen_fruitlet_is_settled() -> None:
     listed = list_last(FIRST, made_scan(2, later(ring(without=HIDDEN))))
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 5)
@@ -98,6 +100,7 @@ def test_direction_is_toward_the_open_side_of_a_hidden_fruitlet(
     assert list_last(FIRST, visit).next_step is step
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("answer", list(Answer))
 def test_operator_is_asked_after_the_last_view(answer: Answer) -> None:
     visit = scan_past_leaf(*range(MAX_VIEWS))
@@ -112,6 +115,7 @@ def test_repeated_view_asks_for_a_retake() -> None:
     assert (listed.next_step, listed.used) == (NextStep.RETAKE, (view.id,))
 
 
+@pytest.mark.integration
 def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
     twins = [Sphere(k, np.array([0.0, y_mm, 0]), 8.0) for k, y_mm in enumerate((4.2, -4.2))]
     turned = made_view("b", later(twins), Pose((0.0, 0.0, np.pi / 2)))
@@ -120,6 +124,7 @@ def test_uncertain_match_gives_no_rate_and_asks_for_another_view() -> None:
     assert listed.next_step in MOVES
 
 
+@pytest.mark.integration
 def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     before = made_scan(0, ring(without=HIDDEN)).views
     whole = made_view("whole", ring(), Pose(orbit_deg=10))
@@ -131,6 +136,7 @@ def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     assert (found.next_step, found.count(Presence.SIZED), found.on_tree) == (NextStep.DONE, 6, 6)
 
 
+@pytest.mark.integration
 def test_faint_detection_in_the_cluster_asks_for_a_fourth_view() -> None:
     views = made_scan(0, ring(without=HIDDEN)).views
     (place_px,) = {each.center_px for each in FIRST.views[0].fruitlets} - {
@@ -141,6 +147,7 @@ def test_faint_detection_in_the_cluster_asks_for_a_fourth_view() -> None:
     assert list_last(made_visit(0, glimpsed, *views[1:])).next_step in MOVES
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(
     ("blurred", "step"), [(4, NextStep.RETAKE), (5, NextStep.CONFIRM), (9, NextStep.CONFIRM)]
 )
@@ -152,10 +159,12 @@ def test_unusable_views_do_not_complete_a_first_visit(blurred: int, step: NextSt
     assert (listed.next_step, listed.conclude().next_step) == (step, NextStep.CONFIRM)
 
 
+@pytest.mark.integration
 def test_many_views_from_one_angle_end_in_a_question() -> None:
     assert list_last(made_scan(0, ring(), *range(MAX_VIEWS))).next_step is NextStep.CONFIRM
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("direction", [-1, 1])
 def test_full_pass_that_misses_a_fruitlet_asks_for_one_nearby_look(direction: int) -> None:
     orbits_deg = direction * np.linspace(-40, 40, PASS_VIEWS)
@@ -168,6 +177,7 @@ def test_full_pass_that_misses_a_fruitlet_asks_for_one_nearby_look(direction: in
     assert listed.conclude().next_step is NextStep.CONFIRM
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("rise_deg", "step"), [(30, NextStep.DOWN), (-30, NextStep.UP)])
 def test_look_comes_from_the_half_that_a_loop_left_out(rise_deg: float, step: NextStep) -> None:
     unsized = ring((9.0, None, 7.5, 8.5))

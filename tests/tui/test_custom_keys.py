@@ -124,6 +124,7 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.integration
 def test_messages_name_custom_keys(tmp_path: Path) -> None:
     found = read(tmp_path, 'one_more = "f2"\nfallen = "f3"\n')
 

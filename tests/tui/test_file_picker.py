@@ -12,6 +12,7 @@ from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
 from fieldcam.tui.dialogs.setup import SetupDialogs
 
 
+@pytest.mark.integration
 def test_table_can_be_selected_by_keyboard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     home = tmp_path / "media/home"
     (home / "tables").mkdir(parents=True)

@@ -254,7 +254,6 @@ def test_all_trees_of_a_block_are_not_taken_for_its_sample(data: Path) -> None:
         assert not setup.get_state().trees
 
 
-@pytest.mark.workflow
 def test_roles_and_dates_of_a_dropped_file_are_asked_for_and_can_be_corrected(
     data: Path, tmp_path: Path
 ) -> None:

@@ -89,7 +89,6 @@ def set_up(made: StoredWalk, bloom: float, target: float) -> None:
     )
 
 
-@pytest.mark.workflow
 def test_recommendation_follows_the_current_plan(grown: Grown) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(grown.state)

@@ -29,6 +29,7 @@ PLAIN = (
 )
 
 
+@pytest.mark.integration
 def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))

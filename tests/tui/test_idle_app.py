@@ -4,6 +4,7 @@ import asyncio
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
 from support.factories.states import AIM, shown_with
 from support.screens import SMALL, AppDriver, drive
 from support.walks.live import make_walk_result
@@ -15,6 +16,7 @@ def count_timers() -> int:
     return sum(not handle.cancelled() for handle in scheduled)
 
 
+@pytest.mark.integration
 def test_idle_app_has_only_clock_timers(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         for state in (AIM, replace(AIM, shown=shown_with(tmp_path, make_walk_result(12)))):

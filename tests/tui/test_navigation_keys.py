@@ -106,6 +106,7 @@ def test_key_that_opened_the_screen_acts_only_after_confirmation(state: WalkStat
     drive(SMALL, script, NO_IMAGES)
 
 
+@pytest.mark.integration
 def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> None:
     saved = Saved(save(store, raw_pair()), 11, 10.0)
 

@@ -41,6 +41,7 @@ def test_invalid_line_does_not_affect_others(
     assert why in found.problem and bool(why) == bool(found.problem)
 
 
+@pytest.mark.integration
 def test_one_key_selects_skip_reason_or_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -21,6 +21,8 @@ from fieldcam.tui.sound import Tune
 from fieldcam.types import Status
 from fieldcam.types.scans import NextStep
 
+pytestmark = pytest.mark.integration
+
 
 @pytest.mark.parametrize("key", ["pageup", "raise_volume", "space"])
 @pytest.mark.parametrize(
@@ -28,7 +30,6 @@ from fieldcam.types.scans import NextStep
     [((0, 0.06), 1), ((0, 0.66, *(0.7 + n / 25 for n in range(30))), 1), ((0, 1), 2)],
     ids=["bounce", "held", "twice"],
 )
-@pytest.mark.integration
 def test_one_press_does_one_thing(key: str, times_s: tuple[float, ...], presses: int) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)

@@ -19,6 +19,8 @@ from fieldcam.journal.events import Missing
 from fieldcam.tui.screens.route_screen import SYMBOLS
 from fieldcam.types import Answer, ScanState, Stop
 
+pytestmark = pytest.mark.integration
+
 
 def test_ten_trees_of_seven_clusters_fit_on_screen() -> None:
     states = list(ScanState)
@@ -43,7 +45,6 @@ def test_enter_goes_to_the_selected_cluster(tag_id: int | None, below: int) -> N
     assert drive(SMALL, script).walk.asked == [do(go_to, below)]
 
 
-@pytest.mark.integration
 def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(replace(state, tag_id=12))
@@ -66,7 +67,6 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
     assert by_number(asked) == [do(mark_missing, 3, answer) for answer in Answer]
 
 
-@pytest.mark.integration
 def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(cluster.state)

@@ -118,6 +118,7 @@ def test_any_region_of_a_bayer_image_keeps_its_colors(
     assert (demosaic_region(raw, pixel_format, region) == (200, 90, 30)).all()
 
 
+@pytest.mark.integration
 def test_photo_is_rectified_like_the_image_that_was_analyzed(tmp_path: Path) -> None:
     calibration = Path(__file__).parents[1] / "samples" / "calibration" / "zed.conf"
     rows, columns = np.mgrid[0:376, 0:672]

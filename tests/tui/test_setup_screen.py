@@ -111,7 +111,6 @@ def test_first_setup_works_by_keyboard(setup: WalkSetup) -> None:
     assert setup.visit is not None
 
 
-@pytest.mark.workflow
 def test_every_setting_can_be_changed_and_undone(north: WalkSetup, tmp_path: Path) -> None:
     route = tmp_path / "route.csv"
     route.write_text("tree,tag\n1,5\n1,6\n2,8\n")

@@ -71,6 +71,7 @@ def test_new_sound_cuts_the_old_one_short(capfd: pytest.CaptureFixture[str]) -> 
     assert stream.send(100) == synthesize(Tune.LEFT)[:200]
 
 
+@pytest.mark.integration
 def test_first_working_speaker_stays_open_and_is_replaced_if_it_dies() -> None:
     before = set(Process().children())
     with closing(
@@ -91,6 +92,7 @@ def test_hung_speaker_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     assert not Output([HUNG]).play(bytes(1_000_000)) and set(Process().children()) <= before
 
 
+@pytest.mark.integration
 def test_speaker_ends_with_its_parent() -> None:
     assert subprocess.run(NULL_SPEAKER, input=HEADER.pack(0), check=False).returncode == 0
 

@@ -75,7 +75,6 @@ class Phone:
         await self._driven.settle()
 
 
-@pytest.mark.workflow
 def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)

@@ -43,6 +43,7 @@ def test_region_overlap_is_the_pixel_intersection(one: Region, two: Region) -> N
     assert drawn(inner) == pixels(shared)
 
 
+@pytest.mark.integration
 @given(masks(), masks(), regions())
 def test_mask_overlap_counts_common_pixels(one: Mask, two: Mask, region: Region) -> None:
     both = drawn(one) & drawn(two)

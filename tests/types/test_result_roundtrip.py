@@ -136,6 +136,7 @@ def assert_same(found: object, expected: object) -> None:
         assert found == expected
 
 
+@pytest.mark.integration
 @settings(max_examples=30)
 @given(result=READINGS)
 def test_result_round_trips(result: AnalysisResult) -> None:

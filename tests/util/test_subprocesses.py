@@ -60,6 +60,7 @@ def test_script_without_a_main_guard_runs_once(tmp_path: Path) -> None:
     assert done.stdout == "started\n"
 
 
+@pytest.mark.integration
 def test_no_thread_outlives_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
     """Delay the exit of each timer thread, as a busy machine can."""
     run = threading.Timer.run

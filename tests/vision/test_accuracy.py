@@ -44,6 +44,7 @@ def test_other_objects_are_excluded_without_hiding_the_bias() -> None:
     assert result.bias_pct is not None and result.bias_pct.value == pytest.approx(25, abs=0.4)
 
 
+@pytest.mark.integration
 def test_interval_allows_for_errors_that_a_photo_shares() -> None:
     estimates = [
         compute_accuracy(measure(1, 0.3, 5, 8, seed, 1), 20).bias_pct for seed in range(300)

@@ -149,6 +149,7 @@ def test_a_black_or_white_frame_has_a_reason(gray: int) -> None:
     assert judged(found).reasons[0].code is expected
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fraction", [0.2, 1.0])
 def test_simulated_leaf_occludes_the_tag_in_both_images(fraction: float) -> None:
     from export.simulator import BlockPlan

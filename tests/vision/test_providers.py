@@ -112,6 +112,7 @@ def test_walk_does_not_start_with_an_invalid_variable(
     assert main(["demo", "--headless", "--data", str(tmp_path / "data")]) == 2
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("fault", [run_out_of_memory, lambda values: values * np.nan, None])
 def test_failed_run_is_repeated_on_the_cpu(gpu: FakeGpu, fault: Fault | None) -> None:
     image = np.random.default_rng(0).uniform(0, 255, (1, 3, 64, 64)).astype(np.float32)

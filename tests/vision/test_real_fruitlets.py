@@ -32,6 +32,7 @@ def pipeline() -> Pipeline:
     return Pipeline.from_models(find_models())
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("tag", [159, pytest.param(272, marks=pytest.mark.integration), 350])
 def test_clear_fruitlets_are_measured(real_frames: Path, tag: int) -> None:
     outcomes = list(measure_frames(find_models(), real_frames, tag))
@@ -44,6 +45,7 @@ def test_clear_fruitlets_are_measured(real_frames: Path, tag: int) -> None:
     assert np.abs(errors).mean() < 0.1  # The labels themselves are good to 6%.
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize(("divisor", "is_too_dark"), [(1, False), (8, True)])
 def test_darkest_frame_is_usable_unless_it_is_darkened(
     pipeline: Pipeline, real_frames: Path, divisor: int, is_too_dark: bool

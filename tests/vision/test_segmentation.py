@@ -145,6 +145,7 @@ def test_a_region_is_segmented_in_image_pixels_at_any_scale(
     assert found.whole_logits is not None
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("level", [0, 128, 255])
 def test_bundled_network_finds_nothing_in_an_even_image(level: int) -> None:
     found = Segmenter.from_model(find_models().segmentation).segment(

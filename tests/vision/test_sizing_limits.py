@@ -106,6 +106,7 @@ def partly_covered() -> Observation:
     return observe(Fruit((0.0, 0.0, 440.0), 12.0, 1.2), covered_px=690, noise=0.3)
 
 
+@pytest.mark.integration
 def test_large_close_fruit_needs_the_tangent_cone() -> None:
     apple = observe(Fruit((0.0, 0.0, 300.0), 70.0))
     assert size_fruitlet(apple).diameter_mm == pytest.approx(70.0, abs=0.25)

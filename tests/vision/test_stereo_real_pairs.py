@@ -79,6 +79,7 @@ def matcher(name: Matcher, no_data: Path) -> StereoMatcher:
     return SgbmMatcher() if name is Matcher.SGBM else open_raft(load_verified_models(no_data))
 
 
+@pytest.mark.integration
 @pytest.mark.real
 @pytest.mark.parametrize("scene", ["Cones", "Teddy"])
 @pytest.mark.parametrize("name", Matcher)
@@ -97,6 +98,7 @@ def test_error_on_middlebury(
     assert in_both.within(*LIMITS[name][1])
 
 
+@pytest.mark.integration
 @pytest.mark.real
 @pytest.mark.parametrize("scene", ["Cones", "Teddy"])
 def test_network_beats_sgbm_on_a_real_scene(real: Path, scene: str, tmp_path: Path) -> None:

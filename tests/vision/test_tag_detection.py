@@ -39,6 +39,7 @@ def test_corners_use_integer_pixel_centers(side_px: int, turn_deg: int) -> None:
     assert np.abs(np.array(tag.center_px) - (80.3, 78.8)).max() < (0.1 if side_px >= 60 else 0.4)
 
 
+@pytest.mark.integration
 @pytest.mark.parametrize("size_px", [(720, 540), (1440, 1080)])
 @pytest.mark.parametrize("side_px", [20, 40, 110])
 @pytest.mark.parametrize("hint", [TagHint(), TagHint(17, Region(250, 150, 450, 350))])
@@ -48,6 +49,7 @@ def test_hint_changes_no_corner(size_px: tuple[int, int], side_px: int, hint: Ta
     assert np.array(hinted.corners_px) == pytest.approx(np.array(plain.corners_px), abs=0.01)
 
 
+@pytest.mark.integration
 def test_outside_a_hint_only_large_tags_are_found() -> None:
     elsewhere = TagHint(3, Region(900, 600, 1200, 900))
     small, large = (draw_tag(square(each, (350, 240)), (1440, 1080)) for each in (20, 110))
@@ -137,6 +139,7 @@ def textures() -> list[ImageU8]:
     return [np.asarray(image, np.uint8) for image in (*gray, *black_and_white, checks, *flat)]
 
 
+@pytest.mark.integration
 def test_nothing_is_found_in_textures() -> None:
     assert [detect_tags(texture) for texture in textures()] == [()] * len(textures())
 
@@ -162,6 +165,7 @@ def test_expected_tag_is_chosen_else_the_most_central(
     assert (None if found is None else (found.id, found.center_px[0])) == chosen
 
 
+@pytest.mark.integration
 def test_detector_is_thread_safe() -> None:
     images = [draw_tag(square(60, (80, 80)), (160, 160), tag_id) for tag_id in range(8)]
     with ThreadPoolExecutor(4) as pool:
@@ -169,6 +173,7 @@ def test_detector_is_thread_safe() -> None:
     assert [[tag.id for tag in tags] for tags in found] == [[i] for i in range(8)] * 4
 
 
+@pytest.mark.integration
 def test_process_exits_cleanly_after_detection() -> None:
     program = (
         "import numpy as np\n"
@@ -213,6 +218,7 @@ def test_photographed_tags_match_the_reference(real: Path, name: str, count: int
         assert found[nearest].id == tag_id
 
 
+@pytest.mark.integration
 def test_photographs_of_apples_contain_no_tags(real: Path) -> None:
     photographs = sorted((real / "apples_green" / "images").glob("*.jpg"))
     assert len(photographs) == 15

@@ -36,12 +36,14 @@ def test_an_apriltag_of_another_family_is_named() -> None:
     assert detect_other_family(np.repeat(image[..., None], 3, axis=2)) == "tag25h9"
 
 
+@pytest.mark.integration
 def test_supported_tag_and_empty_image_give_no_family() -> None:
     square = np.array([(150, 150), (250, 150), (250, 250), (150, 250)], float)
     for image in (draw_tag(square, (400, 400)), GRAY, GRAY[:2, :2], shown(0, 24)):
         assert detect_other_family(image) == ""
 
 
+@pytest.mark.integration
 def test_leaves_and_apples_are_not_tags(real: Path) -> None:
     for path in sorted((real / "apples_green" / "images").glob("*.jpg"))[:5]:
         assert detect_other_family(read_image(path)) == ""

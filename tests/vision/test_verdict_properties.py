@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.factories.evidence import evidence, in_right, judged, make_fruitlet, make_tag, spots
@@ -87,6 +88,7 @@ def judge_with(expectation: Expectation, faults: Collection[str]) -> Verdict:
     return judged(found)
 
 
+@pytest.mark.integration
 @settings(deadline=None)
 @given(EXPECTATIONS, FAULT_SETS)
 @example(Expectation(17), {"no fruit"})
@@ -101,6 +103,7 @@ def test_adding_a_fault_never_improves_the_verdict(
         assert SEVERITY.index(judge_with(expectation, faults | {added}).status) >= before, added
 
 
+@pytest.mark.integration
 @settings(deadline=None)
 @given(EXPECTATIONS, FAULT_SETS)
 @example(Expectation(17), {"other cluster"})

@@ -141,6 +141,7 @@ def test_client_that_never_reads_has_no_backlog(server: ViewfinderServer) -> Non
     asyncio.run(check())
 
 
+@pytest.mark.integration
 def test_idle_connections_are_limited_and_spare_the_page(server: ViewfinderServer) -> None:
     async def check() -> None:
         address = LOOPBACK, server.address.port

@@ -155,6 +155,7 @@ def test_hung_analysis_is_terminated(tmp_path: Path, monkeypatch: pytest.MonkeyP
             scripts.outcome(scripts.submit(scripted("hang"), EXPECTED))
 
 
+@pytest.mark.integration
 def test_cluster_receives_all_analysis_inputs(tmp_path: Path, pipeline: FakePipeline) -> None:
     noise = np.random.default_rng(1).integers(0, 256, (48, 64, 3)).astype(np.uint8)
     noisy = StereoPair(noise, noise[::-1].copy())
@@ -217,6 +218,7 @@ def test_all_pools_give_the_same_result(tmp_path: Path) -> None:
         assert read(pool) == here
 
 
+@pytest.mark.integration
 def test_hung_analysis_kills_its_worker_but_not_the_cluster() -> None:
     """The worker's supervisor restarts it, and the capture is retried on another worker."""
     hang = (

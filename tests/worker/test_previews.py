@@ -41,6 +41,7 @@ def process() -> Iterator[PreviewProcess]:
         yield found
 
 
+@pytest.mark.integration
 def test_downscaled_preview_gives_the_true_range(process: PreviewProcess, preview: Preview) -> None:
     seen = process.analyze(preview, None)
     (tag,) = seen.tags
@@ -50,6 +51,7 @@ def test_downscaled_preview_gives_the_true_range(process: PreviewProcess, previe
     assert tag.translation_mm[:2] == pytest.approx((0, 0), abs=1)
 
 
+@pytest.mark.integration
 def test_preview_calibration_takes_precedence(
     process: PreviewProcess, preview: Preview, tmp_path: Path
 ) -> None:
@@ -63,6 +65,7 @@ def test_preview_calibration_takes_precedence(
     assert tag.range_mm == pytest.approx(2 * RANGE_MM, rel=0.02)
 
 
+@pytest.mark.integration
 def test_paused_video_is_not_analyzed_again(process: PreviewProcess, preview: Preview) -> None:
     first = process.analyze(preview, None)
     repeated = process.analyze(preview, None)
@@ -71,6 +74,7 @@ def test_paused_video_is_not_analyzed_again(process: PreviewProcess, preview: Pr
     assert process.analyze(replace(preview), None).tags is not first.tags
 
 
+@pytest.mark.integration
 def test_tag_is_detected_without_calibration(preview: Preview) -> None:
     with closing(PreviewProcess(WorkerConfig(None))) as process:
         (tag,) = process.analyze(preview, None).tags
@@ -84,6 +88,7 @@ class Crash(int):
         return os._exit, (3,)
 
 
+@pytest.mark.integration
 def test_process_is_replaced_after_a_crash(process: PreviewProcess, preview: Preview) -> None:
     with pytest.raises(AnalysisError):
         process.analyze(replace(preview, downsample=Crash()), None)
