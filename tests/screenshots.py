@@ -100,7 +100,7 @@ def save_screens(folder: Path) -> None:
     def has_scanned(visit: int, clusters: int) -> bool:
         state = load_state(folder, visit)
         stops = state.route.stops[:clusters] if state else ()
-        return sum(stop.state is ScanState.BY_CAMERA for stop in stops) >= clusters
+        return sum(stop.state is ScanState.MEASURED for stop in stops) >= clusters
 
     sleep(5)
     while load_state(folder, 1) is None:

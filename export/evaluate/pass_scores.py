@@ -61,8 +61,8 @@ class PassedCluster:
     @cached_property
     def finished_lists(self) -> dict[date, FruitletList]:
         """The list of each day that has views, as the forecast gets it after both visits."""
-        finished = [replace(scan, is_finished=True) for scan in self.scans if scan.views]
-        return list_visits(track_fruitlets(finished, self.association))
+        scans = [scan for scan in self.scans if scan.views]
+        return list_visits(track_fruitlets(scans, self.association))
 
     @property
     def front_view(self) -> View:

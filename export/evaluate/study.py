@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import repeat
 from pathlib import Path
 from statistics import mean
@@ -72,7 +72,7 @@ def evaluate(study_set: StudySet, clusters: int) -> SetResult:
         score_results("RAFT", found, truth.calipers, predict_set_pct),
         score_results("SGBM", sgbm, truth.calipers, predict_set_pct, [Association.GEOMETRY]),
     )
-    tracked = [track_fruitlets([replace(v, is_finished=True) for v in c.visits]) for c in found]
+    tracked = [track_fruitlets(c.visits) for c in found]
     lists = {c.tag_id: list_visits(t) for c, t in zip(found, tracked, strict=True)}
     exact = compute_study_forecast(truth.exact)
     forecast = compute_study_forecast(build_block_record(study_set.name, lists))

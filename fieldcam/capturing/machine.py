@@ -34,10 +34,8 @@ class PhotoRole(Enum):
     STARTS_PASS = auto()
     JOINS_PASS = auto()
     """It is a later view of the last pass, or an extra view after it."""
-    STARTS_OVER = auto()
-    """It is a deliberate photo, and the first since the operator came back to an unknown scan."""
     SINGLE = auto()
-    """It was taken without a live view."""
+    """It was taken without a live view, or after the operator came back to an unknown scan."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,8 +93,10 @@ class CaptureMachine:
         """The current cluster's fruitlet list."""
         self._analyzing = frozenset[int]()
         """The tags whose new views await their results."""
+        self._is_complete = False
+        """Whether the current scan has an outcome, and needs and awaits no view."""
         self._has_just_finished = False
-        """Whether the current scan was finished since the operator came to its cluster."""
+        """Whether it has become complete since the operator came to its cluster."""
 
         # The camera and its photos.
         self._camera = CameraState.OPENING
@@ -141,8 +141,6 @@ class CaptureMachine:
         """The tag that the operator left with a key, while the camera still points at it."""
         self._retaking: int | None = None
         """The tag whose pass the operator discarded, until the next one has begun."""
-        self.reopened: int | None = None
-        """The tag of which the operator last asked for another view, until a key finishes it."""
 
     # What the machine knows.
 
@@ -182,21 +180,21 @@ class CaptureMachine:
     def role(self) -> PhotoRole:
         """The role of the photo that was just ordered.
 
-        The first view of a pass starts a new one. Unless it starts over, any other photo joins
-        the last pass if the live preview is tracking tags.
+        The first view of a pass starts a new one. Any other photo joins the last pass if the live
+        preview is tracking tags, unless that pass is an earlier attempt that left the scan unknown.
         """
         if self._pass is not None and not self._pass.views:
             return PhotoRole.STARTS_PASS
         is_first_try = self._pass is None and not self._has_tried
-        if is_first_try and self._route.get_state(self._tag_id) is ScanState.UNKNOWN:
-            return PhotoRole.STARTS_OVER
+        if is_first_try and self._route.get_state(self._tag_id).is_due:
+            return PhotoRole.SINGLE
         return PhotoRole.JOINS_PASS if self._has_tag_poses else PhotoRole.SINGLE
 
     @property
     def is_pressed_for_next(self) -> bool:
         """Whether a press of the shutter now would mean the next cluster on the route.
 
-        It does if the current scan has just finished and no preview shows where the camera points.
+        It does if the current scan has just become complete, and no preview shows the aim.
         """
         return self._has_just_finished and not self._has_tag_poses
 
@@ -268,7 +266,6 @@ class CaptureMachine:
     def close_scan(self, tag_id: int | None) -> None:
         """Stop taking automatic photos of a cluster, because the operator has finished it."""
         self._closed.add(tag_id)
-        self.reopened = None
         self._retaking = None
         if tag_id == self.passing:
             self._end_pass()
@@ -281,7 +278,6 @@ class CaptureMachine:
         # Count at most one pass, which leaves one of `MAX_PASSES`.
         self._passes_by_tag[tag_id] = min(self._passes_by_tag[tag_id], 1)
         self._extra_views_by_tag[tag_id] = 0
-        self.reopened = tag_id
         self._has_just_finished = False
         self._failures = 0
         # The operator needs a moment to aim again, or to undo another step.
@@ -306,6 +302,8 @@ class CaptureMachine:
             listed: That cluster's fruitlet list.
             analyzing: The tags whose complete passes or deliberate photos await their results.
         """
+        is_done = listed.next_step is NextStep.DONE and tag_id not in analyzing
+        is_complete = is_done and route.get_state(tag_id).is_known
         if tag_id != self._retaking:
             self._retaking = None
         if tag_id != self._tag_id:
@@ -317,9 +315,9 @@ class CaptureMachine:
                 self._dismissed = self._orbit.tag_id
                 self._orbit = None
             self._has_tried = False
-        elif (state := route.get_state(tag_id)) is not self._route.get_state(tag_id):
-            # The operator is still at the same cluster, and its scan's state has changed.
-            self._has_just_finished = state.is_at_rest
+        elif is_complete != self._is_complete:
+            self._has_just_finished = is_complete
+        self._is_complete = is_complete
         self._route = route
         self._tag_id = tag_id
         self._listed = listed

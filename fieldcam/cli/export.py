@@ -133,7 +133,7 @@ def _load_measured_season(block: str | None, data: Path | None) -> StoredSeason:
     """Return the season that `fieldcam growth` would use, or raise InputError if it is empty."""
     with open_data(data) as store:
         season = choose_season(store, block, visits=2)
-    if not any(visit.finished for visit in season.visits.values()):
+    if not any(visit.scanned for visit in season.visits.values()):
         raise InputError(f"Block {season.block.label} has {NOTHING_TO_EXPORT}.")
     warn_about_gaps(season)
     return season

@@ -41,15 +41,12 @@ if TYPE_CHECKING:
         Withdrawal,
     )
 
-DECIDE_HINT = "Finish the scan on the app's Cluster screen (V), or add --accept-confirm."
+DECIDE_HINT = "Keep the scan on the app's Cluster screen (V), or add --accept-confirm."
 STATE_LABELS = {
+    ScanState.TODO: "still to do",
     ScanState.WAITING: "not analyzed",
-    ScanState.OPEN: "undecided",
-    ScanState.EXTENDED: "new views undecided",
-    ScanState.BY_CALIPERS: "measured with calipers",
     ScanState.SKIPPED: "skipped",
     ScanState.BARE: "bare",
-    ScanState.UNKNOWN: "still to do",
 }
 AMBIGUITY_NOTES = {
     Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so the scan is not used.",
@@ -106,7 +103,7 @@ def import_captures(
         bare: These clusters have no fruit, which explains their latest scans that found none.
         force: Import a pass despite an odd date or tag size, or although it contradicts or copies
             another.
-        accept_confirm: Also finish the scans that have a photo with the verdict CONFIRM.
+        accept_confirm: Also use the scans that have a photo with the verdict CONFIRM.
     """
     from fieldcam.importing.requests import ImportRequest
     from fieldcam.importing.run import withdraw_import
@@ -198,7 +195,7 @@ def _import(request: ImportRequest, as_json: bool) -> None:
         ],
         "added": report.added,
         "known": report.known,
-        "finished": sum(scan.state.is_finished for scan in report.scans),
+        "finished": sum(scan.state.is_known for scan in report.scans),
         "clusters": list(map(_describe_scan, report.scans)),
         "withdrawn": list(map(_describe_withdrawal, report.withdrawals)),
         "to_film_again": list(map(_describe_retake, report.retakes)),
@@ -240,7 +237,7 @@ def _run_with_progress(request: ImportRequest) -> ImportReport:
 def _list_notes(scan: ImportedScan) -> list[str]:
     """Return why a scan lacks views, sizes or growth rates."""
     listed = scan.listed
-    if scan.state in (ScanState.SKIPPED, ScanState.BY_CALIPERS, ScanState.BARE):
+    if scan.state in (ScanState.SKIPPED, ScanState.BARE) or not listed.source.is_camera:
         return []
     notes = [
         f"{format_count(count, 'view')} left out: {reason}"
@@ -296,6 +293,8 @@ def _format_scans(scans: Sequence[ImportedScan]) -> Iterator[str]:
                 parts.append("no sizes")
             if scan.state in STATE_LABELS:
                 parts.append(STATE_LABELS[scan.state])
+            elif not listed.source.is_camera:
+                parts.append("measured with calipers")
             yield f"  Tag {scan.tag_id}: {', '.join(parts)}"
             yield from (f"    {note}" for note in _list_notes(scan))
 

@@ -21,7 +21,7 @@ from fieldcam.cli.console import emit, emit_either, emit_json, narrate, show_ana
 from fieldcam.cli.options import DataFolder, Day, ModelFolder, Name, SizingMethod, Stereo
 from fieldcam.errors import InputError
 from fieldcam.journal.entries import REPROCESS_OPERATOR
-from fieldcam.types import Matcher, Method, ReasonCode, ScanState, Settings, Status
+from fieldcam.types import Matcher, Method, ReasonCode, Settings, Status
 
 if TYPE_CHECKING:
     from fieldcam.dataset.recalibration import CalibrationChange, Recalibration
@@ -266,7 +266,7 @@ def _correct(
     after = compute_totals((season, new) for old, new in results if old and new)
     drifted = sum(ReasonCode.CALIBRATION_DRIFT in new.reasons for _, new in results if new)
     scans = season.visits[plan.day].scans
-    waiting = [scan.tag_id for scan in scans if scan.state is ScanState.OPEN]
+    waiting = [scan.tag_id for scan in scans if not scan.is_ready]
     document = _change_to_dict(change) | {
         "captures": len(plan.captures),
         "problems": _problems_to_list(problems),
@@ -292,7 +292,8 @@ def _correct(
         )
     lines += _format_change(change)
     if waiting:
-        lines.append(f"Scans to finish on the Route screen: tags {', '.join(map(str, waiting))}.")
+        tags = ", ".join(map(str, waiting))
+        lines.append(f"Scans with a warning to accept on the Cluster screen: tags {tags}.")
     if change.captures:
         visit = f"--block {quote(season.block.label)} --date {plan.day}"
         lines.append(f"`fieldcam reprocess {visit} --undo` reverses this.")
@@ -313,8 +314,6 @@ def _undo_correction(
 
 
 def _format_change(change: CalibrationChange) -> Iterator[str]:
-    if change.finished:
-        yield f"Scans that are finished now: {len(change.finished)}."
     if change.unmeasured:
         yield "In these photos, a fruitlet that you outlined has no size now. Outline it again:"
         yield from (f"  {capture.name}" for capture in change.unmeasured)
@@ -326,7 +325,6 @@ def _change_to_dict(change: CalibrationChange) -> dict[str, Any]:
         "changed": change.captures,
         "unmatched": [capture.name for capture in change.unmatched],
         "unmeasured": [capture.name for capture in change.unmeasured],
-        "finished": list(change.finished),
     }
 
 

@@ -89,7 +89,7 @@ def _write_route(store: Store, block: EntryId, route: PlannedRoute, confirmed: b
     if kept_tags:
         summary.append(
             f"Kept {format_count(len(kept_tags), 'measured tag')} that the route does not list."
-            " Finished scans stay in the forecast, unless you skip them."
+            " Measured scans stay in the forecast, unless you skip them."
         )
     return " ".join(summary)
 

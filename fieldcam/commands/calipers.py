@@ -8,12 +8,13 @@ from fieldcam.commands.caliper_sheet import CaliperRow, CaliperSheet, load_calip
 from fieldcam.commands.errors import CommandRefusedError, DateChangedError
 from fieldcam.commands.fruitlets import confirm_last_photos
 from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import exclude_passes, store_numbers
+from fieldcam.commands.scans import store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
 from fieldcam.journal import events
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
+from fieldcam.types.scans import ScanOutcome
 
 MAX_USUAL_FRUITLETS = 8
 ONLY_A_CHECK = "A whole sheet only checks the camera, whose sizes count."
@@ -58,13 +59,12 @@ def enter_caliper(
         value = Answer.FALLEN
 
     scan = now.season.get_scan(sheet.tag_id, now.day)
-    is_finished_by_camera = scan.state.is_finished and bool(scan.views)
+    listed = now.load_list(sheet.tag_id)
+    is_measured_by_camera = listed.outcome is ScanOutcome.MEASURED and bool(listed.used)
     if isinstance(value, Answer):
         event, message = _plan_missing(visit, sheet.tag_id, row, value)
-        if is_finished_by_camera:
-            todays_views = now.load_list(now.tag_id).used
-            if any(ref.view in todays_views for ref in row.refs):
-                message += " Today's photos show it, so it stays on the list."
+        if is_measured_by_camera and any(ref.view in listed.used for ref in row.refs):
+            message += " Today's photos show it, so it stays on the list."
     else:
         event, message = _plan_size(visit, sheet.tag_id, row, value)
         if is_from_inches:
@@ -82,9 +82,9 @@ def enter_caliper(
         finish_message = _finish(visit, sheet.tag_id, stated)
         return f"{message} {finish_message}"
     visit.store.append(*stated)
-    if scan.state is ScanState.SKIPPED:
+    if scan.is_skipped:
         return f"{message} {NOT_YET}"
-    return f"{message} {ONLY_A_CHECK}" if is_finished_by_camera and scan.is_calipered else message
+    return f"{message} {ONLY_A_CHECK}" if is_measured_by_camera and scan.is_calipered else message
 
 
 def finish_calipers(visit: OpenVisit) -> str:
@@ -178,13 +178,7 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     stored together with the finish, so that one undo reverts both.
     """
     tree = visit.now.location.tree
-    listed = visit.now.load_list(tag_id)
-    # Views without fruit, or of another cluster, leave nothing for the sheet to check.
-    has_failed = listed.ambiguity is not None or not any(row.refs for row in listed.fruitlets)
-    views = visit.now.season.get_scan(tag_id, visit.now.day).views if has_failed else []
-    visit.store.append(
-        *last, events.CalipersFinished(visit.id, tag_id), *exclude_passes(visit, views)
-    )
+    visit.store.append(*last, events.CalipersFinished(visit.id, tag_id))
     route = visit.now.route
     following = route.next_tag(tag_id)
     if following is None:
@@ -192,9 +186,7 @@ def _finish(visit: OpenVisit, tag_id: int, last: Sequence[events.Event]) -> str:
     # The tree stays current, so that a new tag that is entered next belongs to it.
     visit.store.append(events.Moved(visit.id, following, tree if following is None else None))
     message = f"{cluster_name(tag_id).capitalize()} is done."
-    only_checks_camera = (
-        visit.now.season.get_scan(tag_id, visit.now.day).state is not ScanState.BY_CALIPERS
-    )
+    only_checks_camera = bool(visit.now.load_list(tag_id).used)
     return f"{message} {ONLY_A_CHECK}" if only_checks_camera else message
 
 
@@ -207,6 +199,6 @@ def _find_next_unchecked(route: WalkRoute, tag_id: int) -> int | None:
     if not route.stops[index].has_photos:
         return None
     for stop in route.stops[index:]:
-        if stop.state is ScanState.BY_CAMERA and not stop.is_calipered:
+        if stop.state is ScanState.MEASURED and stop.has_photos and not stop.is_calipered:
             return stop.tag_id
     return None

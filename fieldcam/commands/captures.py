@@ -1,19 +1,19 @@
 """Commands about a pass or a photo: discarding it, its tag and cluster, outlines and notes."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import date
 
 from fieldcam._util.text import escape_surrogates, format_count, format_sd
 from fieldcam.commands import CommandOutcome, check_tag_id
 from fieldcam.commands.errors import Alternative, CommandRefusedError
 from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import exclude_passes, finish_if_done, store_numbers, to_pixel
+from fieldcam.commands.scans import exclude_passes, store_numbers, to_pixel
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.lists import FIRST_OUTLINE_ID, align_corrections, is_replaced
 from fieldcam.journal.season import Capture, Scan
-from fieldcam.types import Action, Detection, EntryId, Flag, Status, cluster_name
+from fieldcam.types import Detection, EntryId, Flag, Status, cluster_name
 
 UNSIZED_REASONS = {
     Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
@@ -33,14 +33,14 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     last = visit.require_capture()
     now = visit.now
     if (tag_id := now.tag_id) is None:  # The photo's tag is not known, so it is in no scan.
-        if last.action is not Action.RETAKE:
+        if not last.is_discarded:
             visit.store.append(*exclude_passes(visit, [last]))
         return CommandOutcome("Retake the photo.")
     scan = now.season.get_scan(tag_id, now.day)
     name = cluster_name(tag_id)
     is_single = last.taken.pass_id is None
     attempt = scan.captures if now.load_list(tag_id).is_empty else scan.list_pass(last)
-    discarded = [capture for capture in attempt if capture in scan.kept]
+    discarded = [capture for capture in attempt if capture in scan.active]
     message = f"Retake the photo of {name}." if is_single else f"Scan {name} again."
     if discarded:
         stated: list[events.Event] = [*exclude_passes(visit, attempt)]
@@ -60,16 +60,6 @@ def retake(visit: OpenVisit) -> CommandOutcome:
     if is_single:
         return CommandOutcome(message, reopened=tag_id)
     return CommandOutcome(message, retaken=tag_id)
-
-
-def _discard_left_out(captures: Iterable[Capture]) -> list[events.Decided]:
-    """Discard the views that only the app has rejected, or a new analysis would bring them back."""
-    left_out = (
-        capture
-        for capture in captures
-        if capture.action is Action.RETAKE and capture.follows_verdict
-    )
-    return [events.Decided(capture.id, Action.RETAKE) for capture in left_out]
 
 
 def _keep_pointed_fruit(visit: OpenVisit, tag_id: int, photo: Capture) -> Iterator[events.Added]:
@@ -94,8 +84,8 @@ def start_again(visit: OpenVisit) -> CommandOutcome:
     statements = scan.facts.all(events.FruitletEvent)
     corrections = [event for event in statements if not isinstance(event, events.Retracted)]
     amounts = []
-    if scan.kept:
-        amounts.append(format_count(len(scan.kept), "view"))
+    if scan.active:
+        amounts.append(format_count(len(scan.active), "view"))
     if corrections:
         amounts.append(format_count(len(corrections), "correction"))
     if scan.facts.last(events.Counted) and scan.count is not None:
@@ -120,32 +110,28 @@ def correct_tag(visit: OpenVisit, tag_id: int) -> CommandOutcome:
     captures = [last]
     retracted: list[events.Retracted] = []
     voided: list[events.ScanEvent] = []
-    left_out: list[events.Decided] = []
     if last.tag_id is not None:
         scan = now.season.get_scan(last.tag_id, now.day)
-        captures = [capture for capture in scan.list_pass(last) if capture in scan.kept]
+        captures = [capture for capture in scan.list_pass(last) if capture in scan.active]
         if not captures:
             raise CommandRefusedError("This photo was discarded. Undo that first, or scan again.")
         if last.tag_id != tag_id:
             retracted = _retract_since(visit, scan, captures[0])
             voided = _void_count_since(visit, scan, captures[0])
-            left_out = _discard_left_out(scan.list_pass(last))
     stop = now.route.find_stop(tag_id)
-    if stop is not None and stop.state.is_finished and last.tag_id != tag_id:
+    if stop is not None and stop.state.is_known and last.tag_id != tag_id:
         visit.confirm(f"Tag {tag_id} is already done. Is this another photo of it?")
     if stop is None and now.route.planned:
         visit.confirm(f"Tag {tag_id} is not on this route. Add it to this tree?")
 
     keys = tuple(capture.id for capture in captures)
-    visit.store.append(
-        *(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided, *left_out
-    )
+    visit.store.append(*(events.TagCorrected(key, tag_id) for key in keys), *retracted, *voided)
     # The photos must now count in the new tag's scan, unless the operator had discarded them.
     # Otherwise the command is refused, which rolls back its transaction with the events above.
-    was_discarded_untagged = last.action is Action.RETAKE and last.tag_id is None
-    kept = visit.now.season.get_scan(tag_id, now.day).kept
-    if not was_discarded_untagged and not any(capture.id in keys for capture in kept):
-        raise CommandRefusedError(f"Tag {tag_id} was skipped or calipered since. Scan it again.")
+    was_discarded_untagged = last.is_discarded and last.tag_id is None
+    active = visit.now.season.get_scan(tag_id, now.day).active
+    if not was_discarded_untagged and not any(capture.id in keys for capture in active):
+        raise CommandRefusedError(f"Tag {tag_id} was skipped or found bare since. Scan it again.")
     visit.move_to(tag_id)
 
     what = "The photo was" if len(keys) == 1 else f"{len(keys)} views were"
@@ -221,7 +207,6 @@ def switch_target(visit: OpenVisit) -> CommandOutcome:
     member = member_of_cluster[clusters[index]]
     at_px = to_pixel(view.warp.invert(member.center_px))
     visit.store.append(events.TargetChosen(key, at_px))
-    finish_if_done(visit)
     views_with_target = {ref.view for ref in visit.now.load_list(tag_id).numbers}
     views_without_target = tuple(view_id for view_id in used if view_id not in views_with_target)
     return CommandOutcome(
@@ -265,7 +250,6 @@ def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_
         raise CommandRefusedError("That fruitlet is already measured.")
     message = _describe_outline(found, is_span, is_replacement=bool(replaced))
     visit.store.append(outlined)
-    finish_if_done(visit)
     return message
 
 

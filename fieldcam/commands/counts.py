@@ -5,12 +5,11 @@ from datetime import date
 from fieldcam._util.text import format_count
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import exclude_passes
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.season import Scan
-from fieldcam.types import ClusterCount, ScanState, cluster_name
-from fieldcam.types.scans import FruitletList
+from fieldcam.types import ClusterCount, cluster_name
+from fieldcam.types.scans import FruitletList, ScanOutcome
 
 MAX_USUAL_DIFFERENCE = 3
 """A count that is further from the list may be mistyped, or of another cluster."""
@@ -29,13 +28,13 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
         raise CommandRefusedError(f"A count must be between 0 and {events.MAX_COUNTED}.")
     if (tag_id, day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
-    if scan.state is ScanState.BY_CALIPERS:
-        raise CommandRefusedError(f"{name} was measured with calipers, so it needs no count.")
-    if scan.state is ScanState.SKIPPED:
-        raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     listed = season.load_list(tag_id, day)
+    if scan.is_calipered and not listed.used:
+        raise CommandRefusedError(f"{name} was measured with calipers, so it needs no count.")
+    if scan.is_skipped:
+        raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     if fruitlets and not (scan.called_bare or _is_list_complete(scan, listed)):
-        raise CommandRefusedError("Finish the scan first. The count is compared with its list.")
+        raise CommandRefusedError("Complete the scan first. The count is compared with its list.")
     counted = format_count(fruitlets, "fruitlet")
     is_unusual = not fruitlets or abs(fruitlets - listed.present) > MAX_USUAL_DIFFERENCE
     if listed.present and is_unusual:
@@ -43,15 +42,9 @@ def enter_count(visit: OpenVisit, tag_id: int, day: date, fruitlets: int) -> Com
             f"The list has {listed.present}. Does {cluster_name(tag_id)} really have {counted}?"
         )
     # A repeated count of 0 still has an effect, because it sets aside any views since the last.
-    if scan.count != ClusterCount(fruitlets) or (
-        not fruitlets and scan.state is not ScanState.BARE
-    ):
-        # Correcting a count of 0 brings its views back, unless there has been another scan since.
-        outdated = []
-        if scan.called_bare is not None and scan.conclusive:
-            outdated = [view for view in scan.captures if view.precedes(scan.called_bare)]
-        stated = events.Counted(visit.get_id_on(day), tag_id, fruitlets)
-        visit.store.append(stated, *exclude_passes(visit, outdated))
+    has_views_since = not fruitlets and (scan.active or listed.outcome is not ScanOutcome.BARE)
+    if scan.count != ClusterCount(fruitlets) or has_views_since:
+        visit.store.append(events.Counted(visit.get_id_on(day), tag_id, fruitlets))
 
     listed = visit.now.season.load_list(tag_id, day)
     if not fruitlets:

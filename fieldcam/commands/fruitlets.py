@@ -12,12 +12,12 @@ from typing import Any, Self
 
 from fieldcam.commands import CommandOutcome, check_diameter
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import finish_if_done, locate_detection, store_numbers
+from fieldcam.commands.scans import locate_detection, store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.lists import list_used_numbers
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence, ScanState
+from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 
@@ -62,7 +62,7 @@ def find_row(visit: OpenVisit, pick: Pick) -> ListedFruitlet:
     """
     if (pick.tag_id, pick.day) == (visit.now.tag_id, visit.now.day):
         visit.check_not_exposing()
-    if visit.now.season.get_scan(pick.tag_id, pick.day).state is ScanState.SKIPPED:
+    if visit.now.season.get_scan(pick.tag_id, pick.day).is_skipped:
         raise CommandRefusedError("This cluster was skipped. Undo that, or measure it again.")
     listed = visit.now.season.load_list(pick.tag_id, pick.day)
     number = listed.numbers.get(pick.detection, pick.number) if pick.detection else pick.number
@@ -132,7 +132,6 @@ def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
     if row.answer is answer and row.presence is not Presence.NOT_SEEN:
         raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
     record_statement(visit, pick, events.Missing, answer=answer, is_present=answer is Answer.HIDDEN)
-    finish_if_done(visit)
     return f"Fruitlet {row.number} was marked as {answer}."
 
 
@@ -167,7 +166,6 @@ def strike(visit: OpenVisit, pick: Pick) -> str:
             events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
         )
     visit.store.append(*new_events, *store_numbers(season, pick.tag_id, pick.day))
-    finish_if_done(visit)
     return "Excluded because it is not a fruitlet."
 
 
@@ -183,7 +181,7 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     listed = season.load_list(tag_id, day)
     if any(event.number == pick.number for event in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
-    if not (scan.views or scan.state.is_finished):
+    if not (scan.views or listed.outcome is not ScanOutcome.UNKNOWN):
         raise CommandRefusedError("This cluster has no usable photo. Take one first.")
     if diameter_mm is not None:
         check_diameter(diameter_mm)
@@ -192,7 +190,6 @@ def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) 
     number = Pick.of_new(season, tag_id, day, listed).number  # A view may have taken the pick's.
     added = events.Added(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
     visit.store.append(added, *store_numbers(season, tag_id, day))
-    finish_if_done(visit)
     if diameter_mm is not None:
         return CommandOutcome(f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm).")
     message = "Added one more fruitlet, which the next views will look for."
@@ -229,7 +226,6 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     is_repeated_confirmation = row.number == number and is_already_stored
     if not is_repeated_confirmation:
         visit.store.append(*stated)
-    finish_if_done(visit)
     return "Matched by hand." if number else "Unmatched by hand."
 
 
@@ -243,7 +239,6 @@ def answer_lookalike(visit: OpenVisit, pick: Pick, is_same: bool) -> str:
         return match(visit, Pick.of(pick.tag_id, pick.day, other), row.number)
     stated = events.Unphotographed(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
     visit.store.append(stated, *store_numbers(visit.now.season, pick.tag_id, pick.day))
-    finish_if_done(visit)
     return f"Fruitlet {row.number} is none of those in the photos."
 
 
@@ -297,7 +292,6 @@ def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: List
             events.Missing(*visit_and_tag, **kept_fields, answer=Answer.HIDDEN, is_present=True)
         )
     visit.store.append(*stated, *store_numbers(season, pick.tag_id, pick.day))
-    finish_if_done(visit)
     return f"Fruitlet {added.number} is now listed as fruitlet {kept.number}."
 
 
@@ -381,7 +375,6 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
         overrides=True,
     )
     visit.store.append(size, *stated)
-    finish_if_done(visit)
     return f"This is fruitlet {number}, {diameter_mm:.2f} mm by caliper."
 
 

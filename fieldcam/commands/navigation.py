@@ -4,10 +4,10 @@ from dataclasses import dataclass, replace
 
 from fieldcam.capturing.machine import PhotoRole
 from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.scans import walk_on
+from fieldcam.commands.scans import store_final_numbers
 from fieldcam.commands.visit import FIRST_TREE, OpenVisit, VisitState
 from fieldcam.journal import events
-from fieldcam.types import Action, EntryId, cluster_name
+from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.scans import NextStep
 
 
@@ -42,14 +42,14 @@ def skip_cluster(visit: OpenVisit, reason: str = "") -> str:
 
 
 def go_to(visit: OpenVisit, tag_id: int) -> str:
-    """Move to any cluster on the route, and finish the open scan that the operator leaves."""
+    """Move to any cluster on the route."""
     stop = visit.now.route.find_stop(tag_id)
     if stop is None:
         raise CommandRefusedError(f"Tag {tag_id} is not on this route.")
-    if (current := visit.now.tag_id) != tag_id:
-        walk_on(visit, current)
+    left = visit.now.tag_id
     visit.move_to(tag_id)
-    remark = ", which is already done" if stop.state.is_finished else ""
+    store_final_numbers(visit, left)
+    remark = ", which is already done" if stop.state.is_known else ""
     return f"At {cluster_name(tag_id)}{remark}."
 
 
@@ -77,12 +77,13 @@ def go_to_next_tree(visit: OpenVisit) -> str:
     season = visit.now.season
     if tree not in season.trees:
         visit.store.append(events.TreeListed(season.block.id, tree))
-    walk_on(visit, visit.now.tag_id)
+    left = visit.now.tag_id
     stops = [stop for stop in visit.now.route.stops if stop.tree == tree]
     due = [stop for stop in stops if stop.state.is_due]
     candidates = due or stops
     tag_id = candidates[0].tag_id if candidates else None
     visit.store.append(events.Moved(visit.id, tag_id, tree))
+    store_final_numbers(visit, left)
     if stops:
         return f"Tree {tree}."
     return f"You are at tree {tree}. Each new tag is added to the route."
@@ -115,10 +116,10 @@ def follow_aim(visit: OpenVisit, tag_id: int) -> None:
     """Move to the cluster that the camera points at, which may not be on the route yet."""
     current, tree = visit.now.location
     if current != tag_id:
-        walk_on(visit, current)
         # A new tag joins the tree that the operator is at.
         is_new = visit.now.route.find_stop(tag_id) is None
         visit.store.append(events.Moved(visit.id, tag_id, tree if is_new else None))
+        store_final_numbers(visit, current)
 
 
 def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> None:
@@ -129,7 +130,7 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
         aimed: The tag that the camera points at, or None if that is unknown. A tag that is not on a
             planned route is ignored.
         is_for_next: Whether to move on to the next cluster if `aimed` is None, because the current
-            scan has just finished and there is no live preview.
+            scan has just become complete and there is no live preview.
     """
     route = visit.now.route
     current = visit.now.tag_id
@@ -143,8 +144,8 @@ def move_to_subject(visit: OpenVisit, aimed: int | None, is_for_next: bool) -> N
 def check_photo_is_due(now: VisitState) -> None:
     """Raise ConfirmationRequiredError if a press of the shutter is probably a mistake.
 
-    It is if no cluster is left and the route takes no new tags, or if the current scan is finished
-    and needs no more photos. Replacing a photo that was just rejected is no mistake.
+    It is if no cluster is left and the route takes no new tags, or if the current scan needs no
+    more photos. Replacing a photo that was just discarded is no mistake.
     """
     if now.tag_id is None:
         if not now.is_learning:
@@ -152,16 +153,13 @@ def check_photo_is_due(now: VisitState) -> None:
                 f"{now.format_nothing_due()} Photograph a cluster that is not on the route?"
             )
         return
-    stop = now.route.find_stop(now.tag_id)
-    last = now.last_capture
+    scan = now.season.get_scan(now.tag_id, now.day)
+    if scan.is_analyzing or (scan.captures and scan.captures[-1].is_discarded):
+        return
     listed = now.load_list(now.tag_id)
-    is_at_rest = stop is not None and stop.state.is_at_rest  # Finished, and not being extended.
-    is_last_photo_rejected = last is not None and last.action is Action.RETAKE
-    # A scan that was finished early may still ask for a view. One that was finished without any
-    # views, as with calipers, has no series of photos to continue, whatever its next step is.
-    is_without_views = not listed.used
-    needs_no_photo = listed.next_step is NextStep.DONE or is_without_views
-    if is_at_rest and needs_no_photo and not is_last_photo_rejected:
+    # A scan without any views, as with calipers, has no series of photos to continue.
+    needs_no_photo = listed.next_step is NextStep.DONE or not listed.used
+    if now.route.get_state(now.tag_id).is_known and needs_no_photo:
         raise ConfirmationRequiredError(
             f"{cluster_name(now.tag_id).capitalize()} is already done. Add another photo?"
         )
@@ -172,7 +170,7 @@ def plan_shot(now: VisitState, role: PhotoRole = PhotoRole.SINGLE) -> PhotoReque
 
     The request has the next view number of the scan, and names any photo that it replaces. `role`
     decides its pass ID: a new pass is identified by the logical time of this request, a photo that
-    joins one takes the ID of this machine's last kept photo, and a single photo has none.
+    joins one takes the ID of this machine's last active photo, and a single photo has none.
     """
     requested_at = now.season.entries[-1].logical_time
     shot = PhotoRequest(now.tag_id, now.tree_for_new_tag, requested_at)
@@ -181,13 +179,13 @@ def plan_shot(now: VisitState, role: PhotoRole = PhotoRole.SINGLE) -> PhotoReque
         if last is not None and (last.result or last.failure):
             return replace(shot, retake_of=last.id)  # It replaces a capture that showed no tag.
         return shot
-    kept = now.season.get_scan(now.tag_id, now.day).kept
-    own_kept = [capture for capture in kept if capture.entry.device in now.own_devices]
+    active = now.season.get_scan(now.tag_id, now.day).active
+    own_active = [capture for capture in active if capture.entry.device in now.own_devices]
     if role is PhotoRole.STARTS_PASS:
         shot = replace(shot, pass_id=requested_at)
-    elif role is PhotoRole.JOINS_PASS and own_kept:
-        shot = replace(shot, pass_id=own_kept[-1].taken.pass_id)
-    if last is not None and last.action is Action.RETAKE:
+    elif role is PhotoRole.JOINS_PASS and own_active:
+        shot = replace(shot, pass_id=own_active[-1].taken.pass_id)
+    if last is not None and last.is_discarded:
         shot = replace(shot, retake_of=last.id)
-    last_view = kept[-1].taken.view if kept else 0
+    last_view = active[-1].taken.view if active else 0
     return replace(shot, view=last_view + 1)

@@ -124,7 +124,7 @@ class WalkSummary:
     skipped: int
     """The number of clusters skipped."""
     overridden_tags: tuple[int, ...]
-    """The tags of scans that were finished with a photo that is unusable or has no verdict."""
+    """The tags of the scans in which a photo was kept that is unusable or has no verdict."""
     visited_before: bool
     """Whether there is an earlier visit to compare with."""
 
@@ -171,8 +171,6 @@ class WalkState:
     """The number of this visit's captures that are waiting for analysis."""
     failed: int = 0
     """The number of captures whose analysis failed. The operator can retry them."""
-    is_reopened: bool = False
-    """Whether the operator has asked for another view of a finished scan."""
     camera: CameraState = CameraState.READY
     camera_error: str = ""
     """The camera's error message if the connection is lost."""

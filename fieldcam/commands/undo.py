@@ -4,40 +4,35 @@ from collections.abc import Collection, Iterable
 
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import SCAN_DONE, restore_superseded
+from fieldcam.commands.scans import NUMBERS_SHOWN, exclude_passes
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.events import UndoScope
-from fieldcam.journal.season import PHOTO_UNDONE, Capture
+from fieldcam.journal.season import Capture
 from fieldcam.store.store import Store
-from fieldcam.types import Action, cluster_name
+from fieldcam.types import cluster_name
+
+PHOTO_UNDONE = "the photo was undone"
+"""The reason of the entry that discards a photo for the undo key."""
 
 
 def undo_last(visit: OpenVisit) -> CommandOutcome:
     """Undo the latest step since the visit began, and move to its cluster.
 
-    A step is a command, or a photo of the current open scan. Such a photo is rejected, and never
-    deleted. A scan that finished automatically is undone together with the step that completed it.
+    A step is a command or a photo. The photo is discarded, and never deleted.
     """
-    tag_id = visit.now.tag_id
     steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    label = ""  # What was undone, for the message. It is empty until something is.
-    photo = _find_open_photo(visit, tag_id, steps)
-    if photo is None and steps and steps[-1].reason == SCAN_DONE:
-        # Undo the automatic finish first, and then the photo or command that caused it.
-        tag_id = _get_tag(visit, steps[-1])
-        label = revoke(visit.store, steps.pop())
-        photo = _find_open_photo(visit, tag_id, steps)
-    if photo is not None:
-        visit.store.append(events.Decided(photo.id, Action.RETAKE), why=PHOTO_UNDONE)
+    if (photo := _find_last_photo(visit, steps)) is not None:
+        _revoke_later_numbers(visit, photo.entry, photo.tag_id)
+        visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
         label = "the photo"
-        if tag_id is not None and not visit.now.season.get_scan(tag_id, photo.day).kept:
-            restore_superseded(visit.store, [photo])
+        tag_id = photo.tag_id
     elif steps:
+        _revoke_later_numbers(visit, steps[-1], _get_tag(visit, steps[-1]))
         label = revoke(visit.store, steps[-1])
         tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.
-    elif not label:
+    else:
         raise CommandRefusedError("There is nothing to undo.")
     if tag_id is None:
         return CommandOutcome(f"Undone: {label}.")
@@ -46,19 +41,15 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
 
 
 def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
-    """Undo the latest change to one cluster's fruitlets, and the finish that it brought about."""
+    """Undo the latest change to one cluster's fruitlets."""
     steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
     cluster_steps = [entry for entry in steps if _get_tag(visit, entry) == tag_id]
     if not (changes := filter_undoable(cluster_steps, [UndoScope.FRUITLETS])):
         raise CommandRefusedError(
             f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
         )
-    last_step = cluster_steps[-1]
-    last_change = changes[-1]
-    is_finished_by_change = last_step.reason == SCAN_DONE and last_step.seq == last_change.seq + 1
-    if is_finished_by_change:
-        revoke(visit.store, last_step)
-    label = revoke(visit.store, last_change)
+    _revoke_later_numbers(visit, changes[-1], tag_id)
+    label = revoke(visit.store, changes[-1])
     return f"Undone: {label} on {cluster_name(tag_id)}."
 
 
@@ -87,11 +78,19 @@ def revoke(store: Store, entry: Entry) -> str:
     return label
 
 
+def _revoke_later_numbers(visit: OpenVisit, step: Entry, tag_id: int | None) -> None:
+    """Undo the numbers that this app stored for a cluster after a step, since they depend on it."""
+    for entry in visit.now.season.entries:
+        is_later = entry.device == step.device and entry.has_seen(step)
+        if is_later and entry.reason == NUMBERS_SHOWN and _get_tag(visit, entry) == tag_id:
+            visit.store.append(events.Undone(entry.id))
+
+
 def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
     """Return this device's entries since the visit began that `scopes` can undo, oldest first.
 
-    Imports and reprocessing are left out. So are the entries by which undo rejected a photo, or the
-    next undo would bring that photo back.
+    Imports, reprocessing and the app's own numbers are left out. So are the entries by which undo
+    discarded a photo, or the next undo would bring that photo back.
     """
     entries = visit.now.season.entries
     device = visit.store.identity.device
@@ -99,7 +98,8 @@ def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
     own = (
         entry
         for entry in entries[began:]
-        if entry.device == device and entry.is_by_person and entry.reason != PHOTO_UNDONE
+        if entry.device == device and entry.is_by_person
+        if entry.reason not in (PHOTO_UNDONE, NUMBERS_SHOWN)
     )
     return filter_undoable(own, scopes)
 
@@ -110,24 +110,11 @@ def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:
     return None if about is None else about.tag_id
 
 
-def _find_open_photo(visit: OpenVisit, tag_id: int | None, steps: list[Entry]) -> Capture | None:
-    """Return this device's last undecided photo of a cluster, if it is newer than all `steps`.
-
-    Undo then means that photo instead of the last step. If `tag_id` is None, the photos whose tag
-    is unknown are searched.
-    """
-    now = visit.now
+def _find_last_photo(visit: OpenVisit, steps: list[Entry]) -> Capture | None:
+    """Return this device's last photo that was not discarded, if it is newer than all `steps`."""
     since = steps[-1].logical_time if steps else 0  # Without steps, any photo is newer.
-    if tag_id is None:
-        photos = [
-            capture
-            for capture in now.visit.captures
-            if capture.tag_id is None and not capture.action
-        ]
-    else:
-        photos = now.season.get_scan(tag_id, now.day).undecided
-    for capture in reversed(photos):
+    for capture in reversed(visit.now.visit.captures):
         is_own = capture.entry.device == visit.store.identity.device and capture.entry.is_by_person
-        if is_own and capture.entry.logical_time > since:
+        if is_own and capture.entry.logical_time > since and not capture.is_discarded:
             return capture
     return None

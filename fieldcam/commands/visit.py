@@ -21,7 +21,7 @@ from fieldcam.journal import events
 from fieldcam.journal.season import Capture, Visit
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader
-from fieldcam.types import Action, EntryId, ScanState, WalkRoute
+from fieldcam.types import EntryId, ScanState, WalkRoute
 from fieldcam.types.scans import MAX_VIEWS, FruitletList
 
 FIRST_TREE = "1"
@@ -29,7 +29,6 @@ MAX_LISTED_TAGS = 6
 """The number of tags that fit on one line."""
 UNFINISHED_LABELS = {
     ScanState.SKIPPED: "Skipped",
-    ScanState.OPEN: "Unfinished",
     ScanState.WAITING: "Not analyzed",
 }
 TYPICAL_CAPTURE_BYTES = 3.3e6
@@ -85,7 +84,7 @@ class VisitState:
     def location(self) -> Location:
         """The operator's tag and tree, derived from the last move or capture with a known tag.
 
-        After an accepted capture, or before any step, the tag is the next one due on the route.
+        Before any step, and after a kept or imported capture, it is the next tag that is due.
         """
         steps = [
             step
@@ -97,7 +96,7 @@ class VisitState:
             return Location(tag_id, self._get_tree(tag_id) or None)
         last = steps[-1]
         tag_id = last.tag_id
-        if isinstance(last, Capture) and last.action is Action.ACCEPT:
+        if isinstance(last, Capture) and (last.is_kept or last.taken.source is not None):
             tag_id = self.route.next_tag(last.tag_id)
         # Without a tree for that tag, the operator is still at the last step's tree.
         tree = last.tree if isinstance(last, events.Moved) else last.taken.tree
@@ -184,7 +183,7 @@ class VisitReader:
         is_past_last_stop = tag_id is None and shown is None
         has_ended = bool(route.stops) and (route.is_complete or is_past_last_stop)
         unanalyzed = [capture for capture in now.visit.captures if capture.result is None]
-        waiting = [capture for capture in unanalyzed if not capture.failure]
+        waiting = [capture for capture in unanalyzed if capture.is_pending]
         failed = [
             capture
             for capture in unanalyzed
@@ -334,7 +333,8 @@ def _summarize(now: VisitState) -> WalkSummary:
     overridden = []
     for capture in now.visit.captures:
         is_unusable = capture.result is None or capture.is_flawed
-        if capture.action is Action.ACCEPT and is_unusable and capture.tag_id is not None:
+        is_kept = capture.is_kept and not capture.is_discarded
+        if is_kept and is_unusable and capture.tag_id is not None:
             overridden.append(capture.tag_id)
     other_visits = [visit for visit in now.season.visits.values() if visit.day != now.day]
     return WalkSummary(
@@ -342,7 +342,7 @@ def _summarize(now: VisitState) -> WalkSummary:
         retaken=len(now.visit.retaken),
         skipped=now.route.skipped,
         overridden_tags=tuple(dict.fromkeys(overridden)),
-        visited_before=any(visit.finished for visit in other_visits),
+        visited_before=any(visit.scanned for visit in other_visits),
     )
 
 
@@ -371,7 +371,7 @@ def _iter_warnings(now: VisitState, capture: Capture) -> Iterator[str]:
         stop = now.route.find_stop(wrong_tag)
         if stop is None:
             yield f"Tag {wrong_tag} is not on this route."
-        elif stop.state.is_finished:
+        elif stop.state.is_known:
             yield f"Tag {wrong_tag} is already done."
     elif capture.tag_id is not None and capture.taken.tag_expected is None:
         # The operator was expected to photograph a new tag, so an earlier photo of it is suspect.

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from fieldcam.errors import CorruptResultError
 from fieldcam.io.reviewed import ReviewedCapture
-from fieldcam.journal.season import Capture, Season
+from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.tables import (
     TABLES,
@@ -85,7 +85,7 @@ def _iter_rows_without_view(season: StoredSeason, tag_id: int, scans: list[Row])
 
 
 def _to_scan_cells(row: Row) -> Row:
-    """Return the columns that a fruitlet has from all views of a finished scan."""
+    """Return the columns that a fruitlet has from all views of a measured scan."""
     sizes = {name: row[name] for name in ("diameter_mm", "sd_mm")}
     scan = {f"scan_{k}": round(mm, 3) if isinstance(mm, float) else None for k, mm in sizes.items()}
     return {name: row[name] for name in ("state", "answer", "marks", "calipers_mm")} | scan
@@ -102,10 +102,12 @@ def iter_correction_rows(season: StoredSeason) -> Iterator[Row]:
     return (row | {"cluster": row["tag"]} for row in build_correction_rows(season))
 
 
-def list_accepted_captures(season: Season) -> list[Capture]:
-    """Return a block's accepted captures that have a result, by day."""
+def list_accepted_captures(season: StoredSeason) -> list[Capture]:
+    """Return the views from which a block's measured and bare scans are made, by day."""
+    lists = (season.load_lists(tag_id).by_day.values() for tag_id in season.clusters)
+    used = {key for cluster_lists in lists for listed in cluster_lists for key in listed.used}
     captures = (capture for visit in season.visits.values() for capture in visit.captures)
-    return [capture for capture in captures if capture.action is Action.ACCEPT and capture.result]
+    return [capture for capture in captures if capture.id in used]
 
 
 def load_reviewed_capture(season: StoredSeason, capture: Capture) -> ReviewedCapture:

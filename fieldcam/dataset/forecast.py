@@ -21,7 +21,6 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
 from fieldcam.types import (
-    Action,
     BlockRecord,
     ClusterCount,
     EntryId,
@@ -115,14 +114,14 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
     methods = Counter[object]()
     for day, visit in season.visits.items():
         for scan in visit.scans:
-            is_unanalyzed = any(capture.result is None for capture in scan.kept)
+            is_unanalyzed = any(capture.result is None for capture in scan.active)
             unanalyzed[day] += is_unanalyzed
             undecided[day] += _is_unfinished(scan, clusters)
         for capture in visit.captures:  # A capture whose tag is unknown counts as a cluster.
             if capture.tag_id is None and capture.id not in visit.retaken:
                 (undecided if capture.result else unanalyzed)[day] += 1
-        views = (view for scan in visit.scans if scan.is_ready for view in scan.views)
-        results = (view.result for view in views)
+        day_lists = (lists.by_day[day] for lists in clusters.values() if day in lists.by_day)
+        results = (season.captures[key].result for listed in day_lists for key in listed.used)
         methods.update(
             (*sorted(result.models.items()), result.method, result.stereo)
             for result in results
@@ -144,7 +143,7 @@ def build_record(season: StoredSeason, clusters: Mapping[int, ClusterLists]) -> 
 
 def _is_unfinished(scan: Scan, clusters: Mapping[int, ClusterLists]) -> bool:
     """Return whether a scan's views are unused for a reason that has no warning of its own."""
-    if not scan.views or scan.state is ScanState.SKIPPED:
+    if not scan.views or scan.is_skipped:
         return False
     lists = clusters[scan.tag_id]
     fruitlet_list = lists.all_by_day[scan.day]
@@ -222,11 +221,11 @@ def _iter_notes(season: StoredSeason) -> Iterator[str]:
 
 
 def _locate_trees(season: Season) -> dict[str, TreeLocation]:
-    """Return each tree's location by its accepted captures, unless they scatter too far."""
+    """Return each tree's location by its good captures, unless they scatter too far."""
     positions: dict[str, list[Position]] = {}
     for capture in season.captures.values():
         tree = None if capture.tag_id is None else season.tree_of.get(capture.tag_id)
-        if tree and capture.taken.position and capture.action is Action.ACCEPT:
+        if tree and capture.taken.position and capture.may_be_used and not capture.is_discarded:
             positions.setdefault(tree, []).append(capture.taken.position)
     locations = {
         tree: TreeLocation.from_positions(tree_positions)

@@ -33,11 +33,11 @@ class BlockDay:
 
     day: date
     sizes_mm: tuple[float, ...]
-    """The diameters of all finished scans in ascending order."""
+    """The diameters of all measured scans in ascending order."""
     finished: int
-    """The number of finished scans."""
+    """The number of measured and bare scans."""
     retaken: int
-    """Captures that were rejected or replaced by a later one."""
+    """Captures that were discarded or replaced by a later one."""
     skipped: int
     """The number of skipped clusters."""
     unanalyzed: int
@@ -46,13 +46,13 @@ class BlockDay:
     questions: frozenset[int] = frozenset()
     """The tags of the scans that have a question for a person."""
     tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
-    """For the tag of each finished scan, its fruitlets with a size and those on the tree."""
+    """For the tag of each measured scan, its fruitlets with a size and those on the tree."""
     is_adequate: Mapping[int, bool] = field(default_factory=dict)
     """As from `check_size_coverage`."""
 
 
 def check_size_coverage(season: StoredSeason, day: date) -> dict[int, bool]:
-    """Return by tag whether at least half of a finished cluster's fruitlets have a size.
+    """Return by tag whether at least half of a measured cluster's fruitlets have a size.
 
     A cluster lacks them if fewer than half of its fruitlets have a size. A phone's user learns that
     only in the evening, so their scans of the days next to `day` count too.
@@ -89,7 +89,7 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             sizes_mm=tuple(sorted(filter(None, sizes_mm))),
             finished=len(lists),
             retaken=len(visit.retaken),
-            skipped=sum(scan.state is ScanState.SKIPPED for scan in visit.scans),
+            skipped=sum(scan.is_skipped for scan in visit.scans),
             unanalyzed=sum(capture.result is None for capture in visit.captures),
             times=visit.compute_times(),
             questions=frozenset(
@@ -114,7 +114,7 @@ class ClusterHistory:
     tags: tuple[int, ...] = ()
     """All tags of the block."""
     days: tuple[tuple[Scan, FruitletList | None], ...] = ()
-    """Each scan that has begun, with its list if it is finished."""
+    """Each scan that has begun, with its list if its outcome is known."""
     corrections: tuple[Correction, ...] = ()
     shown: DisplayedCapture | None = None
     day: date = date.min
@@ -166,7 +166,7 @@ def load_history(
     scans = [
         scan
         for scan in cluster.scans.values()
-        if scan.captures or scan.caliper_sheet or scan.state.is_finished
+        if scan.captures or scan.caliper_sheet or scan.has_measurements
     ]
     chosen, day = _choose_photo(scans, capture) or (None, state.day)
     # One command can state the same thing about each of a fruitlet's detections.
@@ -250,7 +250,7 @@ def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture
 
 
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:
-    """Load the fullest photo of a cluster's last finished scan before a day, if there is one."""
+    """Load the fullest photo of a cluster's last measured scan before a day, if there is one."""
     earlier = [
         fruitlet_list for on, fruitlet_list in season.load_lists(tag_id).by_day.items() if on < day
     ]

@@ -43,9 +43,7 @@ def load_stored_progress(data: Path) -> tuple[BlockProgress, ...]:
                 advice = forecast_block(season).report.recommendation
             visits = season.visits.values()
             days = [
-                v.day
-                for v in visits
-                if any(s.caliper_sheet or s.state.is_finished for s in v.scans)
+                v.day for v in visits if any(s.caliper_sheet or s.has_measurements for s in v.scans)
             ]
             sprayed_on = season.sprays[-1].sprayed_on if season.sprays else None
             route = tuple((season.tree_of.get(tag_id) or "", tag_id) for tag_id in season.route)

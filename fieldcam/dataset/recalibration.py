@@ -6,7 +6,7 @@ entry switches all captures at once. The UI process must not import this module,
 OpenCV.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import wait
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -21,8 +21,6 @@ from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.calibration.formats.sources import read_serials
 from fieldcam.calibration.rectification import CalibratedCamera, Rectifier, load_cached_camera
 from fieldcam.capturing.analysis import plan_analysis
-from fieldcam.commands.scans import record_finish
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.reprocess import (
     STALL_TIMEOUT_S,
     AnalysisConfig,
@@ -55,7 +53,6 @@ from fieldcam.types import (
     Detection,
     ReasonCode,
     SavedCapture,
-    Status,
 )
 from fieldcam.types.results import PointPx, SpanPx, find_detection
 from fieldcam.types.warps import PixelWarp
@@ -66,11 +63,6 @@ SAMPLE_SIZE = 5
 """The number of captures on which a calibration is tried before anything is recorded."""
 WARP_GRID_POINTS = 16
 """The number of points along each side of the image to which a warp is fitted."""
-CALIBRATION_REASONS = frozenset(
-    {*INVALID_STEREO_REASONS, ReasonCode.CALIBRATION_DRIFT, ReasonCode.OTHER_CAMERA}
-    | {ReasonCode.TOO_NEAR, ReasonCode.TOO_FAR, ReasonCode.NO_DEPTH}
-)
-"""The reasons of a verdict that a wrong calibration can cause."""
 RECALIBRATED = "the calibration was corrected"
 """The reason of a correction and of the entries that follow from it, which are undone together."""
 
@@ -105,7 +97,7 @@ class Recalibration:
 
 @dataclass(frozen=True, slots=True)
 class CalibrationChange:
-    """The result of correcting a calibration: a count, the failures and the finished scans."""
+    """The result of correcting a calibration: a count, and the failures."""
 
     captures: int
     """The number of captures that have another calibration now."""
@@ -113,8 +105,6 @@ class CalibrationChange:
     """The captures with an outlined fruit that could not be measured again, and has no size."""
     unmatched: tuple[Capture, ...] = ()
     """As in `Activation`."""
-    finished: tuple[int, ...] = ()
-    """The tags whose scans were finished, because only their calibration had kept them open."""
 
 
 def plan_recalibration(store: Store, season: StoredSeason, day: date, file: Path) -> Recalibration:
@@ -255,14 +245,7 @@ def apply_recalibration(
             stated.append(events.ResultChosen(capture.id, capture.result.file.name))
     if not stated:
         return CalibrationChange(0, unmeasured)
-    cleared = [capture for capture in after if _is_cleared(before[capture.id], capture)]
-
-    def switch() -> tuple[int, ...]:
-        store.append(*stated, why=RECALIBRATED)
-        visit = OpenVisit(store, season.visits[plan.day].ids[0])
-        return tuple(_finish_scans(visit, cleared))
-
-    finished = store.transact(switch)
+    store.append(*stated, why=RECALIBRATED)
     now = store.load_season(season.block.id)
     switched = (now.captures[capture.id] for capture in changed)
     unmatched = tuple(
@@ -270,7 +253,7 @@ def apply_recalibration(
         for capture in switched
         if capture.result and has_lost_fruit(now, capture, capture.result)
     )
-    return CalibrationChange(len(changed), unmeasured, unmatched, finished)
+    return CalibrationChange(len(changed), unmeasured, unmatched)
 
 
 def _preview_capture(season: StoredSeason, candidate: Candidate) -> Capture:
@@ -404,25 +387,6 @@ def _measure_outline(
             if detection and is_same and (detection.diameter_mm or old.diameter_mm is None):
                 return detection
     return None
-
-
-def _is_cleared(before: Capture, after: Capture) -> bool:
-    """Return whether recalibrating a capture has changed its verdict to ACCEPT."""
-    if after.result is None or after.result.status is not Status.ACCEPT:
-        return False
-    return before.result is None or not CALIBRATION_REASONS.isdisjoint(before.result.reasons)
-
-
-def _finish_scans(visit: OpenVisit, cleared: Sequence[Capture]) -> Iterator[int]:
-    """Finish the open scans of these captures, unless a person must judge a photo; yield tags."""
-    keys = {capture.id for capture in cleared}
-    for scan in visit.now.visit.scans:
-        statuses = [capture.result.status for capture in scan.undecided if capture.result]
-        is_held_back = any(capture.id in keys for capture in scan.undecided)
-        if not is_held_back or Status.CONFIRM in statuses:
-            continue
-        if record_finish(visit, scan.tag_id, scan.day, why=RECALIBRATED):
-            yield scan.tag_id
 
 
 def undo_recalibration(

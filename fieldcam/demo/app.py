@@ -18,7 +18,6 @@ from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
 from fieldcam.capturing.machine import PassEnded
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.visit import OpenVisit
 from fieldcam.demo.block import (
     OPERATOR,
     VISITS,
@@ -26,7 +25,6 @@ from fieldcam.demo.block import (
     create_block,
     open_visit,
 )
-from fieldcam.demo.headless import finish_visit
 from fieldcam.session import messages
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
@@ -211,7 +209,7 @@ class DemoApp(FieldcamApp):
             self._change_visit(self._run.visit_index + 1)
         elif not self._is_changing:
             self._is_over = True
-            self._finish_last_scan()
+            self.call_later(self.action_growth)
 
     def _change_visit(self, visit_index: int) -> None:
         if not self._is_changing:
@@ -222,18 +220,8 @@ class DemoApp(FieldcamApp):
     def _replace_walk(self, visit_index: int) -> None:
         if self.walk is not None:
             self.walk.close()
-        self._walk_on()
         self._run.begin(visit_index)
         self.call_later(self._begin_walk)
-
-    @work(thread=True, group="walk")
-    def _finish_last_scan(self) -> None:
-        self._walk_on()
-        self.call_later(self.action_growth)
-
-    def _walk_on(self) -> None:
-        assert self._run.setup.visit is not None
-        finish_visit(OpenVisit(self._run.store, self._run.setup.visit))
 
 
 def run_demo(

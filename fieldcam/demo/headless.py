@@ -13,7 +13,6 @@ from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
 from fieldcam.capturing.analysis import AnalysisFailed
-from fieldcam.commands.scans import walk_on
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit, VisitState
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
@@ -62,13 +61,7 @@ def walk_block(store: Store, block: EntryId, networks: Path) -> Iterator[Compare
     for recorded in VISITS:
         visit = OpenVisit(store, open_visit(store, block, recorded.day))
         _play(visit, recorded, networks)
-        finish_visit(visit)
         yield from (_compare_scan(visit.now, recorded, tag_id) for tag_id in recorded.tag_ids)
-
-
-def finish_visit(visit: OpenVisit) -> None:
-    """Walk on from the last cluster of a closed walk, which finishes its scan."""
-    visit.store.transact(walk_on, visit, visit.now.tag_id)
 
 
 def write_season(path: Path, networks: Path) -> None:

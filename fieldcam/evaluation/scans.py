@@ -8,7 +8,8 @@ from datetime import date
 from fieldcam.errors import CorruptResultError
 from fieldcam.evaluation.calipers import get_sightings, match_entered_sizes
 from fieldcam.journal import events
-from fieldcam.journal.season import Facts, Scan
+from fieldcam.journal.lists import build_inputs
+from fieldcam.journal.season import Cluster, Scan
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
@@ -81,18 +82,19 @@ def load_trial_scans(
 
     A retaken pass stays discarded, and a scan that still awaits its analysis is left out.
     """
-    inputs = []
+    scans = {}
+    views = {}
     for day in sorted(days):
         # A skip, a caliper sheet or a count of 0 would hide what the camera had found.
-        scan = replace(season.get_scan(tag_id, day), facts=Facts())
-        if not scan.captures or scan.is_analyzing:
-            continue
-        views = []
-        for capture in scan.views:
-            with suppress(CorruptResultError):  # The command warns of these.
-                views.append(season.load_view(capture, is_unaided=True))
-        interrupted = frozenset(view.id for view in scan.views if view not in scan.conclusive)
-        inputs.append(ScanInput(day, tuple(views), is_finished=True, interrupted_views=interrupted))
+        scan = Scan(tag_id, day, season.get_scan(tag_id, day).captures)
+        if scan.captures and not scan.is_analyzing:
+            scans[day] = scan
+            for capture in scan.views:
+                with suppress(CorruptResultError):  # The command warns of these.
+                    views[capture.id] = season.load_view(capture, is_unaided=True)
+    begun = {scan.day: scan for scan in build_inputs(Cluster(tag_id, scans), views)}
+    # A warning that awaits a person is no failure of the camera.
+    inputs = [replace(begun.get(day, ScanInput(day, ())), is_ready=True) for day in scans]
     lists = list_visits(track_fruitlets(inputs))
 
     trial_scans = []
@@ -134,7 +136,7 @@ def _find_rows(
 
 def _count_corrections(scan: Scan) -> int:
     """Count the commands that changed a scan's list. A caliper sheet is not a correction."""
-    all_facts = scan.facts, *(capture.facts for capture in scan.kept)
+    all_facts = scan.facts, *(capture.facts for capture in scan.active)
     statements = [statement for facts in all_facts for statement in facts.statements]
     commands = {statement.entry.id: statement.entry.events[0] for statement in statements}
     count = 0

@@ -255,8 +255,8 @@ def _format_pending_hint(block: BlockRecord) -> str:
         )
     if block.undecided:
         return (
-            "Some clusters have scans that were not finished"
-            f" ({_format_counts(block.undecided)}). Finish them on the app's Cluster screen."
+            "Some clusters have scans that do not count yet"
+            f" ({_format_counts(block.undecided)}). Keep them on the app's Cluster screen."
         )
     return ""
 

@@ -199,11 +199,12 @@ class StoredPass:
 
     def load_views(self) -> dict[View, SavedCapture]:
         """Load its views that have a readable result and were not set aside."""
-        kept = self.season.get_scan(self.tag_id, self.day).views
+        active = self.season.get_scan(self.tag_id, self.day).views
+        set_aside = self.season.load_lists(self.tag_id).set_aside
         views = {}
         for capture in self.captures:
             with suppress(CorruptResultError):
-                if capture in kept:
+                if capture in active and capture.id not in set_aside:
                     views[self.season.load_view(capture)] = self.season.locate_files(capture)
         return views
 

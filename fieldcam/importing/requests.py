@@ -78,7 +78,7 @@ class ImportRequest:
     is_size_confirmed: bool = False
     """Whether the user has confirmed that size, although it is far from the expected one."""
     accepts_confirm: bool = False
-    """Whether to finish a scan although one of its photos has the verdict CONFIRM."""
+    """Whether to use a scan although one of its photos has the verdict CONFIRM."""
     replaces: bool = False
     """Whether each pass replaces its earlier import, and is accepted even if it was excluded."""
     bare_tags: frozenset[int] = frozenset()

@@ -61,7 +61,7 @@ from fieldcam.importing.requests import (
     Retake,
     Withdrawal,
 )
-from fieldcam.importing.storing import exclude_pass, finish_scan, save_files, store_pass
+from fieldcam.importing.storing import conclude_scan, exclude_pass, save_files, store_pass
 from fieldcam.importing.validation import Validator
 from fieldcam.importing.view_selection import Decoder, PassExtractor
 from fieldcam.importing.withdrawal import (
@@ -646,7 +646,7 @@ class _ImportJob:
             season = find_season(store, block)
             if season is None or not season.get_scan(tag_id, day).captures:
                 continue  # It is only the copy of a pass that was held back.
-            scan = finish_scan(store, block, tag_id, day, self._request.accepts_confirm, is_bare)
+            scan = conclude_scan(store, block, tag_id, day, self._request.accepts_confirm, is_bare)
             report.scans.append(scan)
             season = store.load_season(season.block.id)
             for new in passes:
@@ -760,7 +760,7 @@ class _ImportJob:
                 tags.update(k for k in season.route if not season.load_state(k, day).is_settled)
             for tag_id in sorted(tags - held):
                 scan = scans.get((day, tag_id))
-                is_undecided = scan is not None and scan.state is ScanState.OPEN
+                is_undecided = scan is not None and bool(scan.question)
                 if not is_adequate.get(tag_id, is_undecided):
                     is_empty = scan is None or not scan.listed.count(Presence.SIZED)
                     otherwise = UNSIZED if tag_id in is_adequate or scan else NOT_FILMED

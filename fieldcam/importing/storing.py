@@ -1,4 +1,4 @@
-"""Storage of an import's accepted passes in the journal, and completion of their scans."""
+"""Storage of an import's accepted passes in the journal, and the summary of their scans."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -6,7 +6,7 @@ from datetime import date, timedelta
 
 from fieldcam._util.text import escape_surrogates
 from fieldcam.commands.counts import enter_count
-from fieldcam.commands.scans import exclude_passes, locate_detection, record_finish
+from fieldcam.commands.scans import locate_detection, store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
 from fieldcam.importing.passes import TIME_SEPARATOR, NewPass
@@ -69,10 +69,7 @@ def store_pass(store: Store, new: NewPass, is_size_measured: bool) -> None:
         result = read_result_file(new.cache.locate(name))
         store.save_result(key, result, result.decoded.timing_ms.get("total", 0.0))
     if new.is_filmed:
-        # As on a walk, a failed or ambiguous attempt must not spoil a complete pass.
-        supersedes = new.found.is_complete and season.load_state(new.tag_id, new.day).is_due
-        excluded = exclude_passes(OpenVisit(store, visit), scan.kept if supersedes else ())
-        store.append(events.PassRecorded(block, tuple(keys), new.found.is_complete), *excluded)
+        store.append(events.PassRecorded(block, tuple(keys), new.found.is_complete))
 
 
 def exclude_pass(store: Store, block: str, new: NewPass) -> None:
@@ -83,21 +80,24 @@ def exclude_pass(store: Store, block: str, new: NewPass) -> None:
             store.append(events.PassExcluded(key, (), events.Exclusion.WITHDRAWN, footage))
 
 
-def finish_scan(
+def conclude_scan(
     store: Store, block: str, tag_id: int, day: date, accepts_confirm: bool, is_bare: bool
 ) -> ImportedScan:
-    """Finish a scan, since no further view can come, unless a photo's warning needs a decision.
+    """Store an imported scan's numbers and a person's answers about it, and return its summary.
 
-    `is_bare` is a person's answer, which applies only if the scan found no fruit.
+    `accepts_confirm` keeps the photos that have a warning. `is_bare` applies only if the scan found
+    no fruit.
     """
     key = store.ensure_block(events.BlockCreated(block))
     visit = OpenVisit(store, store.ensure_visit(key, day))
     if numbers := _inherit_numbers(visit.now.season, tag_id, day):
         store.append(*numbers)
-    undecided = visit.now.season.get_scan(tag_id, day).undecided
-    statuses = [capture.result.status for capture in undecided if capture.result]
-    if accepts_confirm or Status.CONFIRM not in statuses:
-        store.transact(record_finish, visit, tag_id, day)
+    warned = [
+        view for view in visit.now.season.get_scan(tag_id, day).views if view.has_unseen_warning
+    ]
+    if accepts_confirm and warned:
+        store.append(*(events.Kept(view.id) for view in warned))
+    store.transact(store_shown_numbers, visit, tag_id, day)
     if is_bare and visit.now.load_list(tag_id).is_empty:
         enter_count(visit, tag_id, day, 0)
     season = visit.now.season
@@ -113,8 +113,8 @@ def finish_scan(
             left_out[texts.setdefault(cause, text)] += 1
     unconfirmed = (
         capture.result
-        for capture in scan.undecided
-        if capture.result and capture.result.status is Status.CONFIRM
+        for capture in scan.views
+        if capture.result and capture.has_unseen_warning and capture.id in fruitlet_list.used
     )
     reasons = [
         reason for result in unconfirmed for reason in season.load_result(result).verdict.reasons
@@ -152,8 +152,14 @@ def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[event
     scan = season.get_scan(tag_id, day)
     if not numbered or any(capture.facts.last(events.Numbered) for capture in scan.captures):
         return []
-    # Those that were accepted together are the last scan that had the numbers.
-    earlier = [capture for capture in numbered if capture.decision is numbered[-1].decision]
+    # Those that were first numbered together are the last scan that had the numbers.
+    numbered_by = {capture: capture.facts.select(events.Numbered)[0].entry for capture in numbered}
+    last = numbered[-1]
+    earlier = [
+        capture
+        for capture in numbered
+        if capture.day == last.day and numbered_by[capture] is numbered_by[last]
+    ]
     try:
         views = {capture.id: season.load_view(capture) for capture in (*earlier, *scan.views)}
     except CorruptResultError:
@@ -161,7 +167,9 @@ def _inherit_numbers(season: StoredSeason, tag_id: int, day: date) -> list[event
     stored = [number for capture in earlier for number in capture.facts.all(events.Numbered)]
     before = build_scan_input(Scan(tag_id, day, tuple(earlier)), views, stored)
     # The new views are tracked as if they were those of the next day.
-    later = ScanInput(day + timedelta(days=1), tuple(views[view.id] for view in scan.views))
+    set_aside = season.load_lists(tag_id).set_aside
+    current = tuple(views[view.id] for view in scan.views if view.id not in set_aside)
+    later = ScanInput(day + timedelta(days=1), current)
     fruitlet_list = list_fruitlets(track_fruitlets([before, later]), later.day)
     if fruitlet_list.ambiguity is Ambiguity.UNLIKE_LAST_VISIT:
         return []
@@ -183,6 +191,6 @@ def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
         return str(error)
     if verdict.status is Status.RETAKE:
         return " ".join(reason.text for reason in verdict.reasons)
-    if capture.decision is not None and capture.decision.is_by_person:
+    if capture.tag_id is None or capture not in season.get_scan(capture.tag_id, capture.day).active:
         return "The operator set it aside."
-    return "It repeats another view, or does not show the same fruitlets."
+    return "It repeats another view, does not show the same fruitlets, or was replaced."

@@ -9,7 +9,6 @@ from datetime import date
 from itertools import groupby
 from pathlib import Path, PureWindowsPath
 
-from fieldcam.commands.scans import restore_superseded
 from fieldcam.errors import InputError
 from fieldcam.importing.files import hash_video
 from fieldcam.importing.passes import StoredPass, split_source
@@ -113,7 +112,6 @@ def _withdraw_from_visit(
     ordered = sorted(captures, key=lambda capture: capture.entry.order)
     keys = [tuple(view.id for view in views) for views in group_by_pass(ordered)]
     store.append(*(events.PassExcluded(block, ids, events.Exclusion.WITHDRAWN) for ids in keys))
-    restore_superseded(store, ordered)
     _undo_orphaned_statements(store, block, day, ordered)
     after = store.load_season(block)
     corrections = _count_corrections(before) - _count_corrections(after)
@@ -137,7 +135,7 @@ def _undo_orphaned_statements(
         if tag_id is None:
             continue
         scan = season.get_scan(tag_id, day)
-        if scan.kept or scan.is_calipered:
+        if scan.active or scan.is_calipered:
             continue
         # Statements that a later one has replaced would otherwise become active again.
         stated = (

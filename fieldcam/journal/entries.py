@@ -25,7 +25,7 @@ from fieldcam.journal.events import (
     check_year,
     list_kinds,
 )
-from fieldcam.journal.legacy import convert_event
+from fieldcam.journal.legacy import convert_events
 from fieldcam.types import EntryId
 from fieldcam.types.serialization import dump_json, unpack_array
 
@@ -174,9 +174,10 @@ def decode_entry(content: bytes) -> Entry:
         decoded = [_decode_event(raw_event) for raw_event in encoded.events]
     except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
         raise InvalidEntryError(str(error)) from error
-    events = tuple(convert_event(event, encoded.block) for event in decoded if event is not None)
+    known = [event for event in decoded if event is not None]
+    events = tuple(convert_events(known, encoded.block))
     values = msgspec.structs.asdict(encoded)
-    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(events))
+    values.update(id=compute_entry_id(content), events=events, unknown=len(decoded) - len(known))
     return Entry(**values)
 
 

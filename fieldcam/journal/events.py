@@ -22,7 +22,6 @@ from msgspec import Meta
 
 from fieldcam._util.text import format_count, is_valid_name
 from fieldcam.types import (
-    Action,
     Answer,
     Detection,
     Exposure,
@@ -510,7 +509,7 @@ class Footage(msgspec.Struct, frozen=True):
 
 
 class PassExcluded(PassEvent, frozen=True):
-    """A pass is not used, and is not imported again. Undo or `import --replace` lifts that."""
+    """A person set a pass aside, even from later imports. Undo or `import --replace` lifts it."""
 
     undo = UndoScope.WALK, "the retake"
     cause: Exclusion
@@ -556,8 +555,8 @@ class Restarted(ScanEvent, frozen=True):
 class CalipersFinished(ScanEvent, frozen=True):
     """All of the cluster's fruitlets were measured with calipers.
 
-    The sheet finishes a scan that is still open. Beside a finished one, it is a check of the
-    camera, and its sizes are used only where the camera has none.
+    The sheet stands while the camera's scan is unknown. Beside a measured one, it is a check of
+    the camera, and its sizes are used only where the camera has none.
     """
 
     undo = UndoScope.WALK, "finishing the cluster"
@@ -588,11 +587,8 @@ class ClusterConfirmed(ScanEvent, frozen=True):
     """The listed fruitlets are the tag's cluster, of which the tracker was uncertain."""
 
     undo = UndoScope.FRUITLETS, "the answer"
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that a scan's latest confirmation replaces the earlier ones."""
-        return "the cluster"
+    captures: tuple[Id, ...] = ()
+    """The views that the list was made from. If it names none, it is about all earlier ones."""
 
     def describe(self) -> str:
         return "cluster confirmed"
@@ -782,30 +778,13 @@ class Recalibrated(CaptureEvent, frozen=True):
         return f"calibration corrected to {self.calibration.name[:8]}"
 
 
-class Decided(CaptureEvent, frozen=True):
-    """The capture was accepted for its scan, or rejected."""
+class Kept(CaptureEvent, frozen=True):
+    """A person accepted the capture as it was, even if its pass was interrupted or it is flawed."""
 
     undo = UndoScope.WALK, "the decision"
-    action: Action
-    follows_verdict: bool | None = None
-    """Whether the app decided by the result, so that another result can change it.
-
-    False means that a person decided. Before version 0.7.0, this was not recorded.
-    """
-
-    @property
-    def fact(self) -> str:
-        """A constant name, so that the latest decision on a capture wins."""
-        return "the decision on a photo"
 
     def describe(self) -> str:
-        if self.action is Action.RETAKE:
-            return "marked for retake"
-        return "kept whatever its verdict" if self.follows_verdict is False else "accepted"
-
-
-class Withdrawn(CaptureEvent, frozen=True):
-    """The capture's import was taken back before version 0.8.0. `legacy.py` converts it."""
+        return "kept"
 
 
 class TagCorrected(CaptureEvent, frozen=True):
@@ -901,8 +880,8 @@ class Struck(DetectionEvent, frozen=True):
 class Numbered(DetectionEvent, frozen=True):
     """A detection was assigned a fruitlet number, which links it to those of other views.
 
-    The tracker's numbers are stored when a scan is finished, or when the operator first refers to
-    one. From then on, only the operator changes them.
+    The tracker's numbers are stored once a scan expects no more views, or when the operator first
+    refers to one. From then on, only the operator changes them.
     """
 
     undo = UndoScope.FRUITLETS, "the match"

@@ -9,7 +9,7 @@
 5. An event whose visit or capture has not arrived waits, and is counted.
 6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
    captures.
-7. A person's decision on a capture stands. The app's is made again when the result changes.
+7. A person who keeps a capture overrides only the verdict that it had at that time.
 
 The result does not depend on the order of the entries, or on repetitions. The fold is always done
 in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
@@ -42,7 +42,7 @@ from fieldcam.journal.season import (
     StatedTagSize,
     Visit,
 )
-from fieldcam.types import Action, EntryId, Setting, SprayRecord, Status
+from fieldcam.types import EntryId, Setting, SprayRecord, Status
 
 RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
 """The kinds of event that can change a capture's current result."""
@@ -233,74 +233,47 @@ def _fold_capture(statements: Statements, day: date) -> Capture:
     taken = facts.select(events.Captured)[0]
     recalibrated = facts.last(events.Recalibrated)
     result = _choose_result(facts, recalibrated)
-    action, follows_verdict = None, False
     exclusions = {event.cause for event in facts.all(events.PassExcluded)}
-    if events.Exclusion.RETAKEN in exclusions:
-        action = Action.RETAKE
-    elif decisions := facts.select(events.Decided):
-        action, follows_verdict = _resolve_action(decisions[-1], statements, result)
+    keeps = facts.select(events.Kept)
 
     tag_read = result.tag_read if result else None
     last_analyzed = facts.last(events.Analyzed)
     if recalibrated and result is None and last_analyzed:
         # Until the capture is analyzed again, its old result keeps it with its cluster.
         tag_read = last_analyzed.tag_read
-    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read, action)
+    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read, bool(keeps))
     return Capture(
         taken.entry,
         taken.event,
         day,
         tag_id,
-        action,
         result,
         facts,
         recalibrated,
         is_withdrawn=events.Exclusion.WITHDRAWN in exclusions,
+        is_discarded=events.Exclusion.RETAKEN in exclusions,
         moved_by=moved_by,
-        follows_verdict=follows_verdict,
+        overrides_verdict=any(_overrides_verdict(keep.entry, statements, result) for keep in keeps),
     )
 
 
-def _resolve_action(
-    decision: Statement[events.Decided], statements: Statements, result: events.Analyzed | None
-) -> tuple[Action, bool]:
-    """Return the action on a capture, and whether that follows its verdict.
+def _overrides_verdict(keep: Entry, statements: Statements, result: events.Analyzed | None) -> bool:
+    """Return whether a person kept a capture although it was unusable or had no verdict.
 
     Args:
-        decision: The latest decision on the capture.
-        statements: All statements about it, including those that were replaced.
+        keep: The entry that kept it.
+        statements: All statements about the capture.
         result: Its current result.
     """
-    entry = decision.entry
-    action = decision.event.action
-    is_accepted = action is Action.ACCEPT
-    earlier = (
-        statement
-        for statement in statements
-        if statement.entry is entry or entry.has_seen(statement.entry)
-    )
+    earlier = (statement for statement in statements if keep.has_seen(statement.entry))
     known = Facts(
         tuple(statement for statement in earlier if isinstance(statement.event, RESULT_EVENTS))
     )
     judged = _choose_result(known, known.last(events.Recalibrated))
-    follows_verdict = decision.event.follows_verdict
-    if follows_verdict is None and is_accepted:
-        # The app accepts only usable views. A far tag can make a view unusable without any flaw.
-        is_unchanged_retake = judged == result and result and result.status is Status.RETAKE
-        follows_verdict = judged is not None and not (judged.is_flawed or is_unchanged_retake)
-    elif follows_verdict is None:
-        # The app rejects views when it finishes their scan, and so accepts others.
-        others = (event for event in entry.events if isinstance(event, events.Decided))
-        follows_verdict = any(event.action is Action.ACCEPT for event in others)
-
-    if not follows_verdict:
-        return action, False
-    verdicts = {
-        (analyzed.status, analyzed.reasons) for analyzed in (judged, result) if analyzed is not None
-    }
-    if result is None or len(verdicts) == 1:
-        return action, True
-    return Action.RETAKE if result.is_flawed else Action.ACCEPT, True
+    if judged is None or judged.is_flawed:
+        return True
+    # A far tag can make a view unusable without any flaw.
+    return judged == result and judged.status is Status.RETAKE
 
 
 def _choose_result(
@@ -328,18 +301,18 @@ def _choose_result(
 
 
 def _choose_tag(
-    facts: Facts, tag_expected: int | None, tag_read: int | None, action: Action | None
+    facts: Facts, tag_expected: int | None, tag_read: int | None, is_kept: bool
 ) -> tuple[int | None, Entry | None]:
     """Decide which tag a capture belongs to.
 
     The operator's correction wins. Otherwise, the tag that was read is used if no tag was expected
-    or the capture was accepted. In all other cases, the expected tag is used.
+    or a person kept the capture. In all other cases, the expected tag is used.
 
     Args:
         facts: The statements about the capture.
         tag_expected: The tag that the capture was taken for, if any.
         tag_read: The tag that the analysis found in it, if any.
-        action: The latest decision about the capture, if any.
+        is_kept: Whether a person kept it.
 
     Returns:
         The tag, and the entry of the correction if that differs from the expected tag.
@@ -348,8 +321,8 @@ def _choose_tag(
         latest = corrections[-1]
         moved_by = latest.entry if latest.event.tag_id != tag_expected else None
         return latest.event.tag_id, moved_by
-    # Until it is accepted, a photo of the wrong tag must not end the search for the right one.
-    if tag_read is not None and (tag_expected is None or action is Action.ACCEPT):
+    # Unless it is kept, a photo of the wrong tag must not end the search for the right one.
+    if tag_read is not None and (tag_expected is None or is_kept):
         return tag_read, None
     return tag_expected, None
 
@@ -480,7 +453,9 @@ def _fold_scan(
         if not any(restart.has_seen(statement.entry) for restart in restarts):
             current.append(_renumber_caliper_size(statement, captures))
     facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
-    scan = Scan(tag_id, day, captures, facts)
+    counts = Facts(tuple(current)).select(events.Counted)
+    zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
+    scan = Scan(tag_id, day, captures, facts, zero_counts)
     if (called_bare := scan.called_bare) is None:
         return scan
     remaining = tuple(
@@ -519,8 +494,7 @@ def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
     numbered = _choose_numbers(scans)
     numbers = tuple(statement.event for statement in numbered)
     separated = _resolve_number_conflicts(scans, numbered)
-    remaining = [_drop_retracted(scan) for scan in separated]
-    by_day = {scan.day: scan for scan in _add_last_numbers(remaining, numbers)}
+    by_day = {scan.day: _drop_retracted(scan) for scan in separated}
     return Cluster(scans[0].tag_id, by_day, numbers)
 
 
@@ -573,33 +547,6 @@ def _choose_numbering_entries(
         if not any(entry.is_concurrent(earlier) for earlier in chosen):
             chosen.append(entry)
     return chosen
-
-
-def _add_last_numbers(scans: Iterable[Scan], numbers: Sequence[events.Numbered]) -> Iterator[Scan]:
-    """Yield a cluster's scans, setting `last_numbers` on those that have `Missing` answers.
-
-    `last_numbers` are the fruitlet numbers in the latest earlier scan that was finished with views.
-    A scan needs them to tell whether the operator has answered for every fruitlet.
-
-    Args:
-        scans: The scans in date order.
-        numbers: The cluster's stored numbers, oldest first.
-    """
-    last_numbers: frozenset[int] = frozenset()
-    for scan in scans:
-        if scan.facts.last(events.Missing):
-            yield replace(scan, last_numbers=last_numbers)
-        else:
-            yield scan
-        if scan.state.is_finished and scan.views:
-            view_ids = {view.id for view in scan.views}
-            # Of several numbers for one detection, the last wins.
-            by_detection = {
-                (numbered.capture, numbered.at_px): numbered.number
-                for numbered in numbers
-                if numbered.capture in view_ids
-            }
-            last_numbers = frozenset(by_detection.values())
 
 
 def _resolve_number_conflicts(
@@ -805,18 +752,17 @@ def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str
 def _adds_tag(capture: Capture) -> bool:
     """Return whether a capture is evidence enough that its tag belongs to the block.
 
-    It is if a person accepted the photo or named its tag. Otherwise, the tag must have been read in
-    the photo, and the photo must not be rejected, nor be a flawed photo of an expected tag.
+    It is if a person kept the photo or named its tag. Otherwise, the tag must have been read in
+    the photo, and the photo must not be discarded, nor be a flawed one of an expected tag.
     """
-    if capture.action is Action.ACCEPT or capture.facts.last(events.TagCorrected):
+    if capture.is_kept or capture.facts.last(events.TagCorrected):
         return True
     is_imported_pair = capture.taken.source is not None and capture.taken.frame is None
     if is_imported_pair:
         return True  # Somebody named its files after the tag.
     is_tag_read = capture.result is not None and capture.result.tag_read == capture.tag_id
-    is_rejected = capture.action is not None  # An accepted capture has returned above.
     was_tag_expected = capture.taken.tag_expected is not None
-    return is_tag_read and not is_rejected and not (was_tag_expected and capture.is_flawed)
+    return is_tag_read and not capture.is_discarded and not (was_tag_expected and capture.is_flawed)
 
 
 def _fold_route(

@@ -11,6 +11,7 @@ from datetime import date
 import msgspec
 
 from fieldcam.journal import events
+from fieldcam.journal.attempts import choose_attempt
 from fieldcam.journal.entries import Entry, Statement
 from fieldcam.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import (
@@ -22,7 +23,7 @@ from fieldcam.tracking.tracks import (
     StoredNumber,
     View,
 )
-from fieldcam.types import Detection, DetectionRef, EntryId, Flag, ScanState
+from fieldcam.types import Detection, DetectionRef, EntryId, Flag
 from fieldcam.types.results import find_detection
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
@@ -45,6 +46,8 @@ class ClusterLists:
     """The list of a later scan that has not begun."""
     unreadable: tuple[EntryId, ...] = ()
     """The captures that were left out, because their result is missing or corrupted."""
+    set_aside: tuple[EntryId, ...] = ()
+    """The readable views that are not of their scan's current attempt."""
 
     @property
     def by_day(self) -> dict[date, FruitletList]:
@@ -78,7 +81,7 @@ def compute_lists(
     from fieldcam.tracking.scans import list_fruitlets
     from fieldcam.tracking.tracker import track_fruitlets
 
-    inputs = [build_scan_input(scan, views, cluster.numbers) for scan in scans]
+    inputs = build_inputs(cluster, views)
     tracking = track_fruitlets(inputs, Association.GEOMETRY, size_rule, list_used_numbers(cluster))
     if method is not Association.GEOMETRY:  # A baseline reuses the default method's outcomes.
         baseline = track_fruitlets(list(tracking.scans.values()), method, size_rule)
@@ -91,15 +94,53 @@ def compute_lists(
         by_day[scan.day] = _add_marks(fruitlet_list, scan, views)
     view_ids = [view.id for scan in scans for view in scan.views]
     unreadable = tuple(key for key in view_ids if key not in views)
-    return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable)
+    current = {view.id for scan_input in inputs for view in scan_input.views}
+    set_aside = tuple(key for key in view_ids if key in views and key not in current)
+    return ClusterLists(by_day, list_fruitlets(tracking, after), unreadable, set_aside)
+
+
+def build_inputs(cluster: Cluster, views: Mapping[EntryId, View]) -> list[ScanInput]:
+    """Return the tracker's input for each of `select_scans`, with only its current attempt.
+
+    A finished caliper sheet takes the place of views that do not measure the cluster. So do sizes
+    and answers for every fruitlet, if they came before those views. The arguments are as for
+    `compute_lists`.
+    """
+    inputs: list[ScanInput] = []
+
+    def measures_cluster(trial: ScanInput) -> bool:
+        from fieldcam.tracking.tracker import track_fruitlets
+
+        return track_fruitlets([*inputs, trial]).outcomes.get(trial.day) is ScanOutcome.MEASURED
+
+    def is_measured(attempt: Scan) -> bool:
+        return measures_cluster(_build_camera_input(attempt, views, cluster.numbers))
+
+    for scan in select_scans(cluster):
+        attempt = choose_attempt(scan, views, is_measured)
+        scan_input = build_scan_input(attempt, views, cluster.numbers)
+        if scan.views and (scan.is_calipered or _was_stated_before_views(attempt)):
+            without_views = replace(scan, left_out=frozenset(view.id for view in scan.captures))
+            by_hand = build_scan_input(without_views, views, cluster.numbers)
+            if (scan.is_calipered or measures_cluster(by_hand)) and not is_measured(attempt):
+                scan_input = by_hand
+        inputs.append(scan_input)
+    return inputs
+
+
+def _was_stated_before_views(scan: Scan) -> bool:
+    """Return whether a scan has statements about fruitlets, and none of them knew its views."""
+    entries = [statement.entry for statement in scan.facts.select(events.FruitletEvent)]
+    knew_views = any(view.precedes(entry) for view in scan.views for entry in entries)
+    return bool(entries) and not knew_views
 
 
 def select_scans(cluster: Cluster) -> list[Scan]:
     """Return the scans that get a fruitlet list: those that have begun, and were not skipped."""
     selected = []
     for scan in cluster.scans.values():
-        has_begun = scan.views or scan.facts.last(events.FruitletEvent) or scan.state.is_finished
-        if has_begun and scan.state is not ScanState.SKIPPED:
+        has_begun = scan.views or scan.facts.last(events.FruitletEvent) or scan.has_measurements
+        if has_begun and not scan.is_skipped:
             selected.append(scan)
     return selected
 
@@ -111,8 +152,8 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
     """
     used = set[int]()
     for scan in cluster.scans.values():
-        kept = {capture.id for capture in scan.kept}
-        used.update(numbered.number for numbered in cluster.numbers if numbered.capture in kept)
+        active = {capture.id for capture in scan.active}
+        used.update(numbered.number for numbered in cluster.numbers if numbered.capture in active)
         for event in scan.facts.all(events.FruitletEvent):
             is_about_photographed_fruit = event.seen_at is not None
             if is_about_photographed_fruit or isinstance(event, events.Added | events.Retracted):
@@ -234,6 +275,30 @@ def is_replaced(detection: Detection, outlined: events.Outlined) -> bool:
     return is_same_fruit or (outlined.is_span and detection.mask.covers(outline_center_px))
 
 
+def _build_camera_input(
+    scan: Scan, views: Mapping[EntryId, View], stored: Iterable[events.Numbered]
+) -> ScanInput:
+    """Return the tracker's input without what a person said about single fruitlets."""
+    own_views = {view.id: views[view.id] for view in scan.views if view.id in views}
+    numbers: dict[DetectionRef, StoredNumber] = {}
+    for numbered in stored:
+        ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
+        if ref is not None:
+            numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
+            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.scope)
+    return ScanInput(
+        scan.day,
+        tuple(own_views.values()),
+        numbers,
+        is_confirmed=scan.is_confirmed,
+        is_ready=scan.is_ready,
+        is_called_bare=scan.called_bare is not None,
+        has_counted_fruit=scan.has_counted_fruit,
+        interrupted_views=frozenset(own_views) - {view.id for view in scan.conclusive},
+        contradicting_views=scan.contradicting_views,
+    )
+
+
 def build_scan_input(
     scan: Scan,
     views: Mapping[EntryId, View],
@@ -247,13 +312,9 @@ def build_scan_input(
             may identify its fruitlet by a view of an earlier visit, or by a discarded one.
         stored: The cluster's stored numbers, oldest first.
     """
-    own_views = {view.id: views[view.id] for view in scan.views if view.id in views}
-    numbers: dict[DetectionRef, StoredNumber] = {}
-    for numbered in stored:
-        ref = _find_ref(own_views, (numbered.capture, numbered.at_px))
-        if ref is not None:
-            numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
-            numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.scope)
+    camera_input = _build_camera_input(scan, views, stored)
+    own_views = {view.id: view for view in camera_input.views}
+    numbers = dict(camera_input.numbers)
     has_stored_numbers = bool(numbers)
 
     refs = {}
@@ -275,7 +336,7 @@ def build_scan_input(
     ]
 
     # A scan by calipers passes its sizes as a whole sheet, in `calipers`.
-    is_by_calipers = scan.state is ScanState.BY_CALIPERS
+    is_by_calipers = scan.is_calipered and not own_views
     added = {event.number for event in scan.facts.all(events.Added)}
     sizes = []
     caliper_sizes = [] if is_by_calipers else _list_caliper_sizes(scan)
@@ -293,20 +354,13 @@ def build_scan_input(
         had_views = any(_has_seen_result(statement.entry, view) for view in scan.views)
         if refs[event] is None and (has_stored_numbers or not had_views):
             added.add(event.number)
-    return ScanInput(
-        scan.day,
-        tuple(own_views.values()),
-        numbers,
-        tuple(answers),
-        frozenset(added),
-        tuple(sizes),
+    return replace(
+        camera_input,
+        numbers=numbers,
+        answers=tuple(answers),
+        added=frozenset(added),
+        sizes=tuple(sizes),
         calipers=scan.caliper_sheet if is_by_calipers else None,
-        is_finished=scan.state.is_finished,
-        is_confirmed=scan.is_confirmed,
-        is_ready=scan.is_ready,
-        is_called_bare=scan.called_bare is not None,
-        has_counted_fruit=scan.has_counted_fruit,
-        interrupted_views=frozenset(own_views) - {view.id for view in scan.conclusive},
     )
 
 

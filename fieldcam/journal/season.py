@@ -3,7 +3,7 @@
 These are immutable values. They hold only active events, without undone or replaced ones.
 """
 
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 from functools import cached_property
@@ -19,13 +19,11 @@ from fieldcam.journal.entries import Entry, Moment, Statement
 from fieldcam.journal.events import Analyzed, Captured, Event, Numbered
 from fieldcam.types import (
     TAG_SIZE_MM,
-    Action,
     Answer,
     ClusterCount,
     ClusterTime,
     EntryId,
     Presence,
-    ScanState,
     Setting,
     Sighting,
     SizeSource,
@@ -38,8 +36,6 @@ from fieldcam.types import (
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 from fieldcam.types.warps import PixelWarp
 
-PHOTO_UNDONE = "the photo was undone"
-"""The reason of the entry that rejects a photo for the undo key."""
 _EventT = TypeVar("_EventT", bound=Event)
 
 
@@ -48,7 +44,7 @@ class Conflict:
     """Concurrent statements by different crews that disagree on one fact. The last one wins."""
 
     subject: str
-    """Such as `the decision on a photo, tag 17, 2026-05-21`."""
+    """Such as `the count, tag 17, 2026-05-21`."""
     claims: tuple[Statement[Event], ...]
 
 
@@ -172,23 +168,39 @@ class Capture:
     """The date of its visit."""
     tag_id: int | None
     """The cluster that it belongs to, or None while that is unknown."""
-    action: Action | None
-    """None while its scan is open. Unless a person decided, it follows the current result."""
     result: Analyzed | None
     """The current one of its `results`."""
     facts: Facts
     correction: events.Recalibrated | None = None
     """The latest correction of its calibration."""
     is_withdrawn: bool = False
+    is_discarded: bool = False
+    """Whether a person retook or undid it."""
     moved_by: Entry | None = None
     """The entry that assigned it to another tag than the expected one, if any did."""
-    follows_verdict: bool = False
-    """Whether `action` is the app's, so that another result may change it."""
+    overrides_verdict: bool = False
+    """Whether a person kept it although it was unusable, so that its verdict is ignored."""
 
     @property
     def is_kept(self) -> bool:
-        """Whether a person accepted it, so that it is used whatever its verdict."""
-        return self.action is Action.ACCEPT and not self.follows_verdict
+        """Whether a person accepted it as it was."""
+        return self.facts.last(events.Kept) is not None
+
+    @property
+    def has_unseen_warning(self) -> bool:
+        """Whether it was imported with a warning, as of drift, that nobody has accepted.
+
+        On a walk, the operator sees the warning. A later analysis does not hold a good view back.
+        """
+        if self.taken.source is None or self.result is None or self.is_kept:
+            return False
+        was_good = any(result.status is Status.ACCEPT for result in self.facts.all(Analyzed))
+        return self.result.status is Status.CONFIRM and not was_good
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether its analysis has neither succeeded nor failed yet."""
+        return self.result is None and not self.failure
 
     @property
     def id(self) -> EntryId:
@@ -247,16 +259,6 @@ class Capture:
         failure = self.facts.last(events.AnalysisFailure)
         return "" if failure is None else failure.message
 
-    @property
-    def decision(self) -> Entry | None:
-        """The entry that accepted or rejected it, if any did."""
-        exclusions = self.facts.select(events.PassExcluded)
-        for exclusion in exclusions:
-            if exclusion.event.cause is events.Exclusion.RETAKEN:
-                return exclusion.entry
-        decisions = self.facts.select(events.Decided)
-        return decisions[-1].entry if decisions else None
-
     def precedes(self, entry: Entry) -> bool:
         """Return whether this photo came before `entry`, as the author of that entry saw it.
 
@@ -271,6 +273,11 @@ class Capture:
     def is_flawed(self) -> bool:
         """Whether its verdict is RETAKE for a reason that biases its sizes."""
         return self.result is not None and self.result.is_flawed
+
+    @property
+    def may_be_used(self) -> bool:
+        """Whether it has a result that is not flawed, or that a person kept all the same."""
+        return self.result is not None and (self.overrides_verdict or not self.is_flawed)
 
     @property
     def wrong_tag(self) -> int | None:
@@ -301,6 +308,23 @@ def group_by_analysis(captures: Iterable[Capture]) -> list[list[Capture]]:
     return list(groups.values())
 
 
+def _select_conclusive(captures: Sequence[Capture]) -> list[Capture]:
+    """Return some captures without those of interrupted passes.
+
+    This includes all single photos and imported pairs, and each pass that is complete, has a good
+    deliberate photo, or was kept by a person.
+    """
+    passes = set()
+    for capture in captures:
+        end = capture.facts.last(events.PassRecorded)
+        is_complete = end is not None and end.is_complete
+        is_spoiled_addition = capture.is_flawed and capture.taken.pass_id is not None
+        is_deliberate = not (capture.taken.is_followed or is_spoiled_addition)
+        if is_complete or is_deliberate or capture.is_kept:
+            passes.add(capture.pass_key)
+    return [capture for capture in captures if capture.pass_key in passes]
+
+
 @dataclass(frozen=True, eq=False)
 class Scan:
     """All captures and operator statements for one cluster on one visit, from all crews."""
@@ -308,65 +332,51 @@ class Scan:
     tag_id: int
     day: date
     captures: tuple[Capture, ...] = ()
-    """In the order in which they were taken or assigned to the tag, with the rejected ones."""
+    """In the order in which they were taken or assigned to the tag, with the discarded ones."""
     facts: Facts = Facts()
-    last_numbers: frozenset[int] = frozenset()
-    """The fruitlets that were last photographed, if this scan has answers about them."""
-
-    @cached_property
-    def state(self) -> ScanState:
-        """The progress by the journal alone. `StoredSeason.load_state` adds the scan's outcome.
-
-        The first case that applies wins: accepted photos, usable photos that are not accepted yet,
-        a caliper sheet or answers for all fruitlets, a count of 0, photos without a result, and a
-        skip. An interrupted pass changes none of these.
-        """
-        new_results = [view.result for view in self.conclusive if view.result and not view.action]
-        has_usable_new_view = any(result.status is not Status.RETAKE for result in new_results)
-        if any(capture.action is Action.ACCEPT and capture.result for capture in self.kept):
-            has_more_photos = self.is_analyzing or has_usable_new_view
-            return ScanState.EXTENDED if has_more_photos else ScanState.BY_CAMERA
-        if has_usable_new_view:
-            return ScanState.WAITING if self.is_analyzing else ScanState.OPEN
-        if self.is_calipered or self._is_all_answered():
-            return ScanState.BY_CALIPERS
-        if self.called_bare is not None and not self._count_sheet():
-            return ScanState.BARE
-        if any(not (view.result or view.failure) for view in self.conclusive):
-            return ScanState.WAITING
-        if any(self._is_still_skipped(skip) for skip in self.facts.select(events.Skipped)):
-            return ScanState.SKIPPED
-        if self.kept and not any(view.result for view in self.conclusive):
-            return ScanState.UNKNOWN
-        return ScanState.DISCARDED if self.captures else ScanState.TODO
+    zero_counts: tuple[Entry, ...] = ()
+    """The entries in which a person counted no fruit, even if a later count corrects them."""
+    left_out: frozenset[EntryId] = frozenset()
+    """The views that are not of its current attempt, as chosen by `attempts.py`."""
+    contradicting_views: int = 0
+    """The number of those that came after a measured attempt, and show other fruit."""
 
     @cached_property
     def conclusive(self) -> list[Capture]:
-        """The kept captures, without those of interrupted passes.
-
-        This includes each pass that is complete, has a deliberate photo or was finished by a
-        person, and all single photos and imported pairs. The app accepts no others by itself.
-        """
-        passes = set()
-        for capture in self.kept:
-            end = capture.facts.last(events.PassRecorded)
-            is_deliberate = not capture.taken.is_followed
-            if is_deliberate or capture.action is Action.ACCEPT or (end and end.is_complete):
-                passes.add(capture.pass_key)
-        return [capture for capture in self.kept if capture.pass_key in passes]
+        """The active captures, without those of interrupted passes."""
+        return _select_conclusive(self.active)
 
     @property
     def is_ready(self) -> bool:
-        """Whether the scan is finished, or is open but awaits no result and no decision.
+        """Whether any of its passes awaits no result and has no warning that nobody has seen.
 
-        Open photos still need a decision if they would replace a caliper sheet, or if they were
-        imported with a warning that nobody has seen.
+        Its single photos count as one pass. A scan without a conclusive view awaits nothing.
         """
-        if self.state is not ScanState.OPEN:
-            return self.state.is_finished
-        imported = (view.result for view in self.undecided if view.taken.source and view.result)
-        has_warning = any(result.status is Status.CONFIRM for result in imported)
-        return not (self.is_calipered or has_warning)
+        passes: dict[Hashable, list[Capture]] = {}
+        for capture in self.conclusive:
+            key = None if capture.taken.pass_id is None else capture.pass_key
+            passes.setdefault(key, []).append(capture)
+        begun = [views for views in passes.values() if any(view.may_be_used for view in views)]
+        for views in begun:
+            # An extra view does not hold back the pass before it.
+            recorded = (view for view in views if view.facts.last(events.PassRecorded))
+            is_awaited = any(view.is_pending for view in recorded)
+            if not (is_awaited or any(view.has_unseen_warning for view in views)):
+                return True
+        return not begun
+
+    @property
+    def has_measurements(self) -> bool:
+        """Whether it has a good photo or a person's whole account. Its outcome may be unknown."""
+        has_photo = any(view.may_be_used for view in self.conclusive) and self.is_ready
+        return has_photo or self.is_calipered or self.called_bare is not None
+
+    @cached_property
+    def is_skipped(self) -> bool:
+        """Whether it was skipped, and has had no photo, whole sheet or count of 0 since."""
+        if self.conclusive or self.is_calipered or self.called_bare is not None:
+            return False
+        return self.facts.last(events.Skipped) is not None
 
     @cached_property
     def called_bare(self) -> Entry | None:
@@ -378,74 +388,48 @@ class Scan:
         is_skipped = any(skip.entry.has_seen(entry) for skip in self.facts.select(events.Skipped))
         return None if is_skipped else entry
 
-    def _is_all_answered(self) -> bool:
-        """Return whether the operator marked every fruitlet as missing instead of taking a photo.
-
-        Version 0.5.0 recorded no end for such a scan, so it is recognized by having a `Missing`
-        answer for each fruitlet that was last photographed. Answers on a caliper sheet have no
-        `seen_at`, and are ignored here.
-        """
-        if self.kept or self.facts.last(events.Skipped) or not self.last_numbers:
-            return False
-        answered = {event.number for event in self.facts.all(events.Missing) if event.seen_at}
-        return self.last_numbers <= answered
-
-    def _is_still_skipped(self, skip: Statement[events.Skipped]) -> bool:
-        """Return whether a skip still holds: no photo followed it, or all that did were undone."""
-        interrupted = set(self.kept).difference(self.conclusive)
-        later = (capture for capture in self.captures if not capture.precedes(skip.entry))
-        later_decisions = (capture.decision for capture in later if capture not in interrupted)
-        return all(entry is not None and entry.reason == PHOTO_UNDONE for entry in later_decisions)
-
     @cached_property
     def retaken(self) -> frozenset[EntryId]:
-        """The captures that were rejected, or replaced before anybody accepted them."""
-        replaced = {capture.taken.retake_of for capture in self.captures}
+        """The captures that a person discarded, or replaced by a photo that still stands."""
+        standing = (capture for capture in self.captures if not capture.is_discarded)
+        replaced = {capture.taken.retake_of for capture in standing}
         return frozenset(
             capture.id
             for capture in self.captures
-            if capture.action is Action.RETAKE
-            or (capture.action is None and capture.id in replaced)
+            if capture.is_discarded or (capture.id in replaced and not capture.is_kept)
         )
 
     @cached_property
-    def kept(self) -> list[Capture]:
-        """The captures that were not retaken, and not set aside by a skip or a caliper sheet.
+    def active(self) -> list[Capture]:
+        """The captures that were not retaken, and not set aside by a skip or a count of 0.
 
-        A skip sets aside the captures that came before it, unless they were accepted afterward. A
-        finished caliper sheet sets aside those that were taken without knowing of it, but only if
-        none is accepted and analyzed. Otherwise, the sheet is a check of the camera. A count of 0
-        sets aside all before it.
+        A skip sets aside the captures before it, unless a person kept them afterward. A count of 0
+        does so too. Correcting it brings them back, unless the cluster was scanned again meanwhile.
         """
         skips = [statement.entry for statement in self.facts.select(events.Skipped)]
-        kept = []
+        active = []
         for capture in self.captures:
-            if capture.decision is None:
-                is_skipped = any(capture.precedes(skip) for skip in skips)
-            else:
-                is_skipped = any(skip.has_seen(capture.decision) for skip in skips)
-            if not is_skipped and capture.id not in self.retaken:
-                kept.append(capture)
-        if self.called_bare is not None:
-            kept = [capture for capture in kept if not capture.precedes(self.called_bare)]
-        if any(capture.action is Action.ACCEPT and capture.result for capture in kept):
-            return kept
-        for sheet in self.facts.select(events.CalipersFinished):
-            later = (capture for capture in kept if capture.entry.has_seen(sheet.entry))
-            kept = [capture for capture in later if not capture.precedes(sheet.entry)]
-        return kept
+            keeps = [statement.entry for statement in capture.facts.select(events.Kept)]
+            is_skipped = any(
+                capture.precedes(skip) and all(map(skip.has_seen, keeps)) for skip in skips
+            )
+            if not (is_skipped or capture.id in self.retaken or capture.id in self.left_out):
+                active.append(capture)
+        for zero_count in self.zero_counts:
+            last_count = self.facts.select(events.Counted)[-1].entry
+            later = [capture for capture in active if not capture.precedes(zero_count)]
+            usable = (capture for capture in _select_conclusive(later) if capture.may_be_used)
+            was_scanned_again = any(capture.precedes(last_count) for capture in usable)
+            if zero_count is self.called_bare or was_scanned_again:
+                active = later
+        return active
 
     @property
     def views(self) -> list[Capture]:
-        """The analyzed captures that its fruitlet list is made from."""
-        if self.state in (ScanState.BY_CALIPERS, ScanState.BARE):
+        """The active captures that have a result. A glance does not overrule a count of 0."""
+        if self.called_bare is not None and not any(view.may_be_used for view in self.conclusive):
             return []
-        return [capture for capture in self.kept if capture.result]
-
-    @property
-    def undecided(self) -> list[Capture]:
-        """The kept captures that were taken since the scan was last finished."""
-        return [capture for capture in self.kept if capture.action is None]
+        return [capture for capture in self.active if capture.result]
 
     def list_pass(self, capture: Capture) -> list[Capture]:
         """Return the scan's captures that are from the same pass around the cluster as `capture`.
@@ -458,17 +442,19 @@ class Scan:
     def is_confirmed(self) -> bool:
         """Whether the operator confirmed that the views show the tag's cluster.
 
-        A confirmation lapses once all of the views that came before it are discarded.
+        A confirmation lapses once none of the views that it was about is used.
         """
-        confirmations = self.facts.select(events.ClusterConfirmed)
-        return any(
-            view.precedes(statement.entry) for statement in confirmations for view in self.views
-        )
+        for confirmation in self.facts.select(events.ClusterConfirmed):
+            named = confirmation.event.captures
+            for view in self.views:
+                if view.precedes(confirmation.entry) and (view.id in named or not named):
+                    return True
+        return False
 
     @property
     def is_analyzing(self) -> bool:
         """Whether a result is still to come. Interrupted and failed passes are not awaited."""
-        return any(not (view.result or view.failure or view.action) for view in self.conclusive)
+        return any(view.is_pending for view in self.conclusive)
 
     @property
     def is_calipered(self) -> bool:
@@ -562,9 +548,9 @@ class Visit:
     """The date before any correction."""
 
     @property
-    def finished(self) -> int:
-        """The number of scans that are ready for an outcome, which may still be unknown."""
-        return sum(scan.is_ready for scan in self.scans)
+    def scanned(self) -> int:
+        """The number of scans that have measurements, although their outcome may be unknown."""
+        return sum(scan.has_measurements for scan in self.scans)
 
     @property
     def calipered(self) -> int:
@@ -573,16 +559,18 @@ class Visit:
 
     @property
     def retaken(self) -> frozenset[EntryId]:
-        """The IDs of the visit's captures that were rejected or replaced by another photo.
+        """The IDs of the visit's captures that were discarded, replaced or unusable.
 
-        A capture without a tag belongs to no scan, so it is checked here. It is included if any
-        decision was made on it, or if another photo replaced it.
+        A capture without a tag belongs to no scan, so it is checked here.
         """
         replaced = {capture.taken.retake_of for capture in self.captures}
         retaken: set[EntryId] = set()
         for capture in self.captures:
-            is_decided_or_replaced = capture.action is not None or capture.id in replaced
-            if capture.tag_id is None and is_decided_or_replaced:
+            if capture.tag_id is None:
+                is_retaken = capture.is_discarded or capture.id in replaced
+            else:
+                is_retaken = capture.is_flawed and not capture.overrides_verdict
+            if is_retaken:
                 retaken.add(capture.id)
         for scan in self.scans:
             retaken.update(scan.retaken)
@@ -606,44 +594,32 @@ class Visit:
         return any(len(calibrations) > 1 for calibrations in in_use.values())
 
     def compute_times(self) -> VisitTimes:
-        """Compute how long each accepted cluster took, and the visit's duration without pauses.
+        """Compute how long each photographed cluster took, and the visit's time without pauses.
 
-        A cluster has two times, which both end at its first acceptance: since its first photo, and
-        since the previous cluster was accepted. The duration runs from the visit's first photo to
-        the last cluster's acceptance. A time is None if it is unknown.
+        A cluster has two times, which both end at its last good photo: since its first photo, and
+        since the previous cluster's end. The duration runs from the visit's first photo to the last
+        cluster's end. A time is None if it is unknown.
         """
-        accepted_by: dict[Scan, Entry] = {}
+        last_photos: dict[Scan, Entry] = {}
         for scan in self.scans:
-            if (entry := _find_first_acceptance(scan)) is not None:
-                accepted_by[scan] = entry
+            if good := [capture for capture in scan.conclusive if not capture.is_flawed]:
+                last_photos[scan] = good[-1].entry
         clusters = []
-        last_accepted_at: Moment | None = None
-        for scan in sorted(accepted_by, key=lambda scan: accepted_by[scan].order):
-            accepted_at = accepted_by[scan].moment
-            at_cluster_s = accepted_at.seconds_since(scan.captures[0].entry.moment)
-            since_last_s = (
-                None if last_accepted_at is None else accepted_at.seconds_since(last_accepted_at)
-            )
+        last_end: Moment | None = None
+        for scan in sorted(last_photos, key=lambda scan: last_photos[scan].order):
+            end = last_photos[scan].moment
+            at_cluster_s = end.seconds_since(scan.captures[0].entry.moment)
+            since_last_s = None if last_end is None else end.seconds_since(last_end)
             clusters.append(ClusterTime(scan.tag_id, at_cluster_s, since_last_s))
-            last_accepted_at = accepted_at
+            last_end = end
 
         duration_s = None
-        if last_accepted_at is not None:
-            duration_s = last_accepted_at.seconds_since(self.captures[0].entry.moment)
+        if last_end is not None:
+            duration_s = last_end.seconds_since(self.captures[0].entry.moment)
         if duration_s is not None:
             gaps_s = [cluster_time.since_last_s or 0.0 for cluster_time in clusters]
             duration_s -= sum(gap_s for gap_s in gaps_s if is_pause(gap_s))
         return VisitTimes(tuple(clusters), duration_s)
-
-
-def _find_first_acceptance(scan: Scan) -> Entry | None:
-    """Return the earliest entry that accepted one of a scan's captures, if any did."""
-    entries = []
-    for capture in scan.captures:
-        for decision in capture.facts.select(events.Decided):
-            if decision.event.action is Action.ACCEPT:
-                entries.append(decision.entry)
-    return min(entries, key=lambda entry: entry.order, default=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -749,13 +725,13 @@ class Season:
         """
         # Days that are less than `MIN_DAYS` apart belong to one visit.
         long_ago = (visit for visit in self.visits.values() if (day - visit.day).days >= MIN_DAYS)
-        is_later_visit = any(visit.finished for visit in long_ago)
+        is_later_visit = any(visit.scanned for visit in long_ago)
         if not (self.captures and is_later_visit):
             return frozenset()
         measured = []
         for tag_id in self.route:
             scans = self.get_cluster(tag_id).scans.values()
-            if any(scan.day < day and scan.is_ready for scan in scans):
+            if any(scan.day < day and scan.has_measurements for scan in scans):
                 measured.append(tag_id)
         shuffled = sorted(measured, key=lambda tag_id: Random(tag_id).random())
         return frozenset(shuffled[:CLUSTERS_TO_COUNT])

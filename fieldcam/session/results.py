@@ -19,7 +19,7 @@ from fieldcam.capturing.analysis import (
 from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.commands.captures import add_outline
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import finish_if_done, walk_on
+from fieldcam.commands.scans import store_final_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import (
     AnalysisTimeoutError,
@@ -276,21 +276,18 @@ class AnalysisQueue:
     def _continue_scan(
         self, message: VerdictReady | AnalysisFailed
     ) -> VerdictReady | AnalysisFailed:
-        """Finish the scan of a capture that was just analyzed, if it is time; return the message.
+        """Store the numbers of a capture's scan if they are final, and return the message.
 
-        A scan of another day, or one whose pass is still under way, is left alone. One that the
-        operator has left is finished as it is, and the current one if it needs nothing more. A
-        verdict on the current scan gets the scan's next step, once no other view awaits a result.
+        A scan of another day, or one whose pass is still under way, is left alone. A verdict on the
+        current scan gets the scan's next step, once no other view awaits a result.
         """
         visit = self.visit
         tag_id = message.tag_id
         is_today = visit.now.season.captures[message.capture.key].day == visit.now.day
         if not is_today or self.is_pass_active(tag_id):
             return message
-        if tag_id != visit.now.tag_id:
-            visit.store.transact(walk_on, visit, tag_id)
-            return message
-        visit.store.transact(finish_if_done, visit)
-        if isinstance(message, AnalysisFailed) or tag_id in self._views:
+        visit.store.transact(store_final_numbers, visit, tag_id)
+        is_current = tag_id == visit.now.tag_id
+        if isinstance(message, AnalysisFailed) or not is_current or tag_id in self._views:
             return message
         return replace(message, next_step=visit.now.load_list(tag_id).next_step)

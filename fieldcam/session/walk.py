@@ -47,7 +47,6 @@ from fieldcam.commands.navigation import (
 from fieldcam.commands.scans import end_pass
 from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.errors import FieldcamError
-from fieldcam.journal.season import Capture
 from fieldcam.session import messages
 from fieldcam.session.background import (
     BackgroundSync,
@@ -133,8 +132,6 @@ class LiveWalk:
         """The role of the latest photo."""
         self._first_view: EntryId = ""
         """The first capture of the latest pass."""
-        self._superseded: list[Capture] = []
-        """The captures that the latest pass replaces if it becomes complete."""
         self._is_stale = False
         """Whether a task has run since the state was last published."""
         self._camera_error = ""
@@ -391,9 +388,7 @@ class LiveWalk:
                 self._notify(order)
             case PassEnded():
                 self._notify(order)
-                self._store.transact(
-                    end_pass, self._visit, self._first_view, order.is_complete, self._superseded
-                )
+                self._store.transact(end_pass, self._visit, self._first_view, order.is_complete)
                 system.release_memory()
 
     def _fire(self, photo: TakePhoto) -> None:
@@ -412,11 +407,6 @@ class LiveWalk:
             shot = plan_shot(self._visit.now, self._role)
             if shot.tag_id != photo.tag_id:  # The move to its cluster has failed.
                 return
-            is_new_attempt = self._role in (PhotoRole.STARTS_PASS, PhotoRole.STARTS_OVER)
-            if is_new_attempt and shot.tag_id is not None:
-                now = self._visit.now
-                is_due = now.season.load_state(shot.tag_id, now.day).is_due
-                self._superseded = now.season.get_scan(shot.tag_id, now.day).kept if is_due else []
             self._shutter.fire(replace(shot, is_followed=photo.is_followed))
             is_fired = True
             if shot.tag_id is not None and shot.view == 1:
@@ -472,7 +462,6 @@ class LiveWalk:
         published = replace(
             state,
             fruitlets=machine.advice.apply(fruitlet_list),
-            is_reopened=machine.reopened == state.tag_id,
             camera=machine.camera,
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,
@@ -506,10 +495,6 @@ class LiveWalk:
         self._handle_camera_message(message)
         if isinstance(message, messages.Saved):
             self._results.submit_view(message.capture.key, photo.tag_id)
-            if self._role is PhotoRole.STARTS_OVER and self._superseded:
-                self._store.transact(
-                    end_pass, self._visit, message.capture.key, True, self._superseded
-                )
 
     def _handle_camera_message(self, message: messages.ShutterMessage) -> None:
         """Update the camera's state for a message from the camera thread, and pass that on."""

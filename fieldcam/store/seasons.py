@@ -26,7 +26,7 @@ from fieldcam.journal.lists import (
     ViewCorrection,
     align_corrections,
     apply_corrections,
-    build_scan_input,
+    build_inputs,
     compute_lists,
     list_needed_captures,
     list_used_numbers,
@@ -135,19 +135,17 @@ class StoredSeason(Season):
             of_pass = (view.result for view in self.list_analyzed_with(capture))
             files = tuple(path(result.file.name) for result in of_pass if result)
             result = read_pass_part(own, capture.result.pass_view, files, tag_size_mm)
-        is_kept = capture.is_kept and capture.result.status is Status.RETAKE
+        is_kept = capture.overrides_verdict and capture.result.status is Status.RETAKE
         stated = () if is_unaided else _list_corrections(capture)
         return _load_view(capture.id, result, stated, capture.correction, is_kept, tag_size_mm)
 
     def load_scans(self, tag_id: int) -> list[ScanInput]:
-        """Load the tracker's input, which is each scan that has begun.
+        """Load the tracker's input, which is the current attempt of each scan that has begun.
 
         Views with an unreadable result are left out.
         """
         cluster = self.get_cluster(tag_id)
-        views = self._load_views(cluster)
-        scans = select_scans(cluster)
-        return [build_scan_input(scan, views, cluster.numbers) for scan in scans]
+        return build_inputs(cluster, self._load_views(cluster))
 
     def _load_views(self, cluster: Cluster) -> dict[EntryId, View]:
         views = {}
@@ -196,18 +194,21 @@ class StoredSeason(Season):
         return _hash_cluster(cluster, tuple(map(self.get_tag_size_mm, analyzed)))
 
     def load_state(self, tag_id: int, day: date) -> ScanState:
-        """Return a scan's progress in the light of its outcome, as the route shows it."""
+        """Return a cluster's state on the route of a day."""
+        cluster = self.get_cluster(tag_id)
         scan = self.get_scan(tag_id, day)
-        if scan.state in (ScanState.SKIPPED, ScanState.WAITING):
-            return scan.state
-        if scan.state is ScanState.TODO and not _may_be_bare(self.get_cluster(tag_id)):
-            return scan.state  # A new day must not have to load every cluster's lists.
+        if scan.is_skipped:
+            return ScanState.SKIPPED
+        if day not in cluster.scans and not _may_be_bare(cluster):
+            return ScanState.TODO  # A new day must not have to load every cluster's lists.
         lists = self.load_lists(tag_id)
         listed = lists.all_by_day.get(day, FruitletList())
         if listed.outcome is ScanOutcome.MEASURED:
-            return scan.state
+            return ScanState.MEASURED
+        if scan.is_analyzing:
+            return ScanState.WAITING
         is_bare = False
-        for other in self.get_cluster(tag_id).scans.values():
+        for other in cluster.scans.values():
             if other.day <= day and other.day in lists.by_day:
                 is_bare = lists.by_day[other.day].outcome is ScanOutcome.BARE
             elif other.day <= day and other.has_counted_fruit:
@@ -215,17 +216,14 @@ class StoredSeason(Season):
         may_show_fruit = listed.present or listed.ambiguity
         if listed.outcome is ScanOutcome.BARE or (is_bare and not may_show_fruit):
             return ScanState.BARE
-        if scan.is_analyzing:
-            return ScanState.WAITING
-        is_unknown = scan.is_ready or listed.is_empty or listed.is_interrupted
-        return ScanState.UNKNOWN if is_unknown else scan.state
+        return ScanState.TODO
 
     def build_route(self, day: date) -> WalkRoute:
         """Return the route with each cluster's state on a day."""
         to_count = self.choose_clusters_to_count(day)
         # Opening the database once for each cluster would take most of a second.
-        finished = (tag_id for tag_id in self.route if self.get_scan(tag_id, day).state.is_finished)
-        uncached = [tag_id for tag_id in finished if self.compute_key(tag_id) not in _cached_lists]
+        begun = (tag_id for tag_id in self.route if day in self.get_cluster(tag_id).scans)
+        uncached = [tag_id for tag_id in begun if self.compute_key(tag_id) not in _cached_lists]
         if uncached:
             self._read_stored(uncached)
         stops = []
@@ -286,7 +284,13 @@ def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> s
         facts = scan.facts, *(capture.facts for capture in list_needed_captures(scan))
         entry_ids = [statement.entry.id for part in facts for statement in part.statements]
         conclusive_ids = [view.id for view in scan.conclusive if view.result]
-        parts += scan.day, scan.state, entry_ids, conclusive_ids
+        parts += (
+            scan.day,
+            scan.is_ready,
+            entry_ids,
+            conclusive_ids,
+            [view.id for view in scan.views],
+        )
         parts.append(scan.facts.all(events.FruitletEvent))  # The fold may renumber them.
     return sha256(msgspec.json.encode(parts)).hexdigest()
 

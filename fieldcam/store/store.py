@@ -175,7 +175,7 @@ class StoreReader:
             which = "" if name is None else f' "{name}"'
             raise InputError(f"There is no block{which} in the data folder.", f"Blocks: {names}.")
         for season in (self.load_season(block.id) for block in blocks if block):
-            if sum(visit.finished > 0 for visit in season.visits.values()) >= min_visits:
+            if sum(visit.scanned > 0 for visit in season.visits.values()) >= min_visits:
                 return season
         return self.load_season(blocks[0].id)
 

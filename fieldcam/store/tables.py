@@ -127,7 +127,7 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
         "view": taken.view,
         "taken_at": taken.exposure.taken_at.isoformat(),
         "operator": capture.entry.operator or None,
-        "decision": capture.action and capture.action.value,
+        "decision": _describe_use(season, capture),
         "notes": LIST_SEPARATOR.join(event.text for event in capture.facts.all(events.PhotoNoted)),
         "tag_expected": taken.tag_expected,
         "failure": capture.failure or None,
@@ -148,6 +148,17 @@ def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
         row |= {"software_version": result.software_version, "duration_ms": result.duration_ms}
         row["result"] = result.file.name
     return row
+
+
+def _describe_use(season: StoredSeason, capture: Capture) -> str | None:
+    """Return whether a capture is used, or None while that or its scan's outcome is unknown."""
+    if capture.is_discarded:
+        return Action.RETAKE.value
+    if capture.tag_id is None or capture.result is None:
+        return None
+    if (listed := season.load_lists(capture.tag_id).by_day.get(capture.day)) is None:
+        return None
+    return Action.ACCEPT.value if capture.id in listed.used else Action.RETAKE.value
 
 
 def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
@@ -256,9 +267,13 @@ def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable
             if not store.transact(write_cluster, tag_id, rows):
                 return
             is_complete &= is_readable
-    # The `captures` table has the acceptances, which would otherwise be most of the corrections.
-    accepted = events.Decided("", Action.ACCEPT).describe()
-    corrections = [row for row in build_correction_rows(season) if row["text"] != accepted]
+    # Enter keeps every view, which would otherwise be most of the corrections.
+    overridden = {capture.id for capture in season.captures.values() if capture.overrides_verdict}
+    corrections = [
+        row
+        for row in build_correction_rows(season)
+        if row["kind"] != events.Kept.__name__ or row["capture"] in overridden
+    ]
     visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
 
     def finish() -> None:

@@ -71,8 +71,6 @@ About 1% of the views of other clusters reached it, but a crowded cluster can fi
 """
 MIN_COMPARABLE = 3
 """With fewer fruitlets on either side, their arrangement cannot contradict the tag."""
-INLIERS_PER_OUTLIER = 4
-"""This many views that agree outweigh one that shows the tag beside other fruit."""
 DEPTH_ERROR_SD_MM, GROSS_DEPTH_ERROR_SD_MM = 7.0, 25.0
 """The error of a depth that is wrong. The width in the image must confirm a gross one."""
 WIDTH_TOLERANCE = 0.15
@@ -123,6 +121,32 @@ def fuse_views(views: Sequence[View]) -> Reconstruction:
     return _fuse_one_cluster(tuple(list_distinct(usable)))
 
 
+def select_fitting_views(
+    views: Sequence[View], later: Sequence[View], is_lenient: bool
+) -> list[View]:
+    """Return those of some later views that show the same fruit as a scan's earlier ones.
+
+    Args:
+        views: The earlier views. If they show no fruit, only views without any fit them.
+        later: The usable views of one later pass, or one photo.
+        is_lenient: Whether the tag is evidence enough if there is too little fruit to compare.
+    """
+    reconstruction = fuse_views(views)
+    if not reconstruction.landmarks:
+        return [view for view in later if not view.fruitlets]
+    fitting = []
+    for whole in _reconstruct_passes(later):
+        if match_reconstructions(reconstruction, whole).is_same:
+            fitting += [view for view, _ in whole.poses]
+    for view in later:
+        if _get_camera_pose(view) is None:
+            is_identified = is_lenient and view.result.tag is not None
+            matching = _match_view(reconstruction, view)
+            if _is_fit_sufficient(reconstruction, view, matching, is_identified):
+                fitting.append(view)
+    return fitting
+
+
 @lru_cache(maxsize=32)
 def _fuse_one_cluster(views: tuple[View, ...]) -> Reconstruction:
     """Fuse the views that show one cluster, and return them in the order of capture."""
@@ -140,11 +164,9 @@ def _fuse_one_cluster(views: tuple[View, ...]) -> Reconstruction:
             landmark.observations, key=lambda observation: views.index(observation.view)
         )
         landmarks.append(replace(landmark, observations=tuple(as_taken)))
-    # An outlier view shows the tag but was left out. A few among many views are tolerated.
     outlier_views = [view for view in views if view not in poses and view.result.tag]
-    has_outlier_views = len(outlier_views) * INLIERS_PER_OUTLIER > len(poses)
     poses_as_taken = tuple((view, poses[view]) for view in views if view in poses)
-    return Reconstruction(poses_as_taken, tuple(landmarks), has_outlier_views)
+    return Reconstruction(poses_as_taken, tuple(landmarks), len(outlier_views))
 
 
 def _fuse(views: Sequence[View]) -> Reconstruction:

@@ -4,17 +4,18 @@ The route, the tables and the forecast all follow it. An unknown scan stays to d
 the forecast, and is no reference for later scans.
 """
 
-from collections.abc import Sequence, Set
+from collections.abc import Iterable
 
-from fieldcam.tracking.tracks import ScanInput, TrackedVisit
+from fieldcam.tracking.reconstruction import Reconstruction
+from fieldcam.tracking.tracks import ScanInput, Track, TrackedVisit
 from fieldcam.types import Answer, Presence, SizeSource
 from fieldcam.types.scans import Ambiguity, ScanOutcome
 
 
 def decide_outcome(
     scan: ScanInput,
-    usable_views: Set[str],
-    rows: Sequence[TrackedVisit],
+    reconstruction: Reconstruction,
+    tracks: Iterable[Track],
     ambiguity: Ambiguity | None,
     was_bare: bool,
 ) -> ScanOutcome:
@@ -22,12 +23,19 @@ def decide_outcome(
 
     Args:
         scan: The views, and what a person said.
-        usable_views: The IDs of the views that could be fused.
-        rows: Today's state of each fruitlet, except those that had fallen before and still have.
+        reconstruction: The views that could be fused.
+        tracks: The cluster's fruitlets up to this scan.
         ambiguity: Why the views may show another cluster, if they may.
         was_bare: Whether the last scan with an outcome was bare.
     """
-    conclusive_views = usable_views - scan.interrupted_views
+    rows = []
+    had_fruit = False
+    for track in tracks:
+        *earlier, today = track.visits.values()
+        if not earlier or earlier[-1].sighting.presence is not Presence.FALLEN:
+            rows.append(today)
+            had_fruit |= bool(earlier)
+    conclusive_views = {view.id for view, _ in reconstruction.poses} - scan.interrupted_views
     if not any(row.is_present for row in rows):
         if scan.has_counted_fruit:
             return ScanOutcome.UNKNOWN
@@ -37,16 +45,19 @@ def decide_outcome(
             return ScanOutcome.BARE
         return ScanOutcome.UNKNOWN
     # Views that do not fit the others are left out. If they are a minority, the list stands.
-    is_outvoted = ambiguity is Ambiguity.MIXED_VIEWS and 2 * len(usable_views) > len(scan.views)
+    is_minority = reconstruction.outlier_views < len(reconstruction.poses)
+    is_outvoted = ambiguity is Ambiguity.MIXED_VIEWS and is_minority
     if (ambiguity is not None and not is_outvoted) or not scan.is_ready:
         return ScanOutcome.UNKNOWN
-    is_photographed = any(ref.view in conclusive_views for row in rows for ref in row.refs)
-    if is_photographed or scan.calipers is not None or all(map(_is_stated_by_person, rows)):
+    if scan.calipers is not None:
+        return ScanOutcome.MEASURED
+    if any(ref.view in conclusive_views for row in rows for ref in row.refs):
+        return ScanOutcome.MEASURED
+    # Without a photo or an earlier visit, nothing says that these rows are the whole cluster.
+    if (had_fruit or conclusive_views) and all(map(_is_stated_by_person, rows)):
         return ScanOutcome.MEASURED
     return ScanOutcome.UNKNOWN
 
 
 def _is_stated_by_person(row: TrackedVisit) -> bool:
-    if row.sighting.presence is Presence.SIZED:
-        return row.sighting.source is SizeSource.CALIPERS
-    return row.answer is not None
+    return row.answer is not None or row.sighting.source is SizeSource.CALIPERS

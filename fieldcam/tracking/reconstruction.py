@@ -145,8 +145,8 @@ class Reconstruction:
     poses: tuple[tuple[View, Pose], ...] = ()
     """Each usable view in order of capture, with the transform to its camera frame."""
     landmarks: tuple[Landmark, ...] = ()
-    has_outlier_views: bool = False
-    """Whether too many views were left out because they show the tag beside other fruit."""
+    outlier_views: int = 0
+    """The number of usable views that were left out, although they show the tag."""
 
     @cached_property
     def tag(self) -> TagPose | None:

@@ -4,7 +4,7 @@ The screens, the phone page, `import` and the Python API all show and act on thi
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
 from datetime import date
 
@@ -61,11 +61,12 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     """
     outcome = tracking.outcomes.get(day, ScanOutcome.UNKNOWN)
     ambiguity = tracking.ambiguities.get(day)
+    known_days = [known_on for known_on in tracking.outcomes if known_on <= day]
     tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
     reconstruction = tracking.reconstructions.get(day) or Reconstruction()
     position_estimates = tracking.position_estimates.get(day, {})
-    found_as = _pair_lost_with_new(tracking, day)
+    found_as = _pair_lost_with_new(tracking, known_days)
     numbers = {ref: track.number for track in tracking.tracks for ref in track.refs}
     rows = []
     for track in tracking.tracks:
@@ -121,7 +122,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         ambiguity=ambiguity,
         outcome=outcome,
         is_interrupted=is_interrupted,
-        unaided=None if scan.calipers is not None else _count_unaided(scan, rows),
+        unaided=_count_unaided(scan, rows) if scan.source.is_camera else None,
     )
 
 
@@ -151,12 +152,12 @@ def _count_unaided(scan: ScanInput, rows: Sequence[ListedFruitlet]) -> int:
     return count
 
 
-def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
+def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, int]:
     """Map the number of each lost fruitlet to that of a fruitlet that was new on the same day.
 
-    The two may be one fruitlet, and counting both would inflate the crop load. Only finished scans
-    up to the day `until` give pairs, because an open scan is still looking for the lost one. There
-    is no pair if the operator answered for the lost fruitlet or confirmed the new one's number.
+    The two may be one fruitlet, and counting both would inflate the crop load. Only the scans of
+    `days` give pairs. There is no pair if the operator answered for the lost fruitlet or confirmed
+    the new one's number.
     """
     lost_by_day: dict[date, list[int]] = {}
     for track in tracking.tracks:
@@ -166,9 +167,8 @@ def _pair_lost_with_new(tracking: Tracking, until: date) -> dict[int, int]:
     for track in tracking.tracks:
         first_day = min(track.visits)
         first_visit = track.visits[first_day]
-        is_in_finished_scan = first_day <= until and tracking.scans[first_day].is_finished
         is_unconfirmed_detection = bool(first_visit.refs) and not first_visit.by_hand
-        if is_in_finished_scan and is_unconfirmed_detection and lost_by_day.get(first_day):
+        if first_day in days and is_unconfirmed_detection and lost_by_day.get(first_day):
             lost_number = lost_by_day[first_day].pop(0)
             pairs[lost_number] = track.number
     return pairs

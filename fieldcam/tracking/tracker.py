@@ -61,6 +61,8 @@ SIZE_RANK_CONFIDENCE = 0.5
 """The confidence of a match by size rank alone, which makes it an uncertain match."""
 SAME_SIZE_FRACTION = 0.2
 """A new landmark may be a fruitlet that was sized by hand if the two sizes differ by less."""
+INLIERS_PER_OUTLIER = 4
+"""This many views that agree outweigh one that shows the tag beside other fruit."""
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
@@ -111,10 +113,7 @@ def track_fruitlets(
         extended = tracker.copy()
         ambiguity = ambiguities[scan.day] = extended.add(scan)
         trial = extended.build_tracking()
-        usable_views = {view.id for view, _ in extended.reconstruction.poses}
-        outcome = decide_outcome(
-            scan, usable_views, _list_latest_visits(trial.tracks), ambiguity, was_bare
-        )
+        outcome = decide_outcome(scan, extended.reconstruction, trial.tracks, ambiguity, was_bare)
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = trial
             was_bare = was_bare and not scan.has_counted_fruit
@@ -125,16 +124,6 @@ def track_fruitlets(
     return replace(
         tracker.build_tracking(), ambiguities=ambiguities, outcomes=outcomes, unknown=unknown
     )
-
-
-def _list_latest_visits(tracks: Iterable[Track]) -> list[TrackedVisit]:
-    """Return the last visit of each fruitlet that had not already fallen by the one before."""
-    rows = []
-    for track in tracks:
-        *earlier, last = track.visits.values()
-        if not earlier or earlier[-1].sighting.presence is not Presence.FALLEN:
-            rows.append(last)
-    return rows
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
@@ -288,26 +277,26 @@ class _Tracker:
 
         self._apply_answers(scan)
         for size in scan.sizes:
-            # A size that only checks the camera fills in for a missing one once the scan is
-            # finished. Before that, it would settle its fruitlet and end the scan after one view.
-            if size.overrides_camera or scan.is_finished:
-                self._add_caliper_size(scan.day, size)
+            self._add_caliper_size(scan.day, size)
 
         if not fits_earlier_visits:
             return Ambiguity.UNLIKE_LAST_VISIT
-        return self._find_ambiguity(scan.day)
+        return self._find_ambiguity(scan)
 
-    def _find_ambiguity(self, day: date) -> Ambiguity | None:
-        """Return why a day's scan may be of the wrong cluster, although it fits earlier ones.
+    def _find_ambiguity(self, scan: ScanInput) -> Ambiguity | None:
+        """Return why a scan may be of the wrong cluster, although it fits earlier ones.
 
         Returns None if the operator confirmed the cluster, or if there is no such reason.
         """
         if self.is_confirmed:
             return None
-        memberships = [track.membership for track in self.tracks if track.visits[day].refs]
+        memberships = [track.membership for track in self.tracks if track.visits[scan.day].refs]
         if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
-        return Ambiguity.MIXED_VIEWS if self.reconstruction.has_outlier_views else None
+        outlier_views = self.reconstruction.outlier_views + scan.contradicting_views
+        if outlier_views * INLIERS_PER_OUTLIER > len(self.reconstruction.poses):
+            return Ambiguity.MIXED_VIEWS
+        return None
 
     def number_tracks(self) -> None:
         """Give each track without a number the lowest one that was never used."""
@@ -405,18 +394,13 @@ class _Tracker:
             Whether the reconstruction fits the earlier visits. It does if there is none to compare
             with.
         """
-        reconstruction = self.reconstruction
         located = [track for track in self.tracks if track.position]
         matched: list[Landmark] = []
         fits = True
         if located and self.reference:
             last_day, last_reconstruction = self.reference
             matched, fits = self._match_tracks(located, day, last_day, last_reconstruction)
-        # Landmarks that are matched or numbered are known members, and show which others belong.
-        known_members = [*matched, *self.numbers]
-        cluster = reconstruction.target
-        if known_members and not reconstruction.is_corrected:
-            cluster = reconstruction.expand_target(known_members)
+        cluster = self._choose_members(matched)
         new = sorted(
             (landmark for landmark in cluster if landmark not in matched),
             key=self._get_numbering_order,
@@ -427,6 +411,21 @@ class _Tracker:
         ]
         self._start_tracks(placeable, day, sizes)
         return fits
+
+    def _choose_members(self, matched: Sequence[Landmark]) -> list[Landmark]:
+        """Return today's landmarks that belong to the cluster, given those that continue a track.
+
+        Known members show which others belong. The tracker's own numbers count as such only if it
+        would now leave them out, so that storing the numbers of a list does not change that list.
+        """
+        reconstruction = self.reconstruction
+        if reconstruction.is_corrected:
+            return reconstruction.target
+        known = [*matched, *filter(self._is_by_hand, self.numbers)]
+        members = reconstruction.expand_target(known) if known else reconstruction.target
+        if all(landmark in members for landmark in self.numbers):
+            return members
+        return reconstruction.expand_target([*matched, *self.numbers])
 
     def _match_tracks(
         self,

@@ -229,22 +229,24 @@ class ScanInput:
     sizes: tuple[CaliperSize, ...] = ()
     calipers: Mapping[int, Sighting] | None = None
     """The caliper sheet by number, if the whole cluster was measured that way instead."""
-    is_finished: bool = False
     is_confirmed: bool = False
     """Whether the operator said that the list is of the right cluster."""
     is_ready: bool = True
-    """False while it awaits a complete pass, a result or a decision."""
+    """False while it awaits the rest of a pass's results, or a person's answer to a warning."""
     is_called_bare: bool = False
     """Whether a person said that the cluster has no fruit, before any of these views."""
     has_counted_fruit: bool = False
     """Whether a person counted any fruitlet on the tree."""
     interrupted_views: frozenset[str] = frozenset()
     """The IDs of the views from incomplete passes, which alone cannot measure the cluster."""
+    contradicting_views: int = 0
+    """The number of later views that were left out, because they show other fruit."""
 
     @property
     def source(self) -> SizeSource:
         """The instrument that measured the cluster."""
-        if self.calipers is not None:
+        is_by_hand = not self.views and bool(self.sizes or self.answers)
+        if self.calipers is not None or is_by_hand:
             return SizeSource.CALIPERS
         sources = {view.result.source for view in self.views}
         return SizeSource.PHONE if sources == {SizeSource.PHONE} else SizeSource.CAMERA

@@ -8,14 +8,14 @@ from statistics import median
 EntryId = str
 """The ID of a journal entry, and of the block, visit or capture that the entry creates."""
 PAUSE_S = 300.0
-"""A longer gap between two accepted clusters is a pause, or the app was closed."""
+"""A longer gap between two clusters is a pause, or the app was closed."""
 
 
 class Action(StrEnum):
-    """The decision on a capture. It has none while its scan is open."""
+    """What became of a capture, as the tables show it. It is derived from its scan's list."""
 
     ACCEPT = "accept"
-    """It counts in a scan that is finished."""
+    """It is used in a scan whose outcome is known."""
     RETAKE = "retake"
 
 
@@ -70,52 +70,31 @@ class SprayRecord:
 
 
 class ScanState(StrEnum):
-    """The progress of a scan. Whether it is in the tables and the forecast is its `ScanOutcome`."""
+    """A cluster's place on the route of one visit, which follows from its scan's outcome."""
 
     TODO = "todo"
-    """It has no photo. Part of a caliper sheet does not change that."""
+    """Its outcome is unknown, whether or not it has photos."""
     WAITING = "waiting"
-    """It has a photo that is not analyzed yet."""
-    OPEN = "open"
-    """It has a usable view, but is not finished."""
-    DISCARDED = "discarded"
-    """It has photos, but each was rejected or has the verdict RETAKE."""
-    BY_CAMERA = "by_camera"
-    """It was finished with its views. A caliper sheet beside them is a check of the camera."""
-    EXTENDED = "extended"
-    """It was finished with its views, and the operator is adding more. They count at once."""
-    BY_CALIPERS = "by_calipers"
-    """It was finished with a whole caliper sheet, and its photos are not used."""
+    """Its outcome is unknown, but a photo is not analyzed yet."""
     SKIPPED = "skipped"
+    MEASURED = "measured"
     BARE = "bare"
     """A person said that the cluster has no fruit, and none has been seen since."""
-    UNKNOWN = "unknown"
-    """It was interrupted, failed, found no fruit, or may be of another cluster."""
 
     @property
-    def is_finished(self) -> bool:
-        """Whether the work on the scan has been concluded."""
-        return self in (
-            ScanState.BY_CAMERA,
-            ScanState.EXTENDED,
-            ScanState.BY_CALIPERS,
-            ScanState.BARE,
-        )
-
-    @property
-    def is_at_rest(self) -> bool:
-        """Whether the scan is finished, and nobody is adding views to it."""
-        return self.is_finished and self is not ScanState.EXTENDED
+    def is_known(self) -> bool:
+        """Whether the cluster is measured or bare."""
+        return self in (ScanState.MEASURED, ScanState.BARE)
 
     @property
     def is_due(self) -> bool:
         """Whether the route still leads to the cluster."""
-        return self in (ScanState.TODO, ScanState.DISCARDED, ScanState.UNKNOWN)
+        return self is ScanState.TODO
 
     @property
     def is_settled(self) -> bool:
-        """Whether the scan is finished or skipped."""
-        return self.is_finished or self is ScanState.SKIPPED
+        """Whether the cluster is measured, bare or skipped."""
+        return self.is_known or self is ScanState.SKIPPED
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,7 +145,7 @@ class WalkRoute:
 
     @property
     def is_complete(self) -> bool:
-        """Whether every cluster was accepted or skipped."""
+        """Whether every cluster is measured, bare or skipped."""
         return all(stop.state.is_settled for stop in self.stops)
 
     def find_stop(self, tag_id: int) -> Stop | None:
@@ -216,22 +195,22 @@ class PlannedRoute:
 
 @dataclass(frozen=True, slots=True)
 class ClusterTime:
-    """The time spent on one accepted cluster."""
+    """The time spent on one photographed cluster."""
 
     tag_id: int
     at_cluster_s: float | None
-    """The time from the first capture to acceptance, or None if the timestamps are inconsistent."""
+    """The time from its first photo to its last, or None if the timestamps are inconsistent."""
     since_last_s: float | None
-    """The time since the previous acceptance, including walking. None for the first cluster."""
+    """The time since the previous cluster's last photo, including walking. None for the first."""
 
 
 @dataclass(frozen=True, slots=True)
 class VisitTimes:
-    """The cluster times of a visit, in order of acceptance."""
+    """The cluster times of a visit, in the order of their last photos."""
 
     clusters: tuple[ClusterTime, ...]
     duration_s: float | None = None
-    """The time from the first capture to the last acceptance, excluding pauses."""
+    """The time from the first capture to the last, excluding pauses."""
 
     @property
     def median_s(self) -> float | None:

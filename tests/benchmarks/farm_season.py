@@ -25,7 +25,7 @@ from fieldcam.commands.scans import to_pixel
 from fieldcam.journal import events
 from fieldcam.session.setup import to_visit_date
 from fieldcam.store.store import Store, now
-from fieldcam.types import Action, EntryId
+from fieldcam.types import EntryId
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)
 """The days count back from the app's current visit date, so that it resumes the last visit."""
@@ -59,7 +59,7 @@ def add_scan(store: Store, visit: EntryId, tag_id: int, views: list[View]) -> No
     for taken, analyzed, places in views:
         key = store.append(replace_event(taken, visit=visit, tag_expected=tag_id))
         store.append(replace_event(analyzed, capture=key, tag_read=tag_id))
-        decisions.append(events.Decided(key, Action.ACCEPT))
+        decisions.append(events.Kept(key))
         numbers += (events.Numbered(key, at_px, tag_id, number) for at_px, number in places)
     store.append(*decisions, *numbers)
 

@@ -20,8 +20,7 @@ from support.walks.stored import StoredWalk, small_store
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.errors import ExitCode
 from fieldcam.io.ply import VERTEX
-from fieldcam.journal.events import BlockCreated, Decided
-from fieldcam.types import Action
+from fieldcam.journal.events import BlockCreated, Kept
 
 
 @pytest.fixture
@@ -186,6 +185,6 @@ def test_fruitlet_that_one_view_missed_counts_as_without_mask(
                 "", ring([12.0, 11.0, 10.0, 9.0, 8.0]), Pose(orbit_deg=orbit_deg)
             ).result
             store.save_result(key, encoded(replace(result, fruitlets=result.fruitlets[:shown])), 1)
-            store.append(Decided(key, Action.ACCEPT))
+            store.append(Kept(key))
         captures = list_accepted_captures(walk.season)
         assert [load_reviewed_capture(walk.season, e).without_mask for e in captures] == expected

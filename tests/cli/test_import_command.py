@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 
 import pytest
 from support.recorded_pairs import WARNING, FakeAnalyst, ImmediateAnalyzer, write_image, write_pairs
+from support.walks.stored import list_actions
 
 from fieldcam._util.cores import count_threads
 from fieldcam._util.text import format_time_left
@@ -72,7 +73,7 @@ def test_json_has_counts_and_second_run_adds_nothing(
 ) -> None:
     first = document(capsys, folder)
     clusters = [(e["date"], e["tag"], e["state"], e["usable_views"]) for e in first.pop("clusters")]
-    assert clusters == [(stem[:10], int(stem[11:13]), "by_camera", 1) for stem in THREE]
+    assert clusters == [(stem[:10], int(stem[11:13]), "measured", 1) for stem in THREE]
     assert first == {
         "withdrawn": [],
         "to_film_again": [],
@@ -166,7 +167,7 @@ def test_confirm_verdict_is_not_accepted_automatically(
 ) -> None:
     analyst.status = Status.CONFIRM
     code, out, _ = run(capsys, folder, "--block", "North")
-    assert code == ExitCode.OK and out.count("undecided") == out.count(WARNING) == 3
+    assert code == ExitCode.OK and out.count("still to do") == out.count(WARNING) == 3
     assert "--accept-confirm" in out
     assert accepted(tmp_path) == 0
     code, out, _ = run(capsys, folder, "--block", "North", "--accept-confirm")
@@ -194,7 +195,7 @@ def test_confirm_verdict_is_accepted_on_request(
 
 def accepted(tmp_path: Path) -> int:
     with open_read_only(tmp_path / "data") as store:
-        return sum(e.action is Action.ACCEPT for e in store.choose_season(None).captures.values())
+        return list_actions(store.choose_season(None)).count(Action.ACCEPT)
 
 
 def test_captures_that_need_retake_are_listed(

@@ -187,7 +187,7 @@ def test_bad_replacement_keeps_the_earlier_import(
     assert "--force" in command.hold(days[0], "--block", "North", "--replace")
     (days[0] / "calibration.yml").write_text("nonsense")
     command.refuse(days[0], "--block", "North", "--replace")
-    assert command.load().get_scan(17, FIRST).state.is_finished
+    assert command.load().load_state(17, FIRST).is_known
 
 
 def test_later_visit_keeps_its_numbers_and_rates_after_a_replacement(

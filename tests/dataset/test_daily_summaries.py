@@ -15,7 +15,7 @@ from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_byt
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
 from fieldcam.journal.events import (
     ClusterConfirmed,
-    Decided,
+    Kept,
     KingChosen,
     PhotoNoted,
     Skipped,
@@ -25,7 +25,7 @@ from fieldcam.journal.events import (
 from fieldcam.session.device_status import load_device_status
 from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.text.history import format_correction
-from fieldcam.types import Action, SavedCapture
+from fieldcam.types import SavedCapture
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def retake(walk: StoredWalk, visit: str, first: SavedCapture) -> str:
     """Replace the first capture of tag 11 with an accepted one that has four fruitlets."""
     again = walk.store.save(raw_pair(9), visit=visit, tag_expected=11, retake_of=first.key).key
     walk.read(again, 11, 4)
-    walk.store.append(Decided(again, Action.ACCEPT))
+    walk.store.append(Kept(again))
     return again
 
 
@@ -58,7 +58,7 @@ def test_a_block_is_counted_by_day(walk: StoredWalk) -> None:
     visit, later = walk.visit(), walk.visit(2)
     first = walk.take(visit, 11)
     walk.read(first.key, 11)
-    walk.store.append(Decided(first.key, Action.RETAKE))
+    walk.discard(first.key)
     retake(walk, visit, first)
     walk.accept(visit, 21, 2)
     walk.store.append(Skipped(visit, 22))
@@ -81,7 +81,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     store.operator = "Ann"
     walk.read(capture := walk.take(visit, 11).key, 11)
     for event in (
-        Decided(capture, Action.ACCEPT),
+        Kept(capture),
         TagCorrected(capture, 11),
         PhotoNoted(capture, "A leaf."),
         KingChosen(visit, 11, number=1),
@@ -92,7 +92,7 @@ def test_every_annotation_has_author_and_time(walk: StoredWalk) -> None:
     store.append(Undone(store.append(PhotoNoted(capture, "Not this."))))
     lines = [format_correction(each, {capture: 1}) for each in load_tag(walk, 11).corrections]
     assert [re.sub(r"^May 21 09:0\d ", "", each) for each in lines] == [
-        "Ann, photo 1: accepted (so)",
+        "Ann, photo 1: kept (so)",
         "Ann, photo 1: tag set to 11 (so)",
         "Ann, photo 1: note: A leaf. (so)",
         "Ann: fruitlet 1: king (so)",

@@ -17,7 +17,8 @@ from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.reprocess import Candidate, activate_results
-from fieldcam.journal.events import Decided
+from fieldcam.journal.events import Kept
+from fieldcam.journal.legacy import Decided
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
 
@@ -82,7 +83,7 @@ def test_views_count_by_their_new_verdicts(made: StoredWalk, is_from_0_6_0: bool
 def test_a_scan_whose_views_are_all_rejected_is_due_again(made: StoredWalk) -> None:
     visit = finish(photograph(made, [SHARP] * 3))
     reprocess(made, [BLURRED] * 3)
-    assert visit.now.route.get_state(TAG_ID) is ScanState.DISCARDED
+    assert visit.now.route.get_state(TAG_ID) is ScanState.TODO
     assert not read_counted(visit)
 
 
@@ -92,7 +93,7 @@ def test_a_photo_that_the_operator_kept_counts_whatever_its_verdict(
 ) -> None:
     visit = photograph(made, [BLURRED])
     if is_from_0_6_0:
-        made.store.append(Decided(next(iter(made.season.captures)), Action.ACCEPT))
+        made.store.append(Kept(next(iter(made.season.captures))))
     else:
         apply(visit, do(finish_scan), confirmed=True)
     reprocess(made, [DARK])
@@ -112,4 +113,4 @@ def test_starting_again_also_discards_the_views_that_the_app_left_out(made: Stor
     apply(visit, do(go_to, TAG_ID))
     apply(visit, do(start_again), confirmed=True)
     reprocess(made, [SHARP] * 3)
-    assert visit.now.route.get_state(TAG_ID) is ScanState.DISCARDED
+    assert visit.now.route.get_state(TAG_ID) is ScanState.TODO

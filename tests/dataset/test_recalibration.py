@@ -22,12 +22,12 @@ from fieldcam._version import __version__
 from fieldcam.calibration.rectification import load_calibrated_camera
 from fieldcam.commands.captures import add_outline
 from fieldcam.commands.fruitlets import Pick, enter_size, mark_king, strike
-from fieldcam.commands.scans import locate_detection, record_finish
+from fieldcam.commands.scans import locate_detection, store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import check_records
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal import events
+from fieldcam.journal import events, legacy
 from fieldcam.store.store import Store
 from fieldcam.types import (
     Action,
@@ -122,7 +122,7 @@ class Farm:
     def scan(self, has_calibration: bool = True) -> None:
         for _ in VIEWS:
             self.take(has_calibration)
-        record_finish(self.visit, TAG, FIRST_DAY)
+        store_shown_numbers(self.visit, TAG, FIRST_DAY)
 
     def analyze(self, _: object, saved: SavedCapture, expectation: Expectation) -> bytes:
         if saved.key in self.errors:
@@ -265,10 +265,10 @@ def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_pa
 
 def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> None:
     farm.take()
-    record_finish(farm.visit, TAG, FIRST_DAY)
+    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.scan()
     farm.correct()
-    farm.store.append(events.Withdrawn(farm.views[0]))
+    farm.store.append(legacy.Withdrawn(farm.views[0]))
     assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4).values())
     assert farm.correct("--undo")["changed"] == 3
     assert set(farm.list_sizes().values()) == set(scaled(1, 2, 3, 4, by=SCALE).values())
@@ -277,7 +277,7 @@ def test_correction_can_be_undone_after_a_photo_was_withdrawn(farm: Farm) -> Non
 def test_interrupted_run_changes_nothing_and_continues(farm: Farm) -> None:
     for _ in range(7):
         farm.take()
-    record_finish(farm.visit, TAG, FIRST_DAY)
+    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.errors[farm.views[-1]] = RemoteUnreachableError("The cluster was lost.")
     assert farm.run("--calibration", farm.right)[0] == ExitCode.REMOTE
     assert run(farm.capsys, "reprocess", "--back", "--data", farm.store.folder.path)[0] == 0
@@ -304,22 +304,22 @@ def test_photo_that_fails_is_left_out_until_it_succeeds(farm: Farm) -> None:
     assert len(farm.visit.now.load_list(TAG).used) == 3
 
 
-def test_scan_that_the_wrong_calibration_spoiled_is_finished(farm: Farm) -> None:
+def test_scan_that_the_wrong_calibration_spoiled_is_measured(farm: Farm) -> None:
     for _ in VIEWS:
         farm.take(verdict=DRIFT)
-    assert farm.correct()["finished"] == [TAG]
-    assert farm.visit.now.season.get_scan(TAG, FIRST_DAY).state is ScanState.BY_CAMERA
+    farm.correct()
+    assert farm.visit.now.season.load_state(TAG, FIRST_DAY) is ScanState.MEASURED
     farm.correct("--undo")
-    assert farm.visit.now.season.get_scan(TAG, FIRST_DAY).state is ScanState.DISCARDED
+    assert farm.visit.now.season.load_state(TAG, FIRST_DAY) is ScanState.TODO
 
 
 def test_view_that_drifted_counts_again_unless_the_operator_discarded_it(farm: Farm) -> None:
     farm.take(verdict=DRIFT)
-    farm.store.append(events.Decided(farm.views[0], Action.RETAKE))
+    farm.store.append(legacy.Decided(farm.views[0], Action.RETAKE))
     farm.take(verdict=DRIFT)
     farm.take()
     farm.take()
-    record_finish(farm.visit, TAG, FIRST_DAY)
+    store_shown_numbers(farm.visit, TAG, FIRST_DAY)
     farm.correct()
     assert farm.visit.now.load_list(TAG).used == tuple(farm.views[1:])
 

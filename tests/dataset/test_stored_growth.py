@@ -17,9 +17,9 @@ from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.journal.events import BlockCreated, Decided
+from fieldcam.journal.events import BlockCreated
 from fieldcam.report.wide_table import format_wide_table
-from fieldcam.types import Action, SizeSource
+from fieldcam.types import SizeSource
 
 pytestmark = pytest.mark.integration
 
@@ -118,7 +118,7 @@ def test_unanalyzed_captures_are_reported(capsys: Capture, field: Path) -> None:
         walk = StoredWalk(store)
         visit = walk.visit(LATER_DAYS)
         rejected = [walk.take(visit, tag).key for tag in (21, 21, 22, 22)][-1]
-        store.append(Decided(rejected, Action.RETAKE))
+        walk.discard(rejected)
         store.save(raw_pair(99), visit=walk.visit(LATER_DAYS + 3), tag_expected=None)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
@@ -134,7 +134,7 @@ def test_interrupted_scans_are_reported(capsys: Capture, field: Path) -> None:
             walk.read(saved.key, tag)
         turned_down = walk.take(visit, 23).key
         walk.read(turned_down, 23)
-        store.append(Decided(turned_down, Action.RETAKE))
+        walk.discard(turned_down)
     _, out, _ = run(capsys, "growth", "--data", field, "--json")
     document = {each["code"]: each["text"] for each in json.loads(out)["warnings"]}
     assert "2 clusters" in document["undecided_captures"]

@@ -9,6 +9,7 @@ from typing import NoReturn
 import pytest
 from support.recordings import WalkedDemo
 from support.tutorial import OUTPUT, TUTORIAL, regenerate_tutorial
+from support.walks.stored import list_actions
 
 from fieldcam.cli import main
 from fieldcam.demo import headless
@@ -60,11 +61,12 @@ def test_data_folder_has_two_finished_visits_and_the_same_advice(
     assert growth["recommendation"]["code"] == walked_demo.document["recommendation"]["code"]
     assert growth["recommendation"]["code"] != "none" and growth["not_seen"] == 0
     with open_read_only(walked_demo.folder) as store:
-        captures = store.choose_season(None).captures.values()
+        season = store.choose_season(None)
+        actions = Counter(list_actions(season))
+    captures = season.captures.values()
     assert {(e.taken.exposure.simulated, e.taken.left.name[-4:]) for e in captures} == {
         (True, ".jpg")
     }
-    actions = Counter(each.action for each in captures)
     # Two views from the far sides fail the check of the stereo pair.
     assert actions == {Action.ACCEPT: 4 * PASS_VIEWS - 2, Action.RETAKE: 2}
 

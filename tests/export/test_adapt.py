@@ -23,9 +23,8 @@ from fieldcam.cli.main import main as fieldcam
 from fieldcam.commands.scans import to_pixel
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.io.images import write_png
-from fieldcam.journal.events import Decided, Struck
+from fieldcam.journal.events import Kept, Struck
 from fieldcam.store.store import open_read_only, open_store
-from fieldcam.types import Action
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,
@@ -118,7 +117,7 @@ def test_cluster_is_not_divided_at_new_year(data: Path) -> None:
         visit = store.ensure_visit(season.block.id, date(2027, 1, 1))
         key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
         store.save_result(key, encoded(load_reviewed_capture(season, capture).result), 1.0)
-        store.append(Decided(key, Action.ACCEPT))
+        store.append(Kept(key))
     clusters = adapt.load_clusters(data)
     assert len(clusters) == CLUSTERS
     assert sum(map(len, clusters.values())) == CLUSTERS + 1
@@ -166,7 +165,7 @@ def test_view_that_missed_a_listed_fruitlet_is_not_learned(data: Path) -> None:
         visit = store.ensure_visit(season.block.id, capture.day + timedelta(days=1))
         key = store.add_capture(msgspec.structs.replace(capture.taken, visit=visit)).key
         store.save_result(key, encoded(replace(result, fruitlets=others)), 1.0)
-        store.append(Decided(key, Action.ACCEPT))
+        store.append(Kept(key))
     assert count_photos() == before
 
 

@@ -24,7 +24,7 @@ from support.recorded_pairs import (
     write_image,
     write_pairs,
 )
-from support.walks.stored import list_events, raw_pair, save, small_store
+from support.walks.stored import list_actions, list_events, raw_pair, save, small_store
 
 from fieldcam.commands.visit import find_last_walk
 from fieldcam.dataset.backlog import list_backlog
@@ -43,7 +43,6 @@ from fieldcam.io.images import read_image
 from fieldcam.journal.events import (
     Analyzed,
     BlockCreated,
-    Decided,
     Event,
     Numbered,
     WalkOpened,
@@ -104,9 +103,10 @@ def test_each_pair_is_stored_under_its_day_block_and_tag(store: Store, folder: P
     assert (season.block.name, season.route) == ("North", (17, 18))
     first, second = season.clusters[17].captures
     assert [first.day, second.day] == [date(2026, 5, 21), date(2026, 5, 25)]
-    assert (first.taken.tag_expected, first.taken.view, first.action) == (17, 1, Action.ACCEPT)
+    assert (first.taken.tag_expected, first.taken.view) == (17, 1)
+    assert list_actions(season) == [Action.ACCEPT] * 3
     assert analyst.asked[2][1] == Expectation(17)
-    assert [visit.finished for visit in season.visits.values()] == [2, 1]
+    assert [visit.scanned for visit in season.visits.values()] == [2, 1]
     assert {entry.operator for entry in season.entries} == {"import"}
 
 
@@ -115,7 +115,7 @@ def test_views_of_one_tag_are_one_finished_scan(store: Store, tmp_path: Path) ->
     analyst = FakeAnalyst()
     first, second = run(store, write_pairs(tmp_path / "scans", stems), analyst).scans
     for scan in (first, second):
-        assert scan.state.is_finished and scan.listed.next_step is NextStep.DONE
+        assert scan.state.is_known and scan.listed.next_step is NextStep.DONE
         assert [len(each.refs) for each in scan.listed.fruitlets] == [3] * 3
     assert [each.rate_mm_per_day for each in second.listed.fruitlets] == [0.0] * 3
     assert [each.cluster_mm is not None for _, each in analyst.asked] == [False, True, False] * 2
@@ -164,7 +164,7 @@ def test_stopped_worker_ends_run(store: Store, folder: Path) -> None:
 
 def test_retake_verdict_is_stored_but_not_accepted(store: Store, folder: Path) -> None:
     run(store, folder, FakeAnalyst(status=Status.RETAKE))
-    assert count_events(store, Decided) == 0
+    assert list_actions(store.choose_season(None)) == [None] * 3
     assert count_events(store, Analyzed) == 3
 
 

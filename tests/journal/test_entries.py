@@ -12,9 +12,8 @@ from support.factories.results import made_fruitlet
 from support.walks.eventful import add_every_kind
 from support.walks.stored import START, StoredWalk, small_store
 
-from fieldcam.journal import events
+from fieldcam.journal import events, legacy
 from fieldcam.journal.entries import Header, InvalidEntryError, Moment, decode_entry, encode_entry
-from fieldcam.types import Action
 
 HEADER = Header(device="a", seq=1, logical_time=1, moment=Moment(START, "boot", 0))
 ID = "a" * 32
@@ -29,7 +28,7 @@ def test_every_kind_is_sampled_and_survives_the_round_trip(tmp_path: Path) -> No
         add_every_kind(StoredWalk(store))
         stored = list(store.journal.read_range(store.identity.device, 1, 1000))
     kinds = {type(event) for _, entry in stored for event in entry.events}
-    assert kinds == set(events.list_kinds()) - {events.Withdrawn}, (
+    assert kinds == set(events.list_kinds()) - {legacy.Decided, legacy.Withdrawn}, (
         "add the new kind to `add_every_kind`"
     )
     for signed, entry in stored:
@@ -78,7 +77,7 @@ def test_invalid_header_is_refused(header: dict[str, object]) -> None:
 def test_fuzz_changed_entry_is_refused_or_has_another_id(place: int, noise: bytes) -> None:
     stated = (
         events.Outlined(ID, made_fruitlet(0, (100.0, 100.0))),
-        events.Decided(ID, Action.ACCEPT),
+        events.Kept(ID),
     )
     content = encode_entry(HEADER, stated)
     at = place % len(content)

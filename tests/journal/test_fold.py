@@ -12,8 +12,9 @@ from support.walks.stored import FIRST_DAY
 
 from fieldcam.journal import events as e
 from fieldcam.journal.fold import fold
-from fieldcam.types import Action, Answer, EntryId, Setting
+from fieldcam.types import Answer, EntryId, Setting
 
+RETAKEN = e.Exclusion.RETAKEN
 TARGET = Setting.TARGET_FRUIT_PER_TREE
 KINDS = "pull take decide tag undo set plan redate answer number rename skip".split()  # noqa: SIM905
 STEPS = st.lists(
@@ -36,7 +37,7 @@ def act(crews: Sequence[Crew], who: int, kind: str, one: int, other: int) -> Non
     capture, visit = captures[one % len(captures)], crew.visit(other)
     undoable = [each.id for each in crew.entries if each.events[0].undo] or [capture]
     stated = {
-        "decide": e.Decided(capture, list(Action)[other % 2]),
+        "decide": (e.Kept(capture), e.PassExcluded(block, (capture,), RETAKEN))[other % 2],
         "tag": e.TagCorrected(capture, other),
         "undo": e.Undone(undoable[-1 - one % len(undoable)]),
         "set": e.SettingChanged(block, TARGET, one or None),
@@ -68,17 +69,18 @@ def test_result_depends_neither_on_order_nor_on_repetition(
     assert describe(fold(entries, crews[0].block)) == expected
 
 
-@given(st.lists(st.one_of(st.sampled_from(Action), st.integers(0, 7)), max_size=8))
-def test_latest_statement_that_was_not_undone_counts(steps: list[Action | int]) -> None:
-    crew, made = Crew("a"), dict[EntryId, Action]()
+@given(st.lists(st.one_of(st.sampled_from(["12", "13"]), st.integers(0, 7)), max_size=8))
+def test_latest_statement_that_was_not_undone_counts(steps: list[str | int]) -> None:
+    """A step is a tag to correct a capture to, or the index of a correction to undo."""
+    crew, made = Crew("a"), dict[EntryId, int]()
     capture = crew.take(11)
     for each in steps:
-        if isinstance(each, Action):
-            made[crew.write(e.Decided(capture, each))] = each
+        if isinstance(each, str):
+            made[crew.write(e.TagCorrected(capture, int(each)))] = int(each)
         elif made:
             crew.write(e.Undone(key := list(made)[each % len(made)]))
             del made[key]
-    assert crew.season.captures[capture].action is next(reversed(made.values()), None)
+    assert crew.season.captures[capture].tag_id == next(reversed(made.values()), 11)
     assert crew.season.conflicts == ()
 
 
@@ -117,7 +119,7 @@ def test_a_size_and_an_answer_about_one_fruitlet_replace_each_other() -> None:
 @pytest.mark.parametrize(("lost", "waiting"), [(e.VisitStarted, 4), (e.Captured, 2)])
 def test_events_wait_for_their_subject(lost: type[e.Event], waiting: int) -> None:
     crew = Crew("a")
-    crew.write(e.Decided(crew.take(11), Action.ACCEPT))
+    crew.write(e.Kept(crew.take(11)))
     crew.write(e.Skipped(crew.visit(), 12))
     season = fold((each for each in crew.entries if type(each.events[0]) is not lost), crew.block)
     assert (season.captures, season.waiting, crew.season.waiting) == ({}, waiting, 0)

@@ -15,7 +15,7 @@ from fieldcam.journal import events
 from fieldcam.journal.events import (
     Added,
     Calipered,
-    Decided,
+    Kept,
     KingChosen,
     Moved,
     PhotoNoted,
@@ -30,7 +30,7 @@ from fieldcam.journal.events import (
     Undone,
     WalkOpened,
 )
-from fieldcam.types import Action, RoutePosition, ScanState, Setting, Status, Verdict
+from fieldcam.types import RoutePosition, ScanState, Setting, Status, Verdict
 
 
 @pytest.fixture
@@ -38,45 +38,46 @@ def walk(tmp_path: Path) -> StoredWalk:
     return StoredWalk(small_store(tmp_path))
 
 
-def add_decision(walk: StoredWalk, visit: str, action: Action) -> object:
-    return walk.store.append(Decided(walk.take(visit, 11).key, action))
+def take_and_discard(walk: StoredWalk, visit: str) -> None:
+    walk.discard(walk.take(visit, 11).key)
+
+
+def take_again(walk: StoredWalk, visit: str) -> None:
+    take_and_discard(walk, visit)
+    walk.accept(visit, 11)
 
 
 def accept_undone(walk: StoredWalk, visit: str) -> None:
     capture = walk.take(visit, 11).key
     walk.read(capture, 11)
-    undo_event(walk, Decided(capture, Action.ACCEPT))
+    undo_event(walk, Kept(capture))
 
 
 def wrong_tag_retaken(walk: StoredWalk, visit: str) -> None:
     """Retake a capture of a neighbor's tag, which counts for neither cluster."""
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
-    walk.store.append(Decided(capture, Action.RETAKE))
+    walk.discard(capture)
 
 
 HAPPENED: dict[str, tuple[Callable[[StoredWalk, str], object], ScanState, int]] = {
     "taken": (lambda w, v: w.take(v, 11), ScanState.WAITING, 12),
-    "read": (lambda w, v: w.read(w.take(v, 11).key, 11), ScanState.OPEN, 12),
-    "accepted": (lambda w, v: w.accept(v, 11), ScanState.BY_CAMERA, 12),
-    "to retake": (lambda w, v: add_decision(w, v, Action.RETAKE), ScanState.DISCARDED, 11),
-    "retaken": (
-        lambda w, v: (add_decision(w, v, Action.RETAKE), w.accept(v, 11)),
-        ScanState.BY_CAMERA,
-        12,
-    ),
+    "read": (lambda w, v: w.read(w.take(v, 11).key, 11), ScanState.MEASURED, 12),
+    "accepted": (lambda w, v: w.accept(v, 11), ScanState.MEASURED, 12),
+    "to retake": (take_and_discard, ScanState.TODO, 11),
+    "retaken": (take_again, ScanState.MEASURED, 12),
     "skipped": (lambda w, v: w.store.append(Skipped(v, 11)), ScanState.SKIPPED, 12),
     "skipped, then taken": (
         lambda w, v: (w.store.append(Skipped(v, 11)), w.accept(v, 11)),
-        ScanState.BY_CAMERA,
+        ScanState.MEASURED,
         12,
     ),
     "skipping undone": (lambda w, v: undo_event(w, Skipped(v, 11)), ScanState.TODO, 11),
-    "accepting undone": (accept_undone, ScanState.OPEN, 12),
+    "accepting undone": (accept_undone, ScanState.MEASURED, 12),
     "wrong tag, retaken": (wrong_tag_retaken, ScanState.TODO, 11),
     "tag corrected": (
         lambda w, v: w.store.append(TagCorrected(w.accept(v, 12), 11)),
-        ScanState.BY_CAMERA,
+        ScanState.MEASURED,
         12,
     ),
 }
@@ -101,10 +102,10 @@ def test_accepted_capture_counts_for_tag_it_shows(walk: StoredWalk) -> None:
     visit = walk.visit()
     capture = walk.take(visit, 12).key
     walk.read(capture, 11)
-    walk.store.append(Decided(capture, Action.ACCEPT))
+    walk.store.append(Kept(capture))
     route = walk.season.build_route(FIRST_DAY)
     assert {s.tag_id: s.state for s in route.stops if s.state is not ScanState.TODO} == {
-        11: ScanState.BY_CAMERA
+        11: ScanState.MEASURED
     }
 
 
@@ -119,7 +120,7 @@ def test_capture_with_retake_verdict_is_not_done(walk: StoredWalk) -> None:
     assert (route.taken, route.skipped, route.next_tag(12)) == (1, 1, 22)
     walk.store.append(Skipped(visit, 22))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11
-    walk.store.append(Decided(capture, Action.ACCEPT))
+    walk.store.append(Kept(capture))
     assert walk.season.build_route(FIRST_DAY).next_tag(22) == 11  # It still shows no fruit.
 
 
@@ -176,7 +177,7 @@ def test_count_of_the_last_visit_uses_only_earlier_measured_scans(walk: StoredWa
     capture = walk.store.save(raw_pair(99), walk.visit(3), tag_expected=11, is_followed=True).key
     walk.read(capture, 11, fruitlets=4)
     assert (count_before(walk, 0), count_before(walk, 7)) == (None, 3)
-    walk.store.append(Decided(capture, Action.ACCEPT))
+    walk.store.append(Kept(capture))
     assert count_before(walk, 7) == 4
 
 
@@ -188,9 +189,9 @@ def test_cluster_history(walk: StoredWalk) -> None:
     walk.store.append(PhotoNoted(late, "leaf"))
     walk.store.append(Calipered(first, 12, number=1, diameter_mm=9.0))
     history = load_history(VisitReader(walk.store, second).build_state(), 11, None)
-    assert [(e.id, e.action) for e in history.captures] == [(early, Action.ACCEPT), (late, None)]
+    assert [(e.id, e.is_kept) for e in history.captures] == [(early, True), (late, False)]
     assert [(e.statement.event.describe(), e.capture, e.day.day) for e in history.corrections] == [
-        ("accepted", early, 21),
+        ("kept", early, 21),
         ("fruitlet 2: king", None, 24),
         ("note: leaf", late, 24),
     ]
@@ -212,7 +213,7 @@ def test_walk_resumes_where_it_stopped(walk: StoredWalk, tmp_path: Path) -> None
         assert find_last_walk(store) == WalkOpened(walk.block, visit)
         resumed = VisitReader(store, visit)
         assert (resumed.now.tag_id, resumed.build_state().waiting) == (12, 1)
-        store.append(Decided(pending, Action.ACCEPT))
+        store.append(Kept(pending))
         assert resumed.now.tag_id == 21
         store.append(Moved(visit, 22))
         assert resumed.now.tag_id == 22
@@ -227,13 +228,13 @@ def test_seconds_per_cluster_survive_a_clock_set_back_a_year(tmp_path: Path) -> 
             clock.wall -= timedelta(days=365)
         shutter = clock()
         saved = walk.store.save(raw_pair(number), visit=visit, tag_expected=tag_id, shutter=shutter)
-        walk.store.append(Decided(saved.key, Action.ACCEPT))
+        walk.store.append(Kept(saved.key))
     times = walk.season.visits[FIRST_DAY].compute_times()
     assert [(c.tag_id, c.at_cluster_s, c.since_last_s) for c in times.clusters] == [
-        (11, 10.0, None),
-        (12, 10.0, 20.0),
-        (21, 10.0, 20.0),
-        (22, 10.0, 20.0),
+        (11, 0.0, None),
+        (12, 0.0, 20.0),
+        (21, 0.0, 20.0),
+        (22, 0.0, 20.0),
     ]
     assert times.median_s == 20.0
 
@@ -265,7 +266,7 @@ def test_blocks_settings_and_sprays(walk: StoredWalk) -> None:
     walk.take(visit, 12)
     (seen,) = walk.season.visits.values()
     assert (len(walk.season.trees), len(walk.season.tree_of)) == (2, 4)
-    assert (seen.day, len(seen.captures), seen.finished) == (FIRST_DAY, 2, 1)
+    assert (seen.day, len(seen.captures), seen.scanned) == (FIRST_DAY, 2, 1)
     walk.store.append(
         SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, 80.0),
         SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, 120.0),

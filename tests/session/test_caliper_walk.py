@@ -67,7 +67,7 @@ def test_first_visit_takes_any_number_of_fruitlets(made: StoredWalk) -> None:
     assert visit.now.tag_id == 11
     enter(visit, [], finish=True)
     assert visit.now.tag_id == 12
-    assert visit.now.route.stops[0].state is ScanState.BY_CALIPERS
+    assert visit.now.route.stops[0].state is ScanState.MEASURED
     assert load_block_days(made.season)[0].sizes_mm == (8.0, 9.5)
 
 

@@ -87,8 +87,7 @@ class Operator:
         self.lists[self.tag_id] = FruitletList(
             (), step, turn_deg, ("view",) * is_usable, outcome=outcome
         )
-        state = ScanState.BY_CAMERA if step is NextStep.DONE else ScanState.OPEN
-        self.set_state(self.tag_id, state if is_usable else ScanState.DISCARDED)
+        self.set_state(self.tag_id, ScanState.MEASURED if is_usable else ScanState.TODO)
 
     def set_state(self, tag_id: int, state: ScanState) -> None:
         stops = (replace(s, state=state) if s.tag_id == tag_id else s for s in self.route.stops)
@@ -314,7 +313,7 @@ def test_glances_do_not_cost_the_pass(operator: Operator, glances: int) -> None:
     hand = operator.hand
     for _ in range(glances):
         operator.play(hand.hold(1), hand.walk_to(None), hand.hold(1))
-        operator.set_state(TAG, ScanState.UNKNOWN)
+        operator.set_state(TAG, ScanState.TODO)
         operator.play(hand.walk_to(TAG, -1.0))
     operator.scan()
     assert operator.heard[1::2] == [
@@ -464,7 +463,7 @@ def test_new_tag_is_scanned_on_a_learned_route() -> None:
     assert operator.tags == [FOREIGN] * ARC_VIEWS
 
 
-@pytest.mark.parametrize("state", [ScanState.BY_CAMERA, ScanState.SKIPPED])
+@pytest.mark.parametrize("state", [ScanState.MEASURED, ScanState.SKIPPED])
 def test_aiming_at_a_settled_cluster_only_shows_it(operator: Operator, state: ScanState) -> None:
     operator.set_state(NEXT, state)
     operator.hand.at = NEXT
@@ -476,7 +475,7 @@ def test_aiming_at_a_settled_cluster_only_shows_it(operator: Operator, state: Sc
 def test_cluster_chosen_by_key_ends_the_pass_and_outranks_the_old_aim(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
     operator.tag_id = NEXT
-    operator.set_state(TAG, ScanState.DISCARDED)
+    operator.set_state(TAG, ScanState.TODO)
     assert operator.heard[-1] == PassEnded(TAG, 1, False)
     operator.scan()
     assert (operator.tags, operator.tag_id) == ([TAG], NEXT)

@@ -23,8 +23,7 @@ from fieldcam.commands.navigation import go_to, skip_cluster
 from fieldcam.commands.undo import undo_fruitlets, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
-from fieldcam.journal.events import Decided, ResultChosen
-from fieldcam.types import Action
+from fieldcam.journal.events import ResultChosen
 
 
 @pytest.fixture
@@ -187,7 +186,7 @@ def test_a_new_count_is_not_compared_with_discarded_views(
     made: StoredWalk, visit: OpenVisit
 ) -> None:
     apply(visit, count(6))
-    made.store.append(*(Decided(each.id, Action.RETAKE) for each in visit.now.visit.captures))
+    made.discard(*(capture.id for capture in visit.now.visit.captures))
     finish(add_views(made, 4, later(ring()), 10, 45, -25))
     apply(visit, count(6))
     assert read_count(visit) == (6, 6)

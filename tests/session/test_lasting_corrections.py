@@ -24,7 +24,6 @@ from fieldcam.types import (
     Presence,
     Reason,
     ReasonCode,
-    ScanState,
     Status,
     Verdict,
 )
@@ -83,15 +82,14 @@ def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWa
     assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
 
 
-@pytest.mark.integration
-def test_undoing_an_answer_reopens_the_scan_that_it_finished(made: StoredWalk) -> None:
+def test_undoing_an_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None:
     finish(add_views(made, 0, ring()))
     spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
     visit = add_views(made, 4, spheres)
     apply(visit, on(None, mark_missing, Answer.HIDDEN))
-    assert visit.now.route.get_state(TAG_ID) is ScanState.BY_CAMERA
+    assert not visit.now.load_list(TAG_ID).unsettled
     apply(visit, do(undo_fruitlets, TAG_ID))
-    assert visit.now.route.get_state(TAG_ID) is ScanState.OPEN
+    assert len(visit.now.load_list(TAG_ID).unsettled) == 1
 
 
 @pytest.mark.integration

@@ -253,7 +253,7 @@ def test_wrong_tag_is_reported_and_not_accepted(walk: WalkHarness) -> None:
     assert walk.analysis.asked[-1][1] == Expectation(12)
     assert (state.tag_id, state.shown is not None) == (12, True)
     walk.after(do(finish_scan), Done)
-    assert (state_of(walk, 11), state_of(walk, 12)) == (ScanState.TODO, ScanState.BY_CAMERA)
+    assert (state_of(walk, 11), state_of(walk, 12)) == (ScanState.TODO, ScanState.MEASURED)
 
 
 @pytest.mark.parametrize("tag_id", [-1, 587])
@@ -274,7 +274,7 @@ def test_operator_overrides_misread_tag(walk: WalkHarness) -> None:
     assert walk.analysis.asked[-1][1].tag_id == 99
     assert (state.tag_id, state.warnings) == (11, ())
     walk.after(do(finish_scan), Done)
-    assert state_of(walk, 11) is ScanState.BY_CAMERA
+    assert state_of(walk, 11) is ScanState.MEASURED
 
 
 def test_completed_tag_gives_warning(walk: WalkHarness) -> None:
@@ -406,4 +406,4 @@ def test_undoing_adds_entries_and_removes_none(walk: WalkHarness) -> None:
     walk.after(do(finish_scan), Done)
     before = walk.store.journal.list_ids()
     walk.after(do(undo_last), Done)
-    assert walk.store.journal.list_ids() > before and walk.captures[0].action is None
+    assert walk.store.journal.list_ids() > before and not walk.captures[0].is_kept

@@ -92,7 +92,7 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
     _, state = walk.after(do(finish_scan), Refused)
     assert (state.tag_id, [record.tag_id for record in walk.captures]) == (12, [11])
     stop = state.route.find_stop(11)
-    assert stop is not None and stop.state is ScanState.BY_CAMERA
+    assert stop is not None and stop.state is ScanState.MEASURED
 
 
 DECISIONS: dict[str, Request] = {
@@ -114,7 +114,9 @@ def test_no_decision_is_made_during_retake(walk: WalkHarness, name: str) -> None
         refused, _ = walk.after(DECISIONS[name], Refused)
         assert refused.message == "A photo of this cluster is being taken. Wait until it appears."
     state = wait_until_saved(walk)
-    assert state.tag_id == 11 and all(record.action is None for record in walk.captures)
+    assert state.tag_id == 11 and not any(
+        each.is_kept or each.is_discarded for each in walk.captures
+    )
 
 
 MOVES: dict[str, Request] = {

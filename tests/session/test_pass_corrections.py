@@ -25,10 +25,7 @@ from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Scan
 from fieldcam.session import messages
-from fieldcam.tui.appearance import Tone
-from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict
-from fieldcam.types.scans import NextStep
 
 
 @pytest.fixture
@@ -53,6 +50,10 @@ def get_scan(walk: SteppedWalk, tag_id: int = TAG_ID) -> Scan:
     return walk.state.season.get_scan(tag_id, walk.state.day)
 
 
+def get_state(walk: SteppedWalk, tag_id: int = TAG_ID) -> ScanState:
+    return walk.state.season.load_state(tag_id, walk.state.day)
+
+
 def look_once_more(walk: SteppedWalk) -> None:
     walk.send(SHOOT)
     walk.expose()
@@ -69,7 +70,7 @@ def test_retake_discards_the_pass_with_its_looks_and_takes_another(walk: Stepped
     walk.send(do(retake))
     done = [each for each in walk.events if isinstance(each, messages.Done)]
     assert "6 views" in done[-1].message
-    assert (get_scan(walk).state, walk.state.fruitlets.fruitlets) == (ScanState.DISCARDED, ())
+    assert (get_state(walk), walk.state.fruitlets.fruitlets) == (ScanState.TODO, ())
     swing_again(walk)
     walk.analyze_all(hidden=2)
     assert [each.taken.view for each in get_scan(walk).views] == [1, 2, 3, 4, 5]
@@ -81,7 +82,7 @@ def test_retake_is_undone_in_one_step_and_repeating_it_adds_none(walk: SteppedWa
     before = walk.state.fruitlets
     for command in (retake, retake, undo_last):
         walk.send(do(command))
-    assert (get_scan(walk).state, walk.state.fruitlets) == (ScanState.BY_CAMERA, before)
+    assert (get_state(walk), walk.state.fruitlets) == (ScanState.MEASURED, before)
 
 
 @pytest.mark.integration
@@ -108,10 +109,10 @@ def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
     before = read_list(walk.state.fruitlets)
     walk.send(do(correct_tag, 12))
     assert len(walk.harness.analysis.asked) == ARC_VIEWS
-    assert (get_scan(walk).state, len(get_scan(walk, 12).views)) == (ScanState.TODO, ARC_VIEWS)
+    assert (get_state(walk), len(get_scan(walk, 12).views)) == (ScanState.TODO, ARC_VIEWS)
     assert read_list(walk.state.fruitlets) == before
     walk.send(do(undo_last))
-    assert (len(get_scan(walk).views), get_scan(walk, 12).state) == (ARC_VIEWS, ScanState.TODO)
+    assert (len(get_scan(walk).views), get_state(walk, 12)) == (ARC_VIEWS, ScanState.TODO)
 
 
 @pytest.mark.integration
@@ -208,8 +209,6 @@ def test_retake_discards_the_pass_that_was_moved_to_a_finished_tag(walk: Stepped
     assert get_scan(walk, 12).views == own
 
 
-@pytest.mark.integration
-def test_band_does_not_say_done_for_a_scan_that_undo_has_reopened(walk: SteppedWalk) -> None:
+def test_undo_of_one_view_leaves_a_complete_pass_measured(walk: SteppedWalk) -> None:
     walk.send(do(undo_last))
-    assert (get_scan(walk).state, walk.state.fruitlets.next_step) == (ScanState.OPEN, NextStep.DONE)
-    assert build_band(walk.state, None).tone is not Tone.GOOD
+    assert (get_state(walk), len(walk.state.fruitlets.used)) == (ScanState.MEASURED, ARC_VIEWS - 1)

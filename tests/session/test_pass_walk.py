@@ -16,7 +16,7 @@ from support.walks.grown import photograph
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, Revisited
 from support.walks.stepped import SteppedWalk
-from support.walks.stored import FIRST_DAY
+from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.passes import ARC_VIEWS
@@ -27,7 +27,7 @@ from fieldcam.commands.fruitlets import (
     match,
 )
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
-from fieldcam.commands.scans import finish_scan, record_finish
+from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import BlockCreated, Moved
@@ -61,9 +61,9 @@ def second(harness: WalkHarness) -> SteppedWalk:
     return start(harness)
 
 
-def list_captures(walk: SteppedWalk) -> list[tuple[int | None, Action | None]]:
-    found = walk.harness.captures
-    return [(each.taken.tag_expected, each.action) for each in found]
+def list_captures(walk: SteppedWalk) -> list[tuple[int | None, object]]:
+    tags = (capture.taken.tag_expected for capture in walk.harness.captures)
+    return list(zip(tags, list_actions(walk.state.season, walk.state.day), strict=True))
 
 
 @pytest.mark.integration
@@ -72,7 +72,7 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     walk.scan(11)
     walk.play(walk.hand.walk_to(12), walk.hand.hold(0.5), walk.hand.swing(40, 1))
     walk.analyze_all()
-    assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ScanState.BY_CAMERA)
+    assert (walk.state.tag_id, walk.state.route.stops[0].state) == (12, ScanState.MEASURED)
     assert not any(e.next_step for e in walk.events if isinstance(e, VerdictReady))
     walk.play(walk.hand.swing(40, 1), walk.hand.stay())
     walk.analyze_all()
@@ -102,13 +102,13 @@ def test_pass_is_the_same_on_a_later_visit(second: SteppedWalk) -> None:
     assert list_captures(second) == [(11, Action.ACCEPT)] * ARC_VIEWS
 
 
-def test_short_pass_is_finished_only_by_a_person(second: SteppedWalk) -> None:
+def test_short_pass_counts_only_if_a_person_keeps_it(second: SteppedWalk) -> None:
     second.play(second.hand.walk_to(11), second.hand.hold(0.5), second.hand.swing(20, 0.5))
     second.analyze_all()
     second.play(second.hand.stay())
-    assert second.state.scan_state is ScanState.UNKNOWN
+    assert second.state.scan_state is ScanState.TODO
     second.send(do(finish_scan))
-    assert second.state.route.get_state(11) is ScanState.BY_CAMERA
+    assert second.state.route.get_state(11) is ScanState.MEASURED
     assert list_captures(second) == [(11, Action.ACCEPT)] * 2
 
 
@@ -126,10 +126,10 @@ def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
         second.analyze_all(hidden=GONE)
     assert (second.state.fruitlets.next_step, len(list_captures(second))) == ("confirm", views)
     second.send(on(None, mark_missing, Answer.FALLEN))
-    assert second.state.scan_state is ScanState.BY_CAMERA
+    assert second.state.scan_state is ScanState.MEASURED
 
 
-def test_one_usable_view_of_a_pass_does_not_finish_a_first_visit(harness: WalkHarness) -> None:
+def test_one_usable_view_of_a_pass_does_not_complete_a_first_visit(harness: WalkHarness) -> None:
     walk = start(harness)
     walk.scan(11)
     walk.analyze(hidden=GONE)
@@ -137,7 +137,7 @@ def test_one_usable_view_of_a_pass_does_not_finish_a_first_visit(harness: WalkHa
         walk.analyze_all(is_blurred=True)
         walk.play(walk.hand.hold(1))
     assert walk.state.fruitlets.next_step is NextStep.CONFIRM
-    assert list_captures(walk) == [(11, None)] * (ARC_VIEWS + 1)
+    assert list_captures(walk) == [(11, Action.ACCEPT)] + [(11, Action.RETAKE)] * ARC_VIEWS
 
 
 def test_press_while_unplugged_is_refused_and_the_walk_goes_on(harness: WalkHarness) -> None:
@@ -269,7 +269,7 @@ def check_next_day(walk: SteppedWalk, tag_id: int) -> None:
         assert result.tag is not None
         read = encoded(replace(result, tag=replace(result.tag, id=tag_id)))
         walk.harness.store.save_result(made.take(visit.id, tag_id).key, read, 1.0)
-        record_finish(visit, tag_id, visit.now.day)
+        store_shown_numbers(visit, tag_id, visit.now.day)
         for row in visit.now.load_list(tag_id).fruitlets:
             if row.refs and row.earlier_refs:
                 match(visit, Pick.of(tag_id, visit.now.day, row), row.number)

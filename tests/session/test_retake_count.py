@@ -13,9 +13,9 @@ from fieldcam.commands.captures import retake
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_block_days
-from fieldcam.journal.events import AnalysisFailure, Decided, TagCorrected
+from fieldcam.journal.events import AnalysisFailure, TagCorrected
 from fieldcam.session.messages import Done
-from fieldcam.types import Action, EntryId, ReasonCode, Status
+from fieldcam.types import EntryId, ReasonCode, Status
 
 
 @pytest.fixture
@@ -62,7 +62,7 @@ def test_accepted_capture_counts_only_if_retaken(walk: WalkHarness) -> None:
     walk.made.accept(walk.visit, 11)
     other_crew = walk.made.accept(walk.visit, 11)
     assert count_retaken(walk) == 0
-    walk.store.append(Decided(other_crew, Action.RETAKE))
+    walk.made.discard(other_crew)
     assert count_retaken(walk) == 1
 
 

@@ -26,7 +26,7 @@ from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
-from fieldcam.journal.events import Decided
+from fieldcam.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Action, Answer, Presence, ScanState
@@ -185,7 +185,7 @@ def test_caliper_sheet_measures_a_cluster_whose_scan_failed(
     walk.send(do(go_to, TAG_ID))
     for _ in CLUSTER:
         walk.send(do(enter_caliper, 11.0))
-    assert walk.state.route.get_state(TAG_ID) is ScanState.BY_CALIPERS
+    assert walk.state.route.get_state(TAG_ID) is ScanState.MEASURED
     assert list(read_counted(open_visit(walk)).values()) == [(Presence.SIZED, 11.0)] * 4
 
 
@@ -197,7 +197,7 @@ def test_finish_moves_on_from_a_bare_cluster(walk: OrchardWalk) -> None:
 
 
 @pytest.mark.parametrize(("angles_deg", "is_measured"), [((0,), False), ((0, 30, -30), True)])
-def test_walking_on_settles_mixed_views_only_by_a_majority(
+def test_only_a_majority_settles_mixed_views(
     tmp_path: Path, angles_deg: tuple[float, ...], is_measured: bool
 ) -> None:
     other = [Sphere(k, np.array(fruit.center_mm), 15.0) for k, fruit in enumerate(OTHER_CLUSTER)]

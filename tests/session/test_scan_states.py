@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 from pathlib import Path
 
+import numpy as np
 import pytest
 from support.exchange import send_all
-from support.factories.clusters import later, ring
+from support.factories.clusters import Sphere, later, ring
 from support.outcomes import read_counted, read_list
 from support.requests import START_PREVIEW, apply, do, on
 from support.scans import TAG_ID, add_views, finish
@@ -22,6 +23,7 @@ from fieldcam.errors import AnalysisError
 from fieldcam.journal import events
 from fieldcam.types import Answer, Presence, ScanState
 
+OTHER_CLUSTER = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
 SHEET_MM = (11.5, 10.5, 10.0, 11.0, 9.0, 9.5)
 
 
@@ -75,13 +77,13 @@ def test_skipped_views_stay_out_when_the_cluster_is_measured_again(made: StoredW
     finish(add_views(made, 4, later(ring())))
     apply(go_back(made), do(skip_cluster))
     enter_sheet(visit := go_back(made))
-    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.MEASURED, SHEET_MM)
 
 
 def test_undoing_a_photo_after_a_skip_restores_the_skip(made: StoredWalk) -> None:
     apply(go_back(made), do(skip_cluster))
     visit = add_views(made, 4, later(ring()), 0)
-    assert get_state(visit) is ScanState.OPEN
+    assert get_state(visit) is ScanState.MEASURED
     apply(visit, do(undo_last))
     assert get_state(visit) is ScanState.SKIPPED
 
@@ -95,18 +97,22 @@ def test_photo_that_was_being_taken_does_not_end_a_skip(made: StoredWalk) -> Non
 
 
 @pytest.mark.integration
-def test_sheet_finishes_an_open_scan_everywhere(made: StoredWalk) -> None:
+@pytest.mark.parametrize("is_sheet_first", [False, True])
+def test_sheet_fills_the_gaps_of_a_measured_scan(made: StoredWalk, is_sheet_first: bool) -> None:
+    if is_sheet_first:
+        enter_sheet(go_back(made))
     visit = add_views(made, 4, later(ring())[:3], 0)
-    enter_sheet(visit)
-    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+    if not is_sheet_first:
+        enter_sheet(visit)
+    assert get_counted_sizes(visit) == pytest.approx((9.9, 10.5, 8.9, 8.4, 9.0, 9.5))
 
 
-@pytest.mark.integration
-def test_stray_photo_does_not_replace_a_sheet(made: StoredWalk) -> None:
+@pytest.mark.parametrize("spheres", [[], OTHER_CLUSTER])
+def test_sheet_stands_while_the_scan_is_unknown(made: StoredWalk, spheres: list[Sphere]) -> None:
     enter_sheet(go_back(made))
-    visit = add_views(made, 4, later(ring())[:1], 0)
+    visit = add_views(made, 4, spheres)
     apply(visit, do(go_to, 12))
-    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.BY_CALIPERS, SHEET_MM)
+    assert (get_state(visit), get_counted_sizes(visit)) == (ScanState.MEASURED, SHEET_MM)
 
 
 @pytest.mark.parametrize("first", [Answer.FALLEN, Answer.HIDDEN, 11.5])
@@ -130,7 +136,7 @@ def test_failed_analysis_does_not_keep_a_scan_open(made: StoredWalk) -> None:
     visit = add_views(made, 4, later(ring()))
     made.store.append(events.AnalysisFailure(made.take(visit.id, TAG_ID).key, "Error", "Crashed."))
     apply(visit, do(go_to, 12))
-    assert get_state(visit) is ScanState.BY_CAMERA
+    assert get_state(visit) is ScanState.MEASURED
     assert all(get_counted_sizes(visit))
 
 
@@ -145,7 +151,7 @@ def test_scan_is_finished_if_its_last_analysis_fails_after_walking_on(tmp_path: 
             walk.analyze()
         harness.analysis.waiting[-1].set_exception(AnalysisError("The analysis crashed."))
         walk.settle()
-        assert walk.state.route.stops[0].state is ScanState.BY_CAMERA
+        assert walk.state.route.stops[0].state is ScanState.MEASURED
         assert len(walk.state.season.load_list(TAG_ID, walk.state.day).used) == 4
 
 
@@ -161,7 +167,7 @@ def test_skip_does_not_cancel_a_scan_that_its_crew_did_not_know_of(
             store.append(events.VisitNoted(other.id, "Windy."))
         apply(other, do(skip_cluster))
         send_all(store, made.store)
-    assert get_state(visit) is ScanState.BY_CAMERA and all(get_counted_sizes(visit))
+    assert get_state(visit) is ScanState.MEASURED and all(get_counted_sizes(visit))
 
 
 @pytest.mark.parametrize(("answers", "is_finished"), [(5, False), (6, True)])
@@ -176,17 +182,17 @@ def test_answers_of_0_5_0_finish_a_scan_once_they_cover_the_cluster(
             visit.id, TAG_ID, number=number, seen_at=place, answer=Answer.FALLEN
         )
         made.store.append(answer)
-    assert get_state(visit).is_finished is is_finished
+    assert get_state(visit).is_known is is_finished
     assert len(read_counted(visit)) == (6 if is_finished else 0)
 
 
 @pytest.mark.integration
-def test_another_crews_open_scan_does_not_take_a_sheet_away(
+def test_another_crews_doubted_scan_does_not_take_a_sheet_away(
     made: StoredWalk, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     with small_store(tmp_path_factory.mktemp("other")) as store:
         send_all(made.store, store)
         enter_sheet(visit := go_back(made))
-        add_views(StoredWalk(store, range(500, 600)), 4, later(ring())[:4])
+        add_views(StoredWalk(store, range(500, 600)), 4, OTHER_CLUSTER)
         send_all(store, made.store)
     assert get_counted_sizes(visit) == SHEET_MM

@@ -12,7 +12,7 @@ from support.factories.results import encoded, make_analysis_result
 from support.requests import SHOOT, START_PREVIEW, Request, ask, do, on, one_more
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
-from support.walks.stored import FIRST_DAY
+from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import retake, write_note
@@ -88,10 +88,6 @@ def list_finished(walk: WalkHarness) -> dict[int, Presence]:
     return {each.number: each.presence for each in last.fruitlets}
 
 
-def list_actions(walk: WalkHarness) -> list[Action | None]:
-    return [each.action for each in walk.captures]
-
-
 def list_unsettled(state: WalkState) -> list[int]:
     return [each.number for each in state.fruitlets.unsettled]
 
@@ -111,7 +107,7 @@ def test_first_visit_asks_for_three_angles(first: WalkHarness) -> None:
     assert [step in MOVES for step in steps] == [True, True, False]
     # The middle view of a pass is searched in full again, in case the first one misled.
     assert [each.cluster_mm is None for _, each in first.analysis.asked] == [True, False, True]
-    assert list_actions(first) == [Action.ACCEPT] * 3
+    assert list_actions(first.made.season) == [Action.ACCEPT] * 3
     assert first.after(do(finish_scan), Done)[1].tag_id == 12
 
 
@@ -119,9 +115,9 @@ def test_late_retake_spares_the_next_photo(first: WalkHarness) -> None:
     earlier = CommandSubject.from_state(first.shoot(view(ring())))
     current = CommandSubject.from_state(first.shoot(view(ring(), 20)))
     assert first.after(do(run_if_current, earlier, retake), Refused)[0].message == TOO_LATE
-    assert list_actions(first) == [None, None]
+    assert list_actions(first.made.season) == [Action.ACCEPT] * 2
     first.after(do(run_if_current, current, retake), Done)
-    assert list_actions(first) == [None, Action.RETAKE]
+    assert list_actions(first.made.season) == [Action.ACCEPT, Action.RETAKE]
 
 
 def test_views_from_one_angle_do_not_complete_a_first_visit(first: WalkHarness) -> None:
@@ -151,7 +147,7 @@ def test_last_views_end_in_a_question_about_one_fruitlet(
     _, state = second.after(on(None, mark_missing, answer), Done)
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
     assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
-    assert list_actions(second) == [None] * MAX_VIEWS
+    assert list_actions(second.made.season, second.now.day) == [Action.ACCEPT] * MAX_VIEWS
     second.after(on(NUMBER, mark_missing, answer), Done)
     assert list_finished(second)[NUMBER] is presence
 
@@ -174,16 +170,15 @@ def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) ->
     assert set(list_finished(second).values()) == {Presence.FALLEN}
 
 
-def test_finishing_early_keeps_the_usable_views_and_can_be_undone(first: WalkHarness) -> None:
+def test_incomplete_scan_counts_with_its_usable_views(first: WalkHarness) -> None:
     first.shoot(view(ring()))
     before = first.shoot(flawed(view(ring(), 30), ReasonCode.BLURRED))
-    assert before.fruitlets.next_step is NextStep.RETAKE and before.scan_state is ScanState.OPEN
+    assert before.fruitlets.next_step is NextStep.RETAKE
     assert first.after(do(finish_scan), Done)[1].tag_id == 12
-    assert list_actions(first) == [Action.ACCEPT, Action.RETAKE]
+    assert list_actions(first.made.season) == [Action.ACCEPT, Action.RETAKE]
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
     _, state = first.after(do(undo_last), Done)
     assert (state.tag_id, state.route, state.fruitlets) == (TAG, before.route, before.fruitlets)
-    assert list_actions(first) == [None, None]
 
 
 def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: WalkHarness) -> None:
@@ -198,15 +193,15 @@ def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: Wal
 
 @pytest.mark.parametrize("move", [do(step, 1), do(go_to, 21), do(go_to_next_tree)])
 @pytest.mark.parametrize("is_pending", [False, True])
-def test_walking_on_finishes_the_scan(second: WalkHarness, move: Request, is_pending: bool) -> None:
+def test_scan_counts_after_walking_on(second: WalkHarness, move: Request, is_pending: bool) -> None:
     second.shoot(None if is_pending else view(without(ALL)))
     _, state = second.after(move, Done)
     if is_pending:
-        assert list_actions(second) == [None]
+        assert list_actions(second.made.season, second.now.day) == [None]
         second.analysis.waiting[0].set_result(encoded(view(without(ALL))))
         assert second.listener.next(VerdictReady).next_step is None
         state = second.listener.next(Changed).state
-    assert state.tag_id != TAG and state.route.stops[0].state is ScanState.BY_CAMERA
+    assert state.tag_id != TAG and state.route.stops[0].state is ScanState.MEASURED
     assert list_finished(second)[NUMBER] is Presence.NOT_SEEN
 
 
@@ -227,7 +222,10 @@ def test_photo_of_another_tag_adds_nothing(first: WalkHarness) -> None:
     assert (listed.next_step, listed.used) == (NextStep.RETAKE, before.used)
     assert listed.numbers == before.numbers
     first.after(do(finish_scan), Done)
-    assert list_actions(first) == [Action.ACCEPT, Action.RETAKE] and len(list_finished(first)) == 5
+    assert (
+        list_actions(first.made.season) == [Action.ACCEPT, Action.RETAKE]
+        and len(list_finished(first)) == 5
+    )
 
 
 def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHarness) -> None:
@@ -238,9 +236,7 @@ def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHar
     listed = second.after(ask("measure_at", state.shown.id, found.center_px), Done)[1].fruitlets
     assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
     assert listed.fruitlets[NUMBER - 1].rate_mm_per_day == pytest.approx(GROWN / DAYS)
-    assert list_actions(second) == [Action.ACCEPT]
     assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
-    assert list_actions(second) == [None]
 
 
 def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -> None:
@@ -275,9 +271,9 @@ def scan_first_cluster(walk: WalkHarness) -> WalkState:
     return state
 
 
-def test_complete_scan_finishes_by_itself_and_stays_current(first: WalkHarness) -> None:
+def test_complete_scan_counts_and_stays_current(first: WalkHarness) -> None:
     state = scan_first_cluster(first)
-    assert (state.tag_id, state.scan_state, state.next_tag) == (TAG, ScanState.BY_CAMERA, 12)
+    assert (state.tag_id, state.scan_state, state.next_tag) == (TAG, ScanState.MEASURED, 12)
     assert list_finished(first) == dict.fromkeys(range(1, 7), Presence.SIZED)
 
 
@@ -290,7 +286,7 @@ def test_shutter_button_alone_walks_from_cluster_to_cluster(first: WalkHarness) 
             first.analysis.waiting.pop().set_result(encoded(view(ring(), angle_deg, tag_id)))
             first.listener.next(VerdictReady)
             first.listener.next(Changed)
-    assert list_actions(first) == [Action.ACCEPT] * 6
+    assert list_actions(first.made.season) == [Action.ACCEPT] * 6
 
 
 @pytest.mark.parametrize("command", [do(retake), do(undo_last)])
@@ -301,7 +297,12 @@ def test_shutter_retakes_the_rejected_last_photo_of_a_finished_scan(
     assert build_band(first.after(command, Done)[1], None).tune in [Tune(each) for each in MOVES]
     state = first.shoot(view(ring(), -35))
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
-    assert list_actions(first) == [Action.ACCEPT, Action.ACCEPT, Action.RETAKE, Action.ACCEPT]
+    assert list_actions(first.made.season) == [
+        Action.ACCEPT,
+        Action.ACCEPT,
+        Action.RETAKE,
+        Action.ACCEPT,
+    ]
 
 
 def test_shutter_right_after_a_move_photographs_the_chosen_cluster(first: WalkHarness) -> None:
@@ -319,18 +320,18 @@ def test_undo_rejects_one_photo_after_another_across_clusters(first: WalkHarness
     scan_first_cluster(first)
     first.shoot(view(ring(), 0, tag_id=12))
     kept, rejected = Action.ACCEPT, Action.RETAKE
-    steps: list[tuple[int, list[Action | None]]] = [
+    steps = [
         (12, [kept, kept, kept, rejected]),
-        (11, [None, None, rejected, rejected]),
-        (11, [None, rejected, rejected, rejected]),
+        (11, [kept, kept, rejected, rejected]),
+        (11, [kept, rejected, rejected, rejected]),
         (11, [rejected] * 4),
     ]
     for tag_id, actions in steps:
         done, state = first.after(do(undo_last), Done)
         assert done.message == f"Undone: the photo on tag {tag_id}."
-        assert (state.tag_id, list_actions(first)) == (tag_id, actions)
+        assert (state.tag_id, list_actions(first.made.season)) == (tag_id, actions)
     first.after(do(undo_last), Refused)
-    assert scan_first_cluster(first).scan_state is ScanState.BY_CAMERA
+    assert scan_first_cluster(first).scan_state is ScanState.MEASURED
 
 
 def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> None:
@@ -341,7 +342,7 @@ def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> Non
     second.analysis.waiting[0].set_result(encoded(view(ALL, 30)))
     second.listener.next(VerdictReady)
     assert "note" in second.after(do(undo_last), Done)[0].message
-    assert list_actions(second) == [None, Action.RETAKE]
+    assert list_actions(second.made.season, second.now.day) == [Action.ACCEPT, Action.RETAKE]
 
 
 def test_shutter_photographs_the_cluster_that_the_camera_points_at(

@@ -15,9 +15,9 @@ from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_history
-from fieldcam.journal.events import Calipered, Decided
+from fieldcam.journal.events import Calipered, Kept
 from fieldcam.store.tables import update_tables
-from fieldcam.types import Action, EntryId
+from fieldcam.types import EntryId
 
 Known = tuple[float | None, float | None]
 """A size and its standard deviation, in millimeters."""
@@ -39,7 +39,7 @@ def read(walk: StoredWalk, visit: EntryId, sizes: Sequence[Known], orbit_deg: fl
     assert result.tag is not None
     capture = walk.take(visit, 11).key
     walk.store.save_result(capture, encoded(replace(result, tag=replace(result.tag, id=11))), 400.0)
-    walk.store.append(Decided(capture, Action.ACCEPT))
+    walk.store.append(Kept(capture))
 
 
 def test_result_keeps_sd_for_screens(walk: StoredWalk) -> None:

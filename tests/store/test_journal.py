@@ -18,12 +18,11 @@ from support.walks.stored import FIRST_DAY, START, SteppingClock, StoredWalk, se
 from fieldcam.errors import FieldcamError, StorageFullError
 from fieldcam.journal import events
 from fieldcam.journal.entries import decode_entry
-from fieldcam.journal.events import AccuracyChecked, BlockCreated, Decided, SignedIn
+from fieldcam.journal.events import AccuracyChecked, BlockCreated, Kept, SignedIn, TagCorrected
 from fieldcam.store.folder import LOG_NAME
 from fieldcam.store.journal import iter_log
 from fieldcam.store.store import Store, open_read_only
 from fieldcam.store.tables import update_tables
-from fieldcam.types import Action
 from fieldcam.types.accuracy import AccuracyOutcome
 
 WRITER = """
@@ -93,7 +92,7 @@ def test_each_entry_has_author_time_and_reason(store: Store) -> None:
 
 
 @pytest.mark.parametrize(
-    "bad", [Decided("a" * 32, Action.ACCEPT), AccuracyChecked("x", AccuracyOutcome.PASS, 1, 1, 0)]
+    "bad", [Kept("a" * 32), AccuracyChecked("x", AccuracyOutcome.PASS, 1, 1, 0)]
 )
 def test_failed_command_stores_nothing_and_leaves_no_gap(store: Store, bad: events.Event) -> None:
     with pytest.raises(FieldcamError):
@@ -119,10 +118,10 @@ def test_latest_statement_does_not_depend_on_the_clock(tmp_path: Path) -> None:
     with small_store(tmp_path, clock := SteppingClock()) as store:
         walk = StoredWalk(store)
         capture = walk.take(walk.visit(), 11).key
-        store.append(Decided(capture, Action.RETAKE))
+        store.append(TagCorrected(capture, 21))
         clock.wall -= timedelta(days=365)
-        store.append(Decided(capture, Action.ACCEPT))
-        assert walk.season.captures[capture].action is Action.ACCEPT
+        store.append(TagCorrected(capture, 12))
+        assert walk.season.captures[capture].tag_id == 12
 
 
 def test_block_and_visit_are_created_only_once(store: Store) -> None:

@@ -21,7 +21,7 @@ from fieldcam.journal.events import (
     BlockRenamed,
     Calipered,
     CalipersFinished,
-    Decided,
+    Kept,
     KingChosen,
     Sprayed,
     TagAssigned,
@@ -32,7 +32,6 @@ from fieldcam.session.messages import Done
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.store.tables import TABLES, update_tables
-from fieldcam.types import Action
 
 SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
 
@@ -69,7 +68,7 @@ def test_a_glance_has_fruitlets_only_once_a_person_accepts_it(walk: StoredWalk) 
     assert select(walk.store, "SELECT count(*), count(number) FROM detections WHERE tag = 21") == [
         (8, 0)
     ]
-    walk.store.append(Decided(capture, Action.ACCEPT))
+    walk.store.append(Kept(capture))
     update_tables(walk.store)
     assert len(select(walk.store, SIZES)) == len(before) + 5
 
@@ -84,7 +83,7 @@ def test_slow_update_does_not_overwrite_a_newer_one(walk: StoredWalk) -> None:
     def load_and_be_overtaken(block: str) -> StoredSeason:
         season = load_season(block)
         patcher.stop()
-        walk.store.append(Decided(capture, Action.ACCEPT))
+        walk.store.append(Kept(capture))
         update_tables(walk.store)
         overtaken.append(dump(walk.store))
         return season

@@ -251,14 +251,14 @@ def test_recovery_without_data_is_rejected(tmp_path: Path) -> None:
         recover(tmp_path)
 
 
-def test_captures_without_result_are_analyzed_but_not_accepted(tmp_path: Path) -> None:
+def test_captures_without_result_are_analyzed_once(tmp_path: Path) -> None:
     with small_store(tmp_path) as store:
         walk, analyzer = StoredWalk(store), ImmediateAnalyzer(FakeAnalyst())
         store.save(
             raw_pair(), walk.visit(), tag_expected=11, calibration=store.save_calibration(b"x")
         )
         assert [each.problem for each in analyze_backlog(store, analyzer)] == [""]
-        assert walk.season.get_scan(11, FIRST_DAY).state is ScanState.OPEN
+        assert walk.season.load_state(11, FIRST_DAY) is ScanState.MEASURED
         assert list(analyze_backlog(store, analyzer)) == []
 
 

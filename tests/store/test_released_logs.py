@@ -13,7 +13,7 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = set()
+UNRELEASED: set[type[events.Event]] = {events.Kept}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 
@@ -46,7 +46,7 @@ def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
     assert [capture.tag_id for capture in north.withdrawn.values()] == [23]
     views = list(south.captures.values())
     assert [each.result.pass_view for each in views if each.result] == list(range(12))
-    assert [each.is_kept for each in views] == [True] + [False] * 11
+    assert all(each.is_kept for each in views)
     assert {south.get_tag_size_mm(each) for each in views} == {27.5}
 
 

@@ -62,7 +62,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
         "Record .* does not match its checksum",
     ),
     "a decision is gone": (
-        lambda f: tamper(f, "DELETE FROM journal WHERE kind = 'Decided'"),
+        lambda f: tamper(f, "DELETE FROM journal WHERE kind = 'Kept'"),
         "has lost 3 records",
     ),
     "a line is changed": (lambda f: flip_a_bit(f / LOG_NAME), "lacks 1 record"),

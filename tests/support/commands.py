@@ -38,6 +38,10 @@ class Case:
         return self.visit.now.season.get_scan(self.tag_id, self.before.day)
 
     @property
+    def state(self) -> ScanState:
+        return self.visit.now.season.load_state(self.tag_id, self.before.day)
+
+    @property
     def listed(self) -> FruitletList:
         return self.visit.now.load_list(self.tag_id)
 
@@ -50,7 +54,7 @@ class Case:
 
 def skip(case: Case) -> Checked:
     def check(message: str) -> bool:
-        return case.scan.state is ScanState.SKIPPED and not read_counted(case.visit, case.tag_id)
+        return case.state is ScanState.SKIPPED and not read_counted(case.visit, case.tag_id)
 
     return do(navigation.skip_cluster), check
 
@@ -59,9 +63,9 @@ def retake(case: Case) -> Checked:
     def check(message: str) -> bool:
         last = case.old_scan.captures[-1]
         stated = re.match(r"Discarded (\d+)", message)
-        if stated and len(case.old_scan.kept) - len(case.scan.kept) != int(stated[1]):
+        if stated and len(case.old_scan.active) - len(case.scan.active) != int(stated[1]):
             return False
-        passes = {(each.entry.device, each.taken.pass_id or each.id) for each in case.scan.kept}
+        passes = {(each.entry.device, each.taken.pass_id or each.id) for each in case.scan.active}
         return (last.entry.device, last.taken.pass_id or last.id) not in passes
 
     return do(captures.retake), check
@@ -69,7 +73,7 @@ def retake(case: Case) -> Checked:
 
 def start_again(case: Case) -> Checked:
     def check(message: str) -> bool:
-        return case.scan.state.is_due and not case.listed.count(Presence.SIZED, Presence.SEEN)
+        return case.state.is_due and not case.listed.count(Presence.SIZED, Presence.SEEN)
 
     return do(captures.start_again), check
 
@@ -79,7 +83,7 @@ def correct_tag(case: Case) -> Checked:
 
     def check(message: str) -> bool:
         moved = {each.id for each in case.old_scan.captures} - {e.id for e in case.scan.captures}
-        kept = case.visit.now.season.get_scan(tag_id, case.before.day).kept
+        kept = case.visit.now.season.get_scan(tag_id, case.before.day).active
         count = int(message.split()[0]) if message[0].isdigit() else 1
         return len(moved) == count and moved <= {each.id for each in kept}
 
@@ -108,7 +112,7 @@ def point(case: Case) -> Checked:
 
 def finish(case: Case) -> Checked:
     def check(message: str) -> bool:
-        return case.scan.state.is_finished == ("is finished" in message)
+        return case.state.is_known == ("is finished" in message or "is bare" in message)
 
     return do(scans.finish_scan), check
 
@@ -190,7 +194,7 @@ def enter_count(case: Case) -> Checked:
 
 def enter_caliper(case: Case) -> Checked:
     def check(message: str) -> bool:
-        if case.scan.state is ScanState.SKIPPED:
+        if case.state is ScanState.SKIPPED:
             return calipers.NOT_YET in message
         is_check = calipers.ONLY_A_CHECK in message
         expected_mm = (case.new_row.camera_mm if is_check else None) or case.size_mm
@@ -202,7 +206,7 @@ def enter_caliper(case: Case) -> Checked:
 def finish_calipers(case: Case) -> Checked:
     def check(message: str) -> bool:
         is_check = calipers.ONLY_A_CHECK in message
-        return case.scan.state.is_finished and is_check == bool(case.listed.used)
+        return case.state.is_known and is_check == bool(case.listed.used)
 
     return do(calipers.finish_calipers), check
 

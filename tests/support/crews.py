@@ -74,11 +74,11 @@ def describe(season: Season) -> object:
         (season.catalog.blocks, season.block, season.trees, season.tree_of, season.route),
         (season.settings, season.sprays, season.days, season.unknown, season.waiting),
         [
-            (c.id, c.day, c.tag_id, c.action, c.result, list_ids(c.facts))
+            (c.id, c.day, c.tag_id, c.is_kept, c.is_discarded, c.result, list_ids(c.facts))
             for c in season.captures.values()
         ],
         [
-            (s.tag_id, s.day, s.state, list_ids(s.facts))
+            (s.tag_id, s.day, s.is_skipped, s.has_measurements, list_ids(s.facts))
             for v in season.visits.values()
             for s in v.scans
         ],

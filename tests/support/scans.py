@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fieldcam.commands.scans import record_finish
+from fieldcam.commands.scans import store_shown_numbers
 from fieldcam.commands.visit import OpenVisit, VisitReader
 from support.factories.clusters import Sphere, made_scan
 from support.factories.results import encoded
@@ -15,7 +15,7 @@ TAG_ID = 11
 def add_views(
     walk: StoredWalk, day: int, spheres: Sequence[Sphere], *orbits_deg: float
 ) -> OpenVisit:
-    """Store the views of `made_scan`, and return the visit, whose scan is still open."""
+    """Store the views of `made_scan`, and return the visit, whose numbers are not stored yet."""
     visit = OpenVisit(walk.store, walk.visit(day))
     for view in made_scan(day, spheres, *orbits_deg).views:
         assert view.result.tag is not None
@@ -25,8 +25,8 @@ def add_views(
 
 
 def finish(visit: OpenVisit) -> OpenVisit:
-    """Finish the scan, as walking on does."""
-    assert visit.store.transact(record_finish, visit, TAG_ID, visit.now.day)
+    """Store the scan's numbers, as walking on does."""
+    visit.store.transact(store_shown_numbers, visit, TAG_ID, visit.now.day)
     return visit
 
 

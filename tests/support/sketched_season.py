@@ -18,7 +18,7 @@ from fieldcam.journal.entries import Moment
 from fieldcam.journal.events import (
     BlockCreated,
     Calipered,
-    Decided,
+    Kept,
     Missing,
     Numbered,
     PhotoNoted,
@@ -31,7 +31,6 @@ from fieldcam.journal.events import (
 from fieldcam.store.store import Store, open_store
 from fieldcam.store.tables import update_tables
 from fieldcam.types import (
-    Action,
     Answer,
     DataKind,
     EntryId,
@@ -248,7 +247,7 @@ class _SeasonWriter:
         pixels = [to_pixel(each.center_px) for each in encoded.decoded.fruitlets]
         last = taken.visit == len(DAYS) - 1
         if not (last and taken.cluster == UNDECIDED):
-            store.append(Decided(capture, Action.ACCEPT), *self._iter_falls(visit, taken))
+            store.append(Kept(capture), *self._iter_falls(visit, taken))
         for each, at_px in zip(sketch.fruit, pixels, strict=False):
             self._first_seen.setdefault((taken.cluster, each.id), (capture, at_px))
         if last and taken.cluster in FROST_CHECKED_CLUSTERS:

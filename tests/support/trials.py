@@ -7,7 +7,7 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.commands.scans import record_finish
+from fieldcam.commands.scans import store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.evaluation.calipers import read_caliper_table
 from fieldcam.evaluation.comparison import compare_block
@@ -38,21 +38,26 @@ class Trial:
         return OpenVisit(self.walk.store, self.walk.visit(day))
 
     def scan(
-        self, *days: int, tags: Iterable[int] = TAGS, scale: float = 1, found: int = 5
+        self,
+        *days: int,
+        tags: Iterable[int] = TAGS,
+        scale: float = 1,
+        found: int = 5,
+        offset_mm: float = 0,
     ) -> None:
         """Store scans of the first `found` fruitlets, with 0.1 mm of noise."""
         for day in days:
             visit = self.open(day)
             for tag in tags:
                 true_mm = self._first_mm[tag] + day * self._rates[tag]
-                sizes_mm = self._rng.normal(scale * true_mm, 0.1).tolist()
+                sizes_mm = self._rng.normal(scale * true_mm + offset_mm, 0.1).tolist()
                 self.errors_mm.setdefault(day, []).extend(sizes_mm - true_mm)
                 result = made_view("", ring(sizes_mm)[:found]).result
                 assert result.tag is not None
                 result = replace(result, tag=replace(result.tag, id=tag))
                 visit.store.save_result(self.walk.take(visit.id, tag).key, encoded(result), 400.0)
                 if found:
-                    visit.store.transact(record_finish, visit, tag, visit.now.day)
+                    visit.store.transact(store_shown_numbers, visit, tag, visit.now.day)
 
     def list_rows(
         self, *days: int, tags: Iterable[int] = TAGS

@@ -74,7 +74,8 @@ class Crew:
             for each in (*scan.facts.all(Added), *scan.facts.all(KingChosen)):
                 yield (scan.tag_id, scan.day, each.fact), each.describe()
         for capture in season.captures.values():
-            yield from [(capture.id, capture.action)] if capture.action else ()
+            if capture.is_discarded:
+                yield capture.id, True
             yield from (
                 ((capture.id, each.describe()), True) for each in capture.facts.all(Outlined)
             )

@@ -71,7 +71,7 @@ INVALID: dict[str, Callable[[Lines], object]] = {
     "an operator who rings": edit_entry(operator="Ann\a"),
     "the last logical time": edit_entry(logical_time=2**62),
     "a logical time in the far future": edit_entry(logical_time=10**17),
-    "no such decision": edit_event("Decided", action="delete"),
+    "no such verdict": edit_event("Analyzed", status="delete"),
     "no events": edit_entry(events=[]),
 }
 
@@ -138,7 +138,7 @@ def test_malicious_paths_and_symlinks_are_not_followed(inbox: Path, tmp_path: Pa
 
 
 FORGERIES: dict[str, Callable[[Lines], object]] = {
-    "a changed value": edit_event("Decided", action="retake"),
+    "a changed value": edit_event("Analyzed", status="retake"),
     "a changed time": edit_entry(logical_time=500),
     "no signature": edit_line(signature=None),
     "another row's signature": lambda lines: lines[-1].update(signature=lines[-2]["signature"]),

@@ -56,7 +56,7 @@ def test_lost_and_new_fruitlet_count_once_in_the_block_record() -> None:
     new = Sphere(9, np.array([-14.0, 22.0, 14.0]), 4.5)
     leaf = Pose(leaf_mm={"from": 0.0, "to": 60.0})
     second = made_visit(2, made_view("b", [*later(ring(without=1)), new], leaf))
-    tracking = track_fruitlets([made_scan(0, ring()), replace(second, is_finished=True)])
+    tracking = track_fruitlets([made_scan(0, ring()), second])
     assert {(1, 1, 1), (9,)} < set(list_track_ids(tracking.tracks))
     record = build_block_record("North", {17: list_visits(tracking)})
     sightings = {each.fruitlet: each.sightings for each in record.fruitlets}

@@ -9,11 +9,11 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.commands.state import WalkState, WalkSummary
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Decided, Skipped
+from fieldcam.journal.events import Kept, Skipped
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band, format_views
-from fieldcam.types import Action, ReasonCode, ScanState, Status
+from fieldcam.types import ReasonCode, ScanState, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
@@ -43,7 +43,7 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
         (replace(AIM, tag_id=22), (Tone.PLAIN, "○ SKIPPED", None)),
         (replace(AIM, camera=CameraState.EXPOSING), (Tone.BUSY, "● PHOTO", None)),
         (replace(AIM, shown=shown_with(tmp_path)), (Tone.BUSY, "● MEASURING", None)),
-        (replace(AIM, shown=shown_with(tmp_path, action=Action.RETAKE)), look(AIM)),
+        (replace(AIM, shown=shown_with(tmp_path, is_discarded=True)), look(AIM)),
         (blurred, (Tone.BAD, "✗ RETAKE", Tune.TROUBLE)),
         (with_step(asking, NextStep.LEFT), (Tone.ASK, "◀ MOVE LEFT", Tune.LEFT)),
         (with_step(asking, NextStep.RIGHT), (Tone.ASK, "▶ MOVE RIGHT", Tune.RIGHT)),
@@ -114,10 +114,10 @@ def test_flaws_and_warnings_are_named(tmp_path: Path) -> None:
 
 
 def test_all_done_only_if_nothing_was_left_out() -> None:
-    done, skipped = ScanState.BY_CAMERA, ScanState.SKIPPED
-    band = build_band(ended(skipped, ScanState.OPEN, skipped, done), None)
+    done, skipped = ScanState.MEASURED, ScanState.SKIPPED
+    band = build_band(ended(skipped, ScanState.WAITING, skipped, done), None)
     assert (band.tone, band.headline) == (Tone.ASK, "! END OF ROUTE")
-    assert "Skipped: tags 11, 21. Unfinished: tag 12." in band.sentence
+    assert "Skipped: tags 11, 21. Not analyzed: tag 12." in band.sentence
     for is_later in (False, True):
         summary = WalkSummary(4, 0, 0, (11, 12), is_later)
         band = build_band(replace(ended(*[done] * 4), summary=summary), None)
@@ -133,12 +133,12 @@ def test_summary_is_computed_once_nothing_is_due(tmp_path: Path) -> None:
         view = OpenVisit(store, visit)
         assert view.build_state().summary is None
         again = made.take(visit, 11).key
-        store.append(Decided(again, Action.RETAKE))
+        made.discard(again)
         made.accept(visit, 11)
         made.accept(visit, 12)
         unread = made.take(visit, 21).key
         store.append(
-            Decided(unread, Action.ACCEPT),
+            Kept(unread),
             Skipped(visit, 22),
         )
         assert view.build_state().summary == WalkSummary(3, 1, 1, (21,), True)

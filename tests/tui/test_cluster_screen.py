@@ -19,7 +19,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import (
     Calipered,
     CalipersFinished,
-    Decided,
+    Kept,
     KingChosen,
     PhotoNoted,
     Skipped,
@@ -27,7 +27,7 @@ from fieldcam.journal.events import (
 from fieldcam.tui.screens.cluster_screen import NO_PHOTO
 from fieldcam.tui.text.history import format_agreement
 from fieldcam.tui.widgets.scan import FruitletTable
-from fieldcam.types import Action, DetectionRef
+from fieldcam.types import DetectionRef
 
 pytestmark = pytest.mark.integration
 
@@ -46,14 +46,11 @@ def past(tmp_path: Path) -> Iterator[Past]:
     with small_store(tmp_path) as store:
         made, captures = StoredWalk(store), []
         store.operator = "Ann"
-        for day, count, action in (
-            (0, 3, Action.RETAKE),
-            (0, 5, Action.ACCEPT),
-            (2, 4, Action.ACCEPT),
-        ):
+        for day, count in (0, 3), (0, 5), (2, 4):
             captures.append(made.take(made.visit(day), 11).key)
             made.read(captures[-1], 11, count)
-            store.append(Decided(captures[-1], action))
+        made.discard(captures[0])
+        store.append(*map(Kept, captures[1:]))
         made.read(made.take(made.visit(), 12).key, 12)
         store.append(Skipped(made.visit(2), 21))
         state = OpenVisit(store, made.visit(2)).build_state()
@@ -93,9 +90,9 @@ def test_photos_wrap_around_and_marks_apply_to_the_one_shown(past: Past) -> None
             assert caption in driven.text
         await driven.click_ring("#now", "3")
         await driven.press("k", "m", *"9.5", "enter", "m", "escape", "enter")
-        assert "no unfinished scan" in driven.text
+        assert "nothing to keep" in driven.text
         await driven.press("n", "enter")
-        assert "Tag 12" in driven.text and "unfinished" in driven.text
+        assert "Tag 12" in driven.text
 
     *marks, finish = drive(SMALL, script).walk.asked
     assert marks == [

@@ -31,7 +31,7 @@ def test_season_stops_before_cluster_that_needs_confirmation(folder: Path) -> No
     with open_read_only(folder) as store:
         season = store.choose_season(None)
         now = VisitReader(store, season.visits[max(season.visits)].ids[0]).now
-    assert (now.tag_id, len(season.get_scan(57, now.day).undecided)) == (57, 1)
+    assert (now.tag_id, len(season.get_scan(57, now.day).views)) == (57, 1)
 
 
 def test_frost_has_effect_of_second_spray(folder: Path) -> None:

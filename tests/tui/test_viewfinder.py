@@ -27,7 +27,7 @@ from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.viewfinder.link_dialog import QrSketch
 from fieldcam.tui.viewfinder.presenter import PagePresenter, name_buttons
-from fieldcam.types import Action, Answer, Status
+from fieldcam.types import Answer, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
@@ -167,7 +167,7 @@ def test_pause_moves_no_button_under_the_finger(tmp_path: Path) -> None:
 def test_discarded_photo_is_not_offered_and_a_prompt_hides_no_error(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
-        await driven.send(replace(AIM, shown=shown_with(tmp_path, action=Action.RETAKE)))
+        await driven.send(replace(AIM, shown=shown_with(tmp_path, is_discarded=True)))
         assert phone.content.photo is None
         await phone.tap("Count")
         await driven.send(CorruptionFound("A photo is corrupted."))

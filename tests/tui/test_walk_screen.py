@@ -22,7 +22,7 @@ from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import add_by_hand, mark_missing, strike
 from fieldcam.commands.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.commands.scans import confirm_cluster, finish_if_done, finish_scan
+from fieldcam.commands.scans import confirm_cluster, finish_scan, store_final_numbers
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
@@ -401,7 +401,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
         if step == "view":
             pose = replace(rng.choice([LEAF, TURNED]), orbit_deg=rng.choice([-30, 0, 30]))
             cluster.photograph(cluster.visit, rng.sample(list(later(ring())), 4), pose)
-            finish_if_done(view)
+            store_final_numbers(view, view.now.tag_id)
         elif step == "click":
             await driven.click("#fruitlets", (3, rng.randint(2, 7)))
         else:

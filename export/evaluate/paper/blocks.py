@@ -47,9 +47,9 @@ def evaluate_block(
         InputError: If the camera and the calipers have no fruit in common.
     """
     calipers, table_notes = _interpret_table(season, table or load_entered_table(season))
-    days = [visit.day for visit in season.visits.values() if visit.finished and visit.captures]
+    days = [visit.day for visit in season.visits.values() if visit.scanned and visit.captures]
     photographed = frozenset(
-        s.tag_id for v in season.visits.values() for s in v.scans if s.state.is_finished and s.views
+        s.tag_id for v in season.visits.values() for s in v.scans if s.has_measurements and s.views
     )
     measured = frozenset(each.tag_id for each in calipers.fruitlets)
     forecasts = _Forecasts(calipers, days, photographed & measured)
@@ -184,7 +184,7 @@ def _summarize_times(season: Season) -> dict[str, Timing]:
     """Summarize the times per cluster over all visits, excluding pauses."""
     clusters = [each for visit in season.visits.values() for each in visit.compute_times().clusters]
     timed = {
-        "from the first photo to acceptance": [c.at_cluster_s for c in clusters],
+        "from the first photo to the last": [c.at_cluster_s for c in clusters],
         "from one cluster to the next, including walking": [c.since_last_s for c in clusters],
     }
     found = {

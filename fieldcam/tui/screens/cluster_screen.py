@@ -64,7 +64,7 @@ class ClusterScreen(Page):
         Binding("0", "match(0)", "No match", show=False, tooltip="It is another fruitlet"),
         Binding("f", "answer('fallen')", "Fallen", show=False, tooltip="The fruitlet had fallen"),
         Binding("h", "answer('hidden')", "Hidden", show=False, tooltip="It was still there"),
-        Binding("enter", "finish", "Finish", show=False, tooltip="Finish this photo's scan"),
+        Binding("enter", "finish", "Finish", show=False, tooltip="Keep this photo's scan as it is"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
@@ -161,7 +161,7 @@ class ClusterScreen(Page):
         if history.shown is not None:
             ids = [capture.id for capture in history.captures]
             place = ids.index(history.shown.id) + 1
-            caption = text.format_caption(history.shown.capture, place, len(ids))
+            caption = text.format_caption(history.shown.capture, place, len(ids), history.fruitlets)
         before = sketch_photo(history.earlier, Tone.BUSY, chosen)
         picture, panel = self.query_one("#before", Picture), self.query_one("#before-panel")
         if history.comparison and picture.can_show_strip and not self._wants_whole:
@@ -274,11 +274,11 @@ class ClusterScreen(Page):
             self.walk.do(fruitlets.mark_missing, pick, Answer(answer))
 
     def action_finish(self) -> None:
-        """Finish the displayed photo's scan."""
+        """Keep the displayed photo's scan as it is, although it does not count by itself."""
         shown = self._history.shown
         tag_id = self._history.tag_id
-        if shown is None or tag_id is None or shown.capture.action is not None:
-            self.show_notice(Notice("There is no unfinished scan in this photo."))
+        if shown is None or tag_id is None or shown.capture.is_kept or shown.capture.is_discarded:
+            self.show_notice(Notice("There is nothing to keep in this photo."))
         else:
             self.walk.do(finish_scan, (tag_id, self._history.day))
 

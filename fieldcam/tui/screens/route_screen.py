@@ -39,18 +39,14 @@ from fieldcam.types import ScanState, Stop
 SYMBOLS = {
     ScanState.TODO: ("○", "$foreground"),
     ScanState.WAITING: ("●", "$primary"),
-    ScanState.OPEN: ("●", "$primary"),
-    ScanState.DISCARDED: ("✗", "$error"),
-    ScanState.BY_CAMERA: ("✓", "$success"),
-    ScanState.EXTENDED: ("✓", "$success"),
-    ScanState.BY_CALIPERS: ("✓", "$success"),
     ScanState.SKIPPED: ("-", "$secondary"),
+    ScanState.MEASURED: ("✓", "$success"),
     ScanState.BARE: ("✓", "$success"),
-    ScanState.UNKNOWN: ("✗", "$error"),
 }
+RETAKE = "✗", "$error"
 QUESTION = "?", "$warning"
 MAX_ROW_HEIGHT = 4
-LEGEND = "✓ done  ? question  ● begun  ○ to do  ✗ retake  - skipped  # count"
+LEGEND = "✓ done  ? question  ● waiting  ○ to do  ✗ retake  - skipped  # count"
 COUNT_TODAY = "To enter a count, select a cluster with # and press V."
 COUNT_NEXT_TIME = "On the next visit, count the fruitlets of the clusters with #."
 VISIT_HEADINGS = (
@@ -219,13 +215,15 @@ class RouteScreen(Page):
 def _choose_symbol(
     stop: Stop, is_adequate: bool | None, questions: frozenset[int]
 ) -> tuple[str, str]:
-    """Return a cluster's symbol and color. `is_adequate` is None if it is not finished."""
+    """Return a cluster's symbol and color. `is_adequate` is None if it is not measured."""
     if is_adequate is False:
-        return SYMBOLS[ScanState.DISCARDED]
+        return RETAKE
     if stop.tag_id in questions:
         return QUESTION
     if is_adequate and stop.state.is_due:
-        return SYMBOLS[ScanState.BY_CAMERA]  # It was finished on another day of this visit.
+        return SYMBOLS[ScanState.MEASURED]  # It was measured on another day of this visit.
+    if stop.state.is_due and stop.has_photos:
+        return RETAKE
     return SYMBOLS[stop.state]
 
 
@@ -235,7 +233,7 @@ def _list_to_count(state: WalkState) -> frozenset[int]:
     A phone's user has no laptop in the orchard, and must note the tags beforehand.
     """
     stops = state.route.stops
-    if any(stop.is_to_count or stop.state is ScanState.TODO for stop in stops):
+    if any(stop.is_to_count or (stop.state.is_due and not stop.has_photos) for stop in stops):
         return frozenset(stop.tag_id for stop in stops if stop.is_to_count and stop.counted is None)
     return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
 

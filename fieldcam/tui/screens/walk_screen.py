@@ -342,9 +342,8 @@ class WalkScreen(RoutePage):
             self.send(scans.finish_scan)
 
         state = self.state
-        is_open = state is not None and not state.scan_state.is_at_rest
         listed = state.fruitlets if state else FruitletList()
-        if is_open and listed.used and listed.next_step is not NextStep.DONE:
+        if listed.used and listed.next_step is not NextStep.DONE:
             self._ask(ConfirmationRequested("This scan is not complete. Finish it anyway?", finish))
         else:
             finish()

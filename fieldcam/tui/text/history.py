@@ -11,16 +11,19 @@ from fieldcam.dataset.strips import PRESENCE_LABELS
 from fieldcam.evaluation.agreement import MIN_PAIRS_FOR_LIMITS, compute_agreement
 from fieldcam.journal.season import Capture, Correction, Scan
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.types import Action, EntryId, Presence
+from fieldcam.types import EntryId, Presence
 from fieldcam.types.scans import FruitletList
 
 DAY_HEADINGS = ("<visit", "photos", "fruitlets", "mean mm", "<sizes, mm")
 
 
-def format_caption(capture: Capture, number: int, count: int) -> str:
-    """Format a capture's time, `number` among the cluster's photos, counted from 1, and fate."""
-    fates = {None: "unfinished", Action.ACCEPT: ""}
-    fate = fates.get(capture.action, "not used") if capture.result else "no sizes"
+def format_caption(capture: Capture, number: int, count: int, listed: FruitletList) -> str:
+    """Format a capture's time, its `number` among the cluster's photos, and its use in a list."""
+    fate = ""
+    if capture.result is None:
+        fate = "no sizes"
+    elif capture.id not in listed.used:
+        fate = "not used"
     at = capture.taken.exposure.taken_at
     is_clock_right = timedelta(0) <= at.date() - capture.day <= timedelta(days=1)
     when = f"{format_day(at.date() if is_clock_right else capture.day)} {at:%H:%M}"

@@ -3,12 +3,12 @@
 from dataclasses import dataclass, replace
 
 from fieldcam._util.text import format_count
-from fieldcam.commands.state import Stage, WalkState
+from fieldcam.commands.state import DisplayedCapture, Stage, WalkState
 from fieldcam.commands.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
-from fieldcam.types import Action, Presence, ScanState, Status
+from fieldcam.types import Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
@@ -103,7 +103,6 @@ def format_progress(state: WalkState) -> str:
 
 def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
     """Return the band of a walk that nothing stops."""
-    guide = Guide.NOTHING if cue is None else cue.guide
     band = _guide_aim(state, cue) or _find_activity(state)
     if band is not None:
         return band
@@ -126,16 +125,12 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
             f" its {format_count(len(listed.used), 'view')}."
         )
         return Band(Tone.ASK, "○ INCOMPLETE", sentence)
-    # A scan that was left unfinished resumes when the operator comes back.
-    is_finished = state.scan_state.is_at_rest and guide is Guide.NOTHING
-    if (
-        state.is_reopened
-        and state.scan_state is ScanState.OPEN
-        and listed.next_step is NextStep.DONE
-    ):
-        sentence = f"Press {get_key_label('Enter')} or walk on to finish it."
-        return Band(Tone.PLAIN, "○ NOT FINISHED", sentence)
-    if (is_finished and not state.is_reopened) or listed.next_step is NextStep.DONE:
+    views = [] if state.tag_id is None else state.season.get_scan(state.tag_id, state.day).views
+    if state.scan_state.is_due and any(view.has_unseen_warning for view in views):
+        sentence = f"An imported photo has a warning. Press {get_key_label('Enter')} to keep it."
+        return Band(Tone.ASK, "? CONFIRM", sentence)
+    is_by_hand = state.scan_state is ScanState.MEASURED and not listed.used
+    if is_by_hand or listed.next_step is NextStep.DONE:
         return _announce_done(state)
     if listed.next_step is NextStep.CONFIRM and listed.fruitlets:
         sentence = (
@@ -218,7 +213,7 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
     elif state.uncalibrated and state.camera is CameraState.READY:
         headline = "NO CALIBRATION"
         sentence = f"{state.uncalibrated} Space saves photos."
-    elif state.shown and state.shown.stage is Stage.FAILED and not state.shown.capture.action:
+    elif state.shown and state.shown.stage is Stage.FAILED and not _is_dealt_with(state.shown):
         headline = "NO SIZES"
         sentence = f"{state.shown.failure} Press Space to try again."
     else:
@@ -226,11 +221,15 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
     return Band(Tone.BAD, f"✗ {headline}", sentence, "", Tune.TROUBLE, headline.lower())
 
 
+def _is_dealt_with(shown: DisplayedCapture) -> bool:
+    return shown.capture.is_discarded or shown.capture.is_kept
+
+
 def _find_activity(state: WalkState) -> Band | None:
     """Return the band for a photo that is being taken or analyzed, or None."""
     if state.camera is CameraState.EXPOSING:
         return Band(Tone.BUSY, "● PHOTO", "Hold still.", "● HOLD")
-    if state.shown is None or state.shown.result is not None or state.shown.capture.action:
+    if state.shown is None or state.shown.result is not None or _is_dealt_with(state.shown):
         return None
     if state.analysis.state is AnalysisState.RESTARTING:
         return Band(Tone.BUSY, "● MEASURING", "The photo is saved. The analysis is restarting.")
@@ -244,7 +243,7 @@ def _guide_aim(state: WalkState, cue: Cue | None) -> Band | None:
     name = "The tag" if (aimed := cue.seen.aimed) is None else f"Tag {aimed.id}"
     is_flawed = state.fruitlets.next_step is NextStep.RETAKE and not state.fruitlets.is_interrupted
     match cue.guide:
-        case Guide.HOLD if is_flawed and state.shown and not state.shown.capture.action:
+        case Guide.HOLD if is_flawed and state.shown and not _is_dealt_with(state.shown):
             return None  # The flaw is what the operator needs to know.
         case Guide.CLOSER:
             return Band(
@@ -304,8 +303,6 @@ def _format_next(state: WalkState) -> str:
         return f"Next: tag {stop.tag_id}{tree if stop.tree else ''}."
     if not route.planned:
         return f"Aim at the next tag. {format_menu_hint('Next tree')} first if it is on another."
-    if state.scan_state in (ScanState.OPEN, ScanState.DISCARDED):
-        return f"Press {get_key_label('Enter')} to finish the walk."
     return build_end_band(state).sentence
 
 
@@ -334,7 +331,7 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         headline = f"{arrow} MOVE {step.upper()}"
         badge = f"{arrow} {step.upper()}"
         return Band(Tone.ASK, headline, reason + press, badge, Tune(step), step)
-    if shown is None or shown.result is None or shown.capture.action is Action.RETAKE:
+    if shown is None or shown.result is None or shown.capture.is_discarded:
         count = listed.count_before
         before = "" if count is None else f" It had {format_count(count, 'fruitlet')}."
         tone = Tone.ASK if state.space_warning else Tone.PLAIN

@@ -33,7 +33,7 @@ from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, draw_sketch
-from fieldcam.types import Action, Answer, ImageU8
+from fieldcam.types import Answer, ImageU8
 from fieldcam.types.scans import ListedFruitlet
 from fieldcam.web.protocol import (
     PageButton,
@@ -257,7 +257,7 @@ class PagePresenter:
     def _offer_photo(self, view: WalkView) -> PagePicture | None:
         """Return the last photo, in which a tap measures a fruitlet, or None if there is none."""
         sketch = view.sketch_photo()
-        if sketch is None or sketch.shown.capture.action is Action.RETAKE:
+        if sketch is None or sketch.shown.capture.is_discarded:
             return None
         key = sketch.shown.id, sketch.shown.stage, sketch.marks.rings
         name = self._pictures.add(key, _SketchRenderer(sketch.widen(PHOTO_FIELD_MM), PHOTO_PX))

@@ -16,7 +16,6 @@ from fieldcam.session.messages import Previewed
 from fieldcam.store.store import open_store
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
-    Action,
     AnalysisResult,
     DataKind,
     DetectionRef,
@@ -40,9 +39,9 @@ from support.walks.live import make_walk_result
 from support.walks.stored import SteppingClock, raw_pair
 
 STATES = {
-    11: ScanState.BY_CAMERA,
+    11: ScanState.MEASURED,
     12: ScanState.TODO,
-    21: ScanState.DISCARDED,
+    21: ScanState.TODO,
     22: ScanState.SKIPPED,
 }
 ROUTE = WalkRoute(tuple(Stop(tag, f"{tag // 10}", state) for tag, state in STATES.items()))
@@ -81,7 +80,7 @@ def shown_with(
     folder: Path,
     result: AnalysisResult | None = None,
     failure: str = "",
-    action: Action | None = None,
+    is_discarded: bool = False,
     struck: tuple[int, ...] = (),
     pixel_format: PixelFormat = PixelFormat.BAYER_RG8,
 ) -> DisplayedCapture:
@@ -90,7 +89,9 @@ def shown_with(
     left.write_bytes(encode_raw(np.full((480, 640), 90, np.uint8)))
     exposure = replace(_FILES.exposure, pixel_format=pixel_format)
     files = replace(_FILES, left=left, right=left, exposure=exposure)
-    capture = replace(_CAPTURE, action=action, result=_CAPTURE.result if result else None)
+    capture = replace(
+        _CAPTURE, is_discarded=is_discarded, result=_CAPTURE.result if result else None
+    )
     view = View(CAPTURE, result, frozenset(struck)) if result else None
     return DisplayedCapture(capture, files, view, failure=failure)
 

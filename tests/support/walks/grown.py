@@ -5,8 +5,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam.commands.scans import to_pixel
-from fieldcam.journal.events import Decided, Numbered
-from fieldcam.types import Action, Position, TagPose
+from fieldcam.journal.events import Kept, Numbered
+from fieldcam.types import Position, TagPose
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
@@ -51,7 +51,7 @@ def photograph(
         Numbered(capture, to_pixel(each.center_px), tag_id, each.id + 1, is_confirmed=True)
         for each in result.fruitlets
     )
-    walk.store.append(Decided(capture, Action.ACCEPT), *numbers)
+    walk.store.append(Kept(capture), *numbers)
     return capture
 
 

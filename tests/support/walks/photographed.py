@@ -11,9 +11,8 @@ from fieldcam.commands.fruitlets import enter_size, mark_king, strike
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import to_pixel
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Decided, PhotoNoted, TargetChosen
+from fieldcam.journal.events import Kept, PhotoNoted, TargetChosen
 from fieldcam.types import (
-    Action,
     AnalysisResult,
     DisparityWindow,
     EntryId,
@@ -67,7 +66,7 @@ class Photographed:
         calibration = self._calibration if calibrated else None
         saved = self.store.save(raw, visit=self.visit, tag_expected=tag_id, calibration=calibration)
         self.store.save_result(saved.key, encoded(two_clusters(tag_id)), 400.0)
-        self.store.append(Decided(saved.key, Action.ACCEPT))
+        self.store.append(Kept(saved.key))
         return saved.key
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Decided
-from fieldcam.types import Action, EntryId
+from fieldcam.journal.events import Kept
+from fieldcam.types import EntryId
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import StoredWalk, small_store
@@ -36,7 +36,7 @@ class Revisited:
         read = replace(result, tag=replace(result.tag, id=TAG))
         self.made.store.save_result(capture, encoded(read), 400.0)
         if visit != self.visit:
-            self.made.store.append(Decided(capture, Action.ACCEPT))
+            self.made.store.append(Kept(capture))
         return capture
 
     @property

@@ -15,7 +15,9 @@ from fieldcam.journal.events import (
     Analyzed,
     BlockCreated,
     Captured,
-    Decided,
+    Exclusion,
+    Kept,
+    PassExcluded,
     TagAssigned,
     TreeListed,
     VideoFrame,
@@ -26,8 +28,8 @@ from fieldcam.store.captures import read_result_file, save_file
 from fieldcam.store.folder import DATABASE_NAME, DiskSpace
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store, StoreReader, open_store
+from fieldcam.store.tables import build_capture_row
 from fieldcam.types import (
-    Action,
     DataKind,
     EntryId,
     Exposure,
@@ -129,8 +131,12 @@ class StoredWalk:
         """Save, analyze and accept a capture."""
         capture = self.take(visit, tag_id, position=position).key
         self.read(capture, tag_id, fruitlets)
-        self.store.append(Decided(capture, Action.ACCEPT))
+        self.store.append(Kept(capture))
         return capture
+
+    def discard(self, *captures: EntryId) -> None:
+        """Mark some captures for a retake."""
+        self.store.append(PassExcluded(self.block, captures, Exclusion.RETAKEN))
 
     def add_phone_pass(self, tag_id: int, pass_id: int = 1) -> list[EntryId]:
         """Store twelve accepted views without a result, and return their IDs."""
@@ -143,8 +149,14 @@ class StoredWalk:
                 self.visit(), image, image, exposure, tag_id, view, pass_id=pass_id, frame=frame
             )
             keys.append(self.store.add_capture(taken).key)
-        self.store.append(*(Decided(key, Action.ACCEPT) for key in keys))
+        self.store.append(*(Kept(key) for key in keys))
         return keys
+
+
+def list_actions(season: StoredSeason, day: date | None = None) -> list[object]:
+    """Return the SQL table's `decision` for each capture of a day or the season, oldest first."""
+    captures = (capture for capture in season.captures.values() if day in (None, capture.day))
+    return [build_capture_row(season, capture)["decision"] for capture in captures]
 
 
 def select(store: StoreReader, sql: str, *parameters: object) -> list[tuple[Any, ...]]:
