@@ -6,6 +6,7 @@ Lines have no final period, so that screens can use them as labels. A reason is 
 from collections.abc import Iterator, Sequence
 
 from fieldcam._util.text import format_count, format_interval, format_sd
+from fieldcam.growth.assumptions import Assumption, Question
 from fieldcam.growth.counts import DIFFERENCE_SE, MIN_CHECKED_CLUSTERS, CountCheck
 from fieldcam.growth.crop import CropForecast
 from fieldcam.growth.forecast import Forecast, FruitletForecast, FruitletState
@@ -83,7 +84,10 @@ def format_reason(report: GrowthReport) -> str:
     if advice.obstacle is not None:
         sentences = [format_warning(advice.obstacle)]
         if advice.question is not None:
-            sentences.append(QUESTIONS[advice.question.chosen.question].question)
+            question = advice.question.chosen.question
+            sentences.append(QUESTIONS[question].question)
+            if question is Question.EMPTY_SCANS:
+                sentences += _explain_empty_scans(report)
         return " ".join(filter(None, sentences))
     assert crop is not None and crop.plan.target_fruit is not None  # The rule requires both.
     difference = abs(round(crop.fruit) - round(crop.plan.target_fruit))
@@ -92,6 +96,15 @@ def format_reason(report: GrowthReport) -> str:
     if advice.code is RecommendationCode.DO_NOT_THIN:
         return f"Expect a shortfall of {difference} fruit/tree."
     return "No further spray. Hand-thin later if needed."
+
+
+def _explain_empty_scans(report: GrowthReport) -> Iterator[str]:
+    """Yield sentences with the crop load of both interpretations, and with the tags to check."""
+    if_bare = report.recommendation.alternatives[Assumption.EMPTY_SCANS_BARE].evidence.crop
+    if if_bare is not None and report.crop is not None:
+        yield f"If so, expect {if_bare.fruit:.0f} fruit/tree, and if not, {report.crop.fruit:.0f}."
+    tags = sorted({tag_id for tag_id, _ in report.forecast.block.empty_scans})
+    yield f"Check {'tag' if len(tags) == 1 else 'tags'} {', '.join(map(str, tags))}."
 
 
 def format_options(report: GrowthReport) -> str:

@@ -56,15 +56,15 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Run `fieldcam reprocess`.",
     ),
     Code.UNDECIDED_CAPTURES: (
-        "The scans of {clusters} were never finished ({items}).",
-        "Finish or retake them.",
+        "The scans of {clusters} were interrupted or have a warning ({items}).",
+        "Keep or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
         "Tag {items} has an open question about a fruitlet or the right cluster.",
         "Look at its photos, and answer it.",
     ),
     Code.EMPTY_SCANS: (
-        "No fruit was found at tag {items}.",
+        "Tag {items} showed no fruit, or perhaps another cluster's.",
         "Say whether it is bare, or scan it again.",
     ),
     Code.COUNTS_DIFFER: (
@@ -189,7 +189,7 @@ QUESTIONS = {
         "Unusual bloom counts or trunks", "Are the unusual bloom counts or trunk sizes right?"
     ),
     Question.EMPTY_SCANS: QuestionText(
-        "Scans without fruit ({clusters})", "Are the clusters bare whose scans found no fruit?"
+        "Empty or doubted scans ({clusters})", "Are the clusters with empty or doubted scans bare?"
     ),
     Question.DIFFERENCE: QuestionText(
         "Missed or false, by the counts ({fruitlets})",

@@ -308,7 +308,7 @@ def build_block_record(
             if fruitlet_list.outcome is not ScanOutcome.UNKNOWN
         }
         for day, fruitlet_list in all_lists.items():
-            if fruitlet_list.is_empty and not _is_explained(day, lists):
+            if fruitlet_list.may_be_bare and not _is_explained(day, lists):
                 empty_scans.add((tag_id, day))
         for day, fruitlet_list in lists.items():
             unaided[tag_id, day] = fruitlet_list.unaided
@@ -330,10 +330,10 @@ def build_block_record(
 
 
 def _is_explained(day: date, known: Mapping[date, FruitletList]) -> bool:
-    """Return whether another scan of a cluster resolves its scan of `day` that found no fruit.
+    """Return whether another scan of a cluster resolves its scan of `day`, which may be bare.
 
     Another scan of the same visit or of a later one normally does. If that only finds the cluster
-    bare, an empty first scan still decides whether the cluster is part of the sample.
+    bare, an unknown first scan still decides whether the cluster is part of the sample.
     """
     for known_on, fruitlet_list in known.items():
         is_same_visit = abs((known_on - day).days) < MIN_DAYS

@@ -202,6 +202,16 @@ class FruitletList:
         has_other_cause = self.is_interrupted or self.ambiguity is not None or self.present > 0
         return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not has_other_cause
 
+    @property
+    def may_be_bare(self) -> bool:
+        """Whether it is unknown, and its views show no fruit that is surely the cluster's.
+
+        Such scans are not missing at random: the scan of a stripped cluster is empty, or shows a
+        neighbor and is doubted.
+        """
+        shows_own_fruit = self.present > 0 and self.ambiguity is None
+        return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not shows_own_fruit
+
     def find(self, number: int) -> ListedFruitlet | None:
         """Return the fruitlet with a number, or None if there is none."""
         return next((row for row in self.fruitlets if row.number == number), None)

@@ -6,6 +6,8 @@ error are against the forecast from the same block's exact sizes. An interval is
 crop load of the whole orchard, and the target is anywhere from 50% below to 50% above that. Counts
 are right, and no list is repaired. Seeds below `FIRST_SEED` are for development.
 
+A second table has blocks with doubted scans, half of which are of stripped clusters.
+
 The phone cases have the stereo camera's daylight errors, and not errors measured with a phone.
 """
 
@@ -29,6 +31,7 @@ from support.factories.list_errors import (
 from support.factories.messy_blocks import BLOOM_CLUSTERS, compute_true_crop
 
 from export.simulator.plan import BlockPlan, Variety
+from fieldcam.growth.assumptions import Question
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.forecast import FruitletState, compute_forecast
 from fieldcam.growth.recommendation import RecommendationCode
@@ -43,6 +46,8 @@ HEAVY_CROP_RATIO = 1.2
 """A crop load of this many times the target needs a spray."""
 HEAVY_DROP = 0.7
 """The fraction of the doomed fruitlets that has fallen by the later visit in a heavy drop."""
+DOUBTED_FRACTIONS = 0.05, 0.15
+FAR_OVER_RATIO = 1.6
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,13 +85,17 @@ class Trial:
     """Whether it advises a spray below the target, or advises against one far above the target."""
 
 
+def plan_block(rng: np.random.Generator, seed: int) -> tuple[BlockPlan, float]:
+    """Return a block, and the true crop load of its orchard."""
+    # Two days later, on the first visit, these fruitlets are 7 to 11 mm wide.
+    variety = replace(Variety.draw(rng), mean_diameter_mm=rng.uniform(6.0, 10.0))
+    return BlockPlan.plan(seed, CLUSTERS, variety), compute_true_crop(variety, CLUSTERS)
+
+
 def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
     """Simulate a block, and return the outcomes of its forecast without and with counts."""
     rng = np.random.default_rng([seed, 42])
-    # Two days later, on the first visit, these fruitlets are 7 to 11 mm wide.
-    variety = replace(Variety.draw(rng), mean_diameter_mm=rng.uniform(6.0, 10.0))
-    planned = BlockPlan.plan(seed, CLUSTERS, variety)
-    truth = compute_true_crop(variety, CLUSTERS)
+    planned, truth = plan_block(rng, seed)
     plan = CropPlan(BLOOM_CLUSTERS, round(truth * rng.uniform(0.5, 1.5)))
     chosen = rng.permutation([each.tag_id for each in planned.clusters])[:CLUSTERS_TO_COUNT]
 
@@ -107,6 +116,50 @@ def run_trials(case: Case, seed: int) -> tuple[Trial, Trial]:
     without = compute_growth_report(listed, plan=plan)
     counted = compute_growth_report(replace(listed, counts=counts), plan=plan)
     return judge(without, best, truth), judge(counted, best, truth)
+
+
+def run_doubted_trial(fraction: float, seed: int) -> tuple[bool, bool, bool, bool]:
+    """Simulate a block in which a fraction of the later scans is doubted.
+
+    Returns:
+        Whether the advice waits for those scans, whether it is wrong, whether it would be wrong if
+        they were left out, and whether there is advice if the crop is 60% over the target.
+    """
+    rng = np.random.default_rng([seed, 42])
+    planned, truth = plan_block(rng, seed)
+    truth *= 1 - fraction / 2  # The stripped clusters bear nothing.
+    plan = CropPlan(BLOOM_CLUSTERS, round(truth * rng.uniform(0.5, 1.5)))
+    tags = [cluster.tag_id for cluster in planned.clusters]
+    doubted = rng.permutation(tags)[: round(fraction * CLUSTERS)].tolist()
+    sized = measured_block(
+        planned, Measuring(SizeSource.CAMERA, DAYS, True, True, ListErrors()), seed
+    )
+    block = doubt_last_scans(add_list_errors(sized, DAYLIGHT, seed), doubted)
+
+    report = compute_growth_report(block, plan=plan)
+    question = report.recommendation.question
+    is_waiting = question is not None and question.chosen.question is Question.EMPTY_SCANS
+    left_out = compute_growth_report(replace(block, empty_scans=frozenset()), plan=plan)
+    far_over = compute_growth_report(block, plan=CropPlan(BLOOM_CLUSTERS, truth / FAR_OVER_RATIO))
+    has_advice = far_over.recommendation.code is not RecommendationCode.NONE
+    return is_waiting, is_wrong(report, truth), is_wrong(left_out, truth), has_advice
+
+
+def doubt_last_scans(block: BlockRecord, tags: Collection[int]) -> BlockRecord:
+    """Return a block in which some clusters have a doubted scan on the last visit."""
+    first, last = block.visits
+    fruitlets = []
+    for fruitlet in block.fruitlets:
+        if fruitlet.tag_id not in tags:
+            fruitlets.append(fruitlet)
+        elif first in fruitlet.sightings:
+            fruitlets.append(replace(fruitlet, sightings={first: fruitlet.sightings[first]}))
+    return replace(
+        block,
+        fruitlets=tuple(fruitlets),
+        visited={**block.visited, last: block.visited[last].difference(tags)},
+        empty_scans=frozenset((tag_id, last) for tag_id in tags),
+    )
 
 
 def drop_fruitlets(block: BlockRecord, indices: Collection[int]) -> BlockRecord:
@@ -132,13 +185,18 @@ def judge(report: GrowthReport, best: GrowthReport, truth: float) -> Trial:
     is_given = report.recommendation.code is not RecommendationCode.NONE
     was_given = best.recommendation.code is not RecommendationCode.NONE
     is_safe = low <= truth <= high or not is_given
+    error = report.crop.fruit / best.crop.fruit - 1
+    return Trial(error, is_safe, is_given - was_given, is_wrong(report, truth))
+
+
+def is_wrong(report: GrowthReport, truth: float) -> bool:
+    """Return whether a report's advice is wrong for the true crop load. See `Trial.is_wrong`."""
+    assert report.crop and report.crop.plan.target_fruit
     target = report.crop.plan.target_fruit
-    assert target is not None
-    if report.recommendation.code.is_thinning:
-        is_wrong = truth < target
-    else:
-        is_wrong = is_given and truth >= HEAVY_CROP_RATIO * target
-    return Trial(report.crop.fruit / best.crop.fruit - 1, is_safe, is_given - was_given, is_wrong)
+    code = report.recommendation.code
+    if code.is_thinning:
+        return truth < target
+    return code is not RecommendationCode.NONE and truth >= HEAVY_CROP_RATIO * target
 
 
 def main() -> None:
@@ -165,6 +223,14 @@ def main() -> None:
                     f" | {are_wrong.mean():.1%} |\n"
                 )
             sys.stdout.flush()
+        sys.stdout.write(
+            "\n| Doubted | Waits | Wrong | Wrong if left out | Advice at 60% over the target |\n"
+            "| --- | ---: | ---: | ---: | ---: |\n"
+        )
+        for fraction in DOUBTED_FRACTIONS:
+            shares = np.mean(list(pool.map(partial(run_doubted_trial, fraction), seeds)), axis=0)
+            cells = " | ".join(f"{share:.1%}" for share in shares)
+            sys.stdout.write(f"| {fraction:.0%} | {cells} |\n")
 
 
 if __name__ == "__main__":

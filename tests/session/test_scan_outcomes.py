@@ -1,5 +1,6 @@
 """A scan is measured, bare or unknown, and only the first two reach the tables and the forecast."""
 
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -25,8 +26,9 @@ from fieldcam.commands.scans import confirm_cluster, finish_scan
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.report import compute_growth_report
+from fieldcam.growth.report import GrowthReport, compute_growth_report
 from fieldcam.journal.legacy import Decided
+from fieldcam.report.growth_text import format_reason
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Action, Answer, Presence, ScanState
@@ -137,12 +139,17 @@ def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None
     assert not read_counted(open_visit(walk))
 
 
-@pytest.mark.integration
-def test_advice_waits_while_empty_scans_could_change_it(walk: OrchardWalk) -> None:
-    def advise(target: int) -> tuple[float | None, str]:
-        lists = walk.state.season.load_lists(TAG_ID).all_by_day
+@pytest.mark.parametrize(("fruit", "degrees"), [((), 80), ((), 0), (OTHER_CLUSTER, 80)])
+def test_advice_waits_while_empty_or_doubted_scans_could_change_it(
+    walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float
+) -> None:
+    def make_report(target: int) -> GrowthReport:
+        lists = made.season.load_lists(TAG_ID).all_by_day
         block = build_block_record("North", dict(enumerate([good] * 56 + [lists] * 14)))
-        report = compute_growth_report(block, plan=CropPlan(100, target))
+        return compute_growth_report(block, plan=CropPlan(100, target))
+
+    def advise(target: int) -> tuple[float | None, str]:
+        report = make_report(target)
         return report.forecast.fruit_per_tree, report.recommendation.code
 
     made = walk.harness.made
@@ -150,9 +157,11 @@ def test_advice_waits_while_empty_scans_could_change_it(walk: OrchardWalk) -> No
     photograph(made, made.visit(4), 12, [size_mm + 2.8 for size_mm in SIZES_MM])
     good = made.season.load_lists(12).by_day
     walk.send(do(go_to, TAG_ID))
-    circle(walk, ())
+    circle(walk, fruit, degrees)
     assert (advise(360), advise(200)) == ((400, "none"), (400, "thin_again"))
-    walk.send(do(enter_count, TAG_ID, walk.state.day, 0))
+    figures = re.findall(r"\d+", format_reason(make_report(360)))
+    assert list(map(int, figures)) == [320, 400, *range(56, 70)]
+    apply(open_visit(walk), do(enter_count, TAG_ID, walk.state.day, 0), confirmed=True)
     assert advise(360) == (320, "do_not_thin")
 
 
