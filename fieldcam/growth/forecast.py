@@ -460,7 +460,7 @@ class Forecast:
 
     @cached_property
     def assumed_crop(self) -> CropForecast | None:
-        """`crop` under this forecast's assumptions alone, which decides the advice.
+        """`crop` under this forecast's assumptions alone, which decides whether to spray.
 
         The wider interval could contain the target although neither interpretation does.
         """

@@ -109,6 +109,8 @@ class CropEvidence:
     """None for a simulated season."""
     is_provisional: bool = False
     """Whether the sizes are from a file whose unread content could change the advice."""
+    shown_crop: CropForecast | None = None
+    """`crop` with the interval that the user sees, which may also cover other assumptions."""
 
     def can_spray_in(self, days: int) -> bool:
         """Return whether thinners work this many days after today or the last visit, if later."""
@@ -172,7 +174,9 @@ def recommend(
         is_changed = (decide_if(*together.values()).code.is_thinning) != is_spray
         decisive = ranked if is_changed else []
     if not decisive:
-        return replace(best, alternatives=others)
+        # The advice must agree with the interval beside it, which may be wider.
+        shown = replace(best.evidence, crop=best.evidence.shown_crop or best.evidence.crop)
+        return replace(decide(shown), alternatives=others)
     obstacle = ForecastWarning(WarningCode.OPEN_QUESTION)
     question = choices[decisive[0].question]
     return Recommendation(RecommendationCode.NONE, best.evidence, obstacle, question, others)

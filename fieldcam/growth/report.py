@@ -158,6 +158,7 @@ def _collect_evidence(forecast: Forecast, today: date | None) -> CropEvidence:
         tuple(_check_sample(forecast)),
         forecast.choices,
         today=today,
+        shown_crop=forecast.crop,
     )
 
 

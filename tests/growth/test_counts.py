@@ -63,9 +63,10 @@ def test_a_repair_is_not_corrected_again(repaired: list[int], unrepaired: int) -
 
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    ("target", "code"), [(100, "thin_again"), (120, "none"), (135, "do_not_thin")]
+    ("target", "code"),
+    [(100, "thin_again"), (120, "none"), (135, "on_target"), (170, "do_not_thin")],
 )
-def test_advice_waits_on_a_disagreement_and_is_not_on_target_by_the_wider_interval(
+def test_advice_waits_on_a_disagreement_and_otherwise_follows_the_shown_interval(
     target: int, code: str
 ) -> None:
     advice = compute_growth_report(
