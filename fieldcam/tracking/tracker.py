@@ -63,6 +63,8 @@ SAME_SIZE_FRACTION = 0.2
 """A new landmark may be a fruitlet that was sized by hand if the two sizes differ by less."""
 INLIERS_PER_OUTLIER = 4
 """This many views that agree outweigh one that shows the tag beside other fruit."""
+CLEAR_MATCH_PROBABILITY = 0.999
+"""A scan settles a doubted first visit if the two show one cluster with this probability."""
 _NOT_SEEN = TrackedVisit(Sighting(Presence.NOT_SEEN))
 
 
@@ -109,21 +111,65 @@ def track_fruitlets(
     unknown = {}
     ambiguities = {}
     was_bare = False
+    doubted_first_visits: list[_Tracker] = []
     for scan in scans:
         extended = tracker.copy()
         ambiguity = ambiguities[scan.day] = extended.add(scan)
         trial = extended.build_tracking()
         outcome = decide_outcome(scan, extended.reconstruction, trial.tracks, ambiguity, was_bare)
+        is_first = not tracker.history
         if outcome is ScanOutcome.UNKNOWN:
             unknown[scan.day] = trial
             was_bare = was_bare and not scan.has_counted_fruit
-        else:
-            tracker = extended
-            outcomes[scan.day] = outcome
-            was_bare = outcome is ScanOutcome.BARE
+            if is_first and ambiguity is Ambiguity.WHICH_CLUSTER:
+                doubted_first_visits.append(extended)
+            continue
+        tracker = extended
+        if is_first and (joined := _settle_first_visit(doubted_first_visits, extended)):
+            tracker = joined
+            settled, _ = joined.history[0]
+            del unknown[settled.day]
+            ambiguities[settled.day] = None
+            outcomes[settled.day] = ScanOutcome.MEASURED
+        outcomes[scan.day] = outcome
+        was_bare = outcome is ScanOutcome.BARE
     return replace(
         tracker.build_tracking(), ambiguities=ambiguities, outcomes=outcomes, unknown=unknown
     )
+
+
+def _settle_first_visit(doubted: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
+    """Join a cluster's first measured scan to an earlier one that clearly shows the same fruit.
+
+    The earlier scan may only add growth rates. If it changed which of the later scan's fruit is
+    listed, it would be of a neighbor.
+
+    Args:
+        doubted: A tracker for each earlier scan that left open which cluster is meant.
+        measured: A tracker that has only the later scan.
+
+    Returns:
+        A tracker with both scans, or None if no earlier one qualifies.
+    """
+    ((later, _),) = measured.history
+    for tracker in doubted:
+        ((first, reconstruction),) = tracker.history
+        tracks = tracker.build_tracking().tracks
+        outcome = decide_outcome(first, reconstruction, tracks, None, was_bare=False)
+        if outcome is not ScanOutcome.MEASURED or _has_mixed_views(first, reconstruction):
+            continue
+        joined = tracker.copy()
+        joined.add(later)
+        is_same_list = joined.list_refs(later.day) == measured.list_refs(later.day)
+        if is_same_list and joined.same_cluster >= CLEAR_MATCH_PROBABILITY:
+            return joined
+    return None
+
+
+def _has_mixed_views(scan: ScanInput, reconstruction: Reconstruction) -> bool:
+    """Return whether too many of a scan's views show its tag beside other fruit."""
+    outlier_views = reconstruction.outlier_views + scan.contradicting_views
+    return outlier_views * INLIERS_PER_OUTLIER > len(reconstruction.poses)
 
 
 def _add_other_days(tracks: Iterable[Track], scans: Sequence[ScanInput]) -> list[Track]:
@@ -216,6 +262,8 @@ class _Tracker:
 
     is_confirmed: bool = False
     """Whether the operator chose or confirmed today's cluster."""
+    same_cluster: float = 0.0
+    """The probability that the latest views that were matched show the tracked fruit."""
     history: tuple[tuple[ScanInput, Reconstruction], ...] = ()
     """The scans that were added, each with its reconstruction."""
 
@@ -226,6 +274,10 @@ class _Tracker:
             for track in self.tracks
         ]
         return replace(self, tracks=tracks)
+
+    def list_refs(self, day: date) -> set[DetectionRef]:
+        """Return the detections that are on the list of a scan, which must be the latest."""
+        return {ref for track in self.tracks for ref in track.visits[day].refs}
 
     def build_tracking(self) -> Tracking:
         """Return the tracks so far. A later scan may still give a new one another number."""
@@ -293,8 +345,7 @@ class _Tracker:
         memberships = [track.membership for track in self.tracks if track.visits[scan.day].refs]
         if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
             return Ambiguity.WHICH_CLUSTER
-        outlier_views = self.reconstruction.outlier_views + scan.contradicting_views
-        if outlier_views * INLIERS_PER_OUTLIER > len(self.reconstruction.poses):
+        if _has_mixed_views(scan, self.reconstruction):
             return Ambiguity.MIXED_VIEWS
         return None
 
@@ -481,6 +532,7 @@ class _Tracker:
             if is_stated:
                 confidence = 1.0
             self._record_landmark(track, day, landmark, confidence)
+        self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
         fits = self.is_confirmed or matching.same_cluster >= MIN_MATCH_CONFIDENCE
         return [landmarks[column] for column in matches.values()], fits
 

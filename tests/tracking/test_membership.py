@@ -16,11 +16,11 @@ from support.factories.clusters import (
     ring,
 )
 
-from fieldcam.tracking.scans import list_fruitlets
+from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import Presence
-from fieldcam.types.scans import Ambiguity, FruitletList, NextStep
+from fieldcam.types.scans import Ambiguity, FruitletList, NextStep, ScanOutcome
 
 pytestmark = pytest.mark.integration
 
@@ -70,11 +70,22 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
 
 
 @pytest.mark.parametrize("answered", [0, 1])
-def test_a_doubted_first_visit_gives_rates_only_with_its_own_answer(answered: int) -> None:
+def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
     scans[answered] = replace(scans[answered], is_confirmed=True)
     assert list_last(*scans).ambiguity is None
-    assert bool(list_rates(list_last(*scans))) == (answered == 0)
+    assert list_rates(list_last(*scans))
+
+
+@pytest.mark.parametrize("is_same", [True, False])
+def test_only_a_scan_of_the_same_fruit_settles_a_doubted_first_visit(is_same: bool) -> None:
+    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 9.0 + k) for k in range(4)]
+    spheres = shift(later(ring()) if is_same else other, (48, 0, 0), 10)
+    scans = scan_twins(0, ring()), pass_around(2, spheres, (0, 30, 0))
+    first, second = list_visits(track_fruitlets(scans)).values()
+    assert second.outcome is ScanOutcome.MEASURED
+    assert (first.outcome is ScanOutcome.MEASURED) == (first.ambiguity is None) == is_same
+    assert len(list_rates(second)) == (first.present if is_same else 0)
 
 
 def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_count() -> None:
