@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
 from enum import StrEnum
@@ -13,10 +14,12 @@ from fieldcam.errors import InputError
 from fieldcam.evaluation.agreement import MIN_CASES, MIN_PAIRS_FOR_LIMITS
 from fieldcam.evaluation.calipers import explain_no_overlap, list_table_notes, load_entered_table
 from fieldcam.evaluation.forecasts import (
+    BlockForecasts,
     ComparedForecast,
     VisitPair,
     choose_visits,
     compare_forecasts,
+    compare_with_growth,
     pair_rates,
 )
 from fieldcam.evaluation.pairing import FruitletMatch, pair_sizes, pair_unrelated, to_arrays
@@ -42,6 +45,8 @@ MAX_LINKED_RATIO = 1.5
 OUTLIER_RATIO, MIN_OUTLIER_MM = 3.0, 0.3
 """A scan is named if its mean error exceeds both this multiple of the median, and this size."""
 SIGNIFICANT_Z = 3.0
+MAX_LEFT_OUT_ERROR = 0.05
+"""The error of the crop load that the failed scans may add without a warning."""
 ScanKey = tuple[int, date]
 """A tag and a day."""
 
@@ -53,6 +58,7 @@ class TrialWarningCode(StrEnum):
     SCALE_ERROR = "scale_error"
     OUTLIER_SCANS = "outlier_scans"
     FAILED_SCANS = "failed_scans"
+    GROWTH_DIFFERS = "growth_differs"
     MISSED_FRUIT = "missed_fruit"
     EXTRA_FRUIT = "extra_fruit"
     NO_FORECAST = "no_forecast"
@@ -119,6 +125,7 @@ class CaliperComparison:
     forecast: ComparedForecast | None
     warnings: Sequence[TrialWarning]
     simulated: bool = False
+    whole_block: BlockForecasts | None = None
 
     @property
     def days(self) -> list[date]:
@@ -211,8 +218,8 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
             if (tag_id, scan.day) in stated:
                 is_complete = not is_entered or season.get_scan(tag_id, scan.day).is_calipered
                 scans.append(replace(scan, is_complete=is_complete))
-            # A cluster without any entry is bare or was skipped. An empty scan settles that.
-            elif _may_be_bare(observed, scan) and (scan.camera.is_empty or blank_is_fallen):
+            # A cluster without any entry was skipped, unless its scan suggests that it is bare.
+            elif _may_be_bare(observed, scan) and (scan.camera.may_be_bare or blank_is_fallen):
                 names = (fruit.fruitlet for fruit in observed.fruitlets if fruit.tag_id == tag_id)
                 scans.append(
                     replace(scan, calipers=dict.fromkeys(names, Sighting(Presence.FALLEN)))
@@ -240,7 +247,31 @@ def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> Ca
     comparison = compare_scans(season.block.label, scans, observed.table.is_numbered)
     warnings = [*comparison.warnings, *_check_coverage(season, stated, scans)]
     warnings += [TrialWarning(TrialWarningCode.TABLE, note) for note in notes]
-    return replace(comparison, warnings=warnings, simulated=season.is_simulated)
+    whole_block = None
+    if comparison.visits is not None:
+        partial = {scan.tag_id for scan in scans if not scan.is_complete}
+        whole_clusters = observed.restrict_to({tag_id for tag_id, _ in stated} - partial)
+        with suppress(InputError):  # The other comparison has warned of too few rates.
+            whole_block = compare_with_growth(
+                season, whole_clusters, assumptions, comparison.visits
+            )
+    if whole_block is not None and comparison.forecast is not None:
+        warnings += _check_growth(whole_block, comparison.forecast)
+    return replace(
+        comparison, warnings=warnings, simulated=season.is_simulated, whole_block=whole_block
+    )
+
+
+def _check_growth(whole_block: BlockForecasts, shared: ComparedForecast) -> Iterator[TrialWarning]:
+    """Warn if the app's forecast is further off than that of the clusters of both methods."""
+    fruit = shared.persisting
+    shared_error = abs(fruit.difference) / fruit.calipers if fruit.calipers else 0.0
+    if abs(whole_block.error) > shared_error + MAX_LEFT_OUT_ERROR:
+        text = (
+            f"`fieldcam growth` is off by {whole_block.error:+.0%}, which is more than in the"
+            " clusters that both methods measured. Check the scans that are still to do."
+        )
+        yield TrialWarning(TrialWarningCode.GROWTH_DIFFERS, text)
 
 
 def _compute_spread_mm(sizes: Iterable[FruitletMatch]) -> float:
@@ -321,8 +352,8 @@ def _check_sizes(
 def _check_counts(scans: Sequence[TrialScan]) -> Iterator[TrialWarning]:
     if failed := [(scan.tag_id, scan.day) for scan in scans if scan.is_failure]:
         text = (
-            f"The camera failed where the calipers found fruit: {_format_scans(failed)}."
-            " That fruit counts as missed, and those scans are in neither forecast."
+            f"These scans failed or were doubted: {_format_scans(failed)}. Any fruit there counts"
+            " as missed, and they are left out of the table of forecasts."
         )
         yield TrialWarning(TrialWarningCode.FAILED_SCANS, text)
     totals = sum_counts(scans)

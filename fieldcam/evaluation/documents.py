@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 
 from fieldcam.evaluation.comparison import CaliperComparison, sum_counts
-from fieldcam.evaluation.forecasts import ComparedForecast
+from fieldcam.evaluation.forecasts import BlockForecasts, ComparedForecast
 from fieldcam.evaluation.pairing import FruitletMatch, summarize_matches
 from fieldcam.evaluation.scans import TrialScan
 from fieldcam.io.output import Json, format_csv, round_all
@@ -50,6 +50,7 @@ def _describe_figures(comparison: CaliperComparison) -> Json:
     sizes["unrelated_limits95_mm"] = _describe_agreement(comparison.unrelated, "mm")["limits95_mm"]
     return {
         "forecast": _describe_forecast(comparison.forecast),
+        "whole_block": _describe_whole_block(comparison.whole_block),
         "counts": asdict(sum_counts(comparison.scans)),
         "sizes": sizes,
         "rates": _describe_agreement(comparison.rates, "mm_per_day"),
@@ -68,6 +69,16 @@ def _describe_forecast(forecast: ComparedForecast | None) -> Json:
         "difference_interval90": {
             name: _round_limits(figure.interval90) for name, figure in figures
         },
+    }
+
+
+def _describe_whole_block(forecasts: BlockForecasts | None) -> Json | None:
+    if forecasts is None:
+        return None
+    return {
+        "clusters": forecasts.clusters,
+        "growth_per_cluster": round(forecasts.growth, DIGITS),
+        "calipers_per_cluster": round(forecasts.calipers, DIGITS),
     }
 
 

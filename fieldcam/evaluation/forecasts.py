@@ -6,17 +6,19 @@ from datetime import date
 
 import numpy as np
 
+from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.errors import InputError
 from fieldcam.evaluation.agreement import MIN_CASES
 from fieldcam.evaluation.pairing import FruitletMatch
 from fieldcam.evaluation.scans import TrialScan
 from fieldcam.growth import bootstrap
-from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
+from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.rates import CUTOFF_FRACTION, judge_growth
 from fieldcam.growth.reference import compute_reference_rates
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Sighting, SizeSource
 from fieldcam.types.scans import FruitletList
@@ -49,6 +51,21 @@ class ComparedForecast:
     clusters: int
     set_pct: ComparedFigure
     persisting: ComparedFigure
+
+
+@dataclass(frozen=True, slots=True)
+class BlockForecasts:
+    """The persisting fruit per cluster, as `fieldcam growth` and as the calipers predict it."""
+
+    clusters: int
+    """All that the calipers measured, including those that the camera's forecast leaves out."""
+    growth: float
+    calipers: float
+
+    @property
+    def error(self) -> float:
+        """The relative error of the crop load that the grower is shown."""
+        return self.growth / self.calipers - 1
 
 
 def choose_visits(block: str, scans: Sequence[TrialScan]) -> VisitPair | None:
@@ -138,6 +155,36 @@ def compare_forecasts(
         len(tags & calipers.baseline.clusters),
         compare((camera.set_pct, calipers.set_pct), set_differences, 100 / calipers.initial),
         compare((camera.persisting, calipers.persisting), fruit_differences, 1.0),
+    )
+
+
+def compare_with_growth(
+    season: StoredSeason, calipers: BlockRecord, assumptions: Assumptions, visits: VisitPair
+) -> BlockForecasts:
+    """Compare the app's own forecast, with all corrections, with that of a caliper table.
+
+    Unlike in `compare_forecasts`, a cluster whose scan failed stays in the calipers' forecast.
+
+    Args:
+        season: The stored block, of which only the table's clusters are used.
+        calipers: The whole clusters that the calipers measured.
+        assumptions: The answers to what the table leaves open.
+        visits: The interval of both forecasts.
+
+    Raises:
+        InputError: If either gives no forecast.
+    """
+    start, end = (visit.first for visit in visits)
+    by_calipers = compute_forecast(calipers, start, end, assumptions=assumptions)
+    tags = by_calipers.baseline.clusters
+    stored = build_record(season, load_clusters(season)).restrict_to(tags)
+    by_growth = compute_forecast(stored, start, end)
+    if by_growth.persisting is None or not by_calipers.persisting:
+        raise InputError("Too few fruitlets have a growth rate.")
+    return BlockForecasts(
+        len(tags),
+        by_growth.persisting / by_growth.clusters,
+        by_calipers.persisting / by_calipers.clusters,
     )
 
 

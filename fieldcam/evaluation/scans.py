@@ -66,13 +66,13 @@ class TrialScan:
 
     @property
     def is_failure(self) -> bool:
-        """Whether the scan is empty or unknown, although the calipers found fruit."""
-        return not self.is_measured and any(seen.is_present for seen in self.calipers.values())
+        """Whether the scan is unknown. An empty scan of a bare cluster is right, however."""
+        return not (self.is_measured or self.is_bare)
 
     @property
     def is_bare(self) -> bool:
         """Whether neither method found any fruit."""
-        return not (self.camera.present or self.caliper_count)
+        return self.camera.is_empty and not any(seen.is_present for seen in self.calipers.values())
 
 
 def load_trial_scans(

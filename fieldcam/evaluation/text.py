@@ -57,6 +57,12 @@ def format_headline(comparison: CaliperComparison) -> Iterator[str]:
             yield "There are too few clusters to judge that."
         if codes & {TrialWarningCode.SIZE_ORDER, TrialWarningCode.MATCHES_DIFFER}:
             yield "A difference may be due to the table's fruit numbers. See the warnings."
+    if (whole_block := comparison.whole_block) is not None:
+        yield (
+            f"In all {format_count(whole_block.clusters, 'cluster')}, `fieldcam growth` predicts"
+            f" {whole_block.growth:.2f} fruit per cluster, and the calipers"
+            f" {whole_block.calipers:.2f} ({whole_block.error:+z.0%})."
+        )
     failed = sum(scan.is_failure for scan in comparison.scans)
     yield f"The camera failed in {failed} of {format_count(len(comparison.scans), 'scan')}."
 
@@ -104,7 +110,7 @@ def _answer_counts(comparison: CaliperComparison) -> TrialSection:
         rows.append([str(day), *map(str, astuple(totals))])
     sentences = []
     for scan in comparison.find_worst():
-        if scan.is_complete and scan.camera_count != scan.caliper_count:
+        if scan.is_complete and (scan.is_failure or scan.camera_count != scan.caliper_count):
             by_camera = "the scan failed" if scan.is_failure else f"{scan.camera_count} by camera"
             sentences.append(
                 f"Tag {scan.tag_id} on {scan.day}: {by_camera}, {scan.caliper_count} by calipers."

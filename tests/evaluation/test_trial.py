@@ -63,6 +63,20 @@ def test_error_of_scale_is_reported(trial: Trial) -> None:
     assert result["sizes"]["bias_mm"] == pytest.approx(0.05 * 8.75, abs=0.04)
 
 
+@pytest.mark.parametrize("word", ["fallen", ""])
+def test_doubted_scans_of_stripped_clusters_are_failures(trial: Trial, word: str) -> None:
+    stripped = TAGS[:3]
+    trial.scan(0)
+    trial.scan(4, tags=TAGS[3:])
+    trial.scan(4, tags=stripped, scale=0.4)  # Only another cluster's fruit can be this small.
+    fallen = [(*row[:3], word) for row in trial.list_rows(4, tags=stripped)]
+    result = trial.evaluate([*trial.list_rows(0), *trial.list_rows(4, tags=TAGS[3:]), *fallen])
+    assert result["counts"]["failed"] == 3
+    expected = {"clusters": 12, "growth_per_cluster": 2, "calipers_per_cluster": 1.5}
+    assert result["whole_block"] == expected
+    assert set(result["warnings"]) >= {"failed_scans", "growth_differs"}
+
+
 def test_missing_a_fifth_is_reported(trial: Trial) -> None:
     trial.scan(0, 4, found=4)
     result = trial.evaluate(trial.list_rows(0, 4))
