@@ -25,6 +25,8 @@ class Cause(StrEnum):
     """Rates between the sizes of two different fruitlets."""
     SIZING = "sizes and cutoff"
     """Correctly matched fruitlets that a sizing error puts on the wrong side of the cutoff."""
+    DROPPED = "dropped clusters"
+    """Clusters with an unknown scan, for which the forecast assumes the mean of the others."""
 
 
 def forecast_clusters(clusters: Sequence[PassedCluster]) -> tuple[Forecast, Forecast]:
@@ -93,16 +95,27 @@ def compare_forecasts(clusters: Sequence[PassedCluster]) -> str:
         camera, exact = forecast_clusters(clusters)
     except InputError as error:
         return f"No forecast: {error}"
-    # Both sides have the same clusters, because the forecast leaves out an unknown scan.
-    tags = [tag_id for tag_id, weight in sorted(camera.cluster_weights.items()) if weight]
-    camera_fruit = [camera.sum_fruit([tag_id])[0] for tag_id in tags]
-    exact_fruit = [exact.sum_fruit([tag_id])[0] for tag_id in tags]
+    assert camera.persisting is not None  # `forecast_clusters` has checked that.
+    mean_fruit = camera.persisting / camera.clusters
+    exact_fruit = [exact.sum_fruit([tag_id])[0] for tag_id in range(len(clusters))]
+    camera_fruit = []
+    errors = dict.fromkeys(Cause, 0.0)
+    dropped = 0
+    for tag_id, cluster in enumerate(clusters):
+        if not camera.cluster_weights.get(tag_id):
+            dropped += 1
+            camera_fruit.append(mean_fruit)
+            errors[Cause.DROPPED] += mean_fruit - exact_fruit[tag_id]
+            continue
+        camera_fruit.append(camera.sum_fruit([tag_id])[0])
+        split = split_error(cluster, camera.by_tag[tag_id], exact.by_tag[tag_id])
+        for cause, fruit in split.items():
+            errors[cause] += fruit
     ratio, low, high = estimate_ratio(camera_fruit, exact_fruit)
-    splits = [split_error(clusters[tag], camera.by_tag[tag], exact.by_tag[tag]) for tag in tags]
-    parts = [f"{cause} {sum(split[cause] for split in splits):+.1f}" for cause in Cause]
+    parts = [f"{cause} {fruit:+.1f}" for cause, fruit in errors.items()]
     return (
         f"Predicted fruit set: {camera.set_pct:.1f}%, and {exact.set_pct:.1f}% from the exact"
-        f" sizes. Error of the crop load: {ratio - 1:+.1%} in {len(tags)} of {len(clusters)}"
-        f" clusters (90% interval {low - 1:+.1%} to {high - 1:+.1%})."
+        f" sizes. Error of the crop load: {ratio - 1:+.1%} in {len(clusters)} clusters, of which"
+        f" the camera dropped {dropped} (90% interval {low - 1:+.1%} to {high - 1:+.1%})."
         f" In fruit, of {sum(exact_fruit):.0f} that persist: {', '.join(parts)}."
     )

@@ -6,6 +6,7 @@ limits catch regressions and say nothing about accuracy. In particular, the goal
 another cluster is 7%. The flash loops miss it with 11%, and their limit only pins that result.
 """
 
+import re
 from collections import Counter
 from dataclasses import replace
 from functools import cache
@@ -16,7 +17,7 @@ import numpy as np
 import pytest
 
 from export.data.render_sweeps import DAYS, PassShape, ViewTruth, plan_block
-from export.evaluate.crop_load import Cause, forecast_clusters, split_error
+from export.evaluate.crop_load import Cause, compare_forecasts, forecast_clusters, split_error
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
 from export.evaluate.pass_scores import (
     PassedCluster,
@@ -121,6 +122,17 @@ def test_report_accounts_for_every_lost_rate(clusters: list[PassedCluster]) -> N
     lost = sum(int(line.split()[-1]) for line in lines if line.startswith("- lost"))
     assert lost == sum(each["stayed"] - each["right"] for each in counts) > 0
     assert "from the exact sizes" in lines[-1]
+
+
+def test_cluster_that_the_camera_dropped_stays_in_the_truth(clusters: list[PassedCluster]) -> None:
+    def read_true_fruit(passed: list[PassedCluster]) -> list[str]:
+        return re.findall(r"of (\d+) that persist", compare_forecasts(passed))
+
+    best = max(clusters, key=lambda cluster: score_cluster(cluster)["right"])
+    first, second = best.scans
+    dropped = replace(best, scans=(first, replace(second, views=())))
+    others = [cluster for cluster in clusters if cluster is not best]
+    assert read_true_fruit([*others, dropped]) == read_true_fruit(clusters) != []
 
 
 def test_error_of_the_crop_load_goes_to_its_cause(clusters: list[PassedCluster]) -> None:
