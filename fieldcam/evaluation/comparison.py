@@ -22,6 +22,7 @@ from fieldcam.evaluation.forecasts import (
     compare_with_growth,
     pair_rates,
 )
+from fieldcam.evaluation.narrowing import Narrowing, estimate_narrowing
 from fieldcam.evaluation.pairing import FruitletMatch, pair_sizes, pair_unrelated, to_arrays
 from fieldcam.evaluation.scans import TrialScan, load_trial_scans
 from fieldcam.growth.assumptions import Assumption
@@ -124,6 +125,7 @@ class CaliperComparison:
     rates: Sequence[FruitletMatch]
     forecast: ComparedForecast | None
     warnings: Sequence[TrialWarning]
+    narrowing: Narrowing | None = None
     simulated: bool = False
     whole_block: BlockForecasts | None = None
 
@@ -194,7 +196,10 @@ def compare_scans(
             f"The camera is scored unaided, without your {format_count(corrections, 'correction')}."
         )
         warnings.append(TrialWarning(TrialWarningCode.CORRECTIONS, text))
-    return CaliperComparison(block, scans, sizes, unrelated, visits, rates, forecast, warnings)
+    narrowing = estimate_narrowing(scans, sizes, visits, is_numbered and not matches_differ)
+    return CaliperComparison(
+        block, scans, sizes, unrelated, visits, rates, forecast, warnings, narrowing
+    )
 
 
 def compare_block(season: StoredSeason, table: CaliperTable | None = None) -> CaliperComparison:

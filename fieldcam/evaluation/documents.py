@@ -48,12 +48,16 @@ def flatten_figures(figures: Json) -> Iterator[tuple[str, float | None]]:
 def _describe_figures(comparison: CaliperComparison) -> Json:
     sizes = _describe_agreement(comparison.sizes, "mm")
     sizes["unrelated_limits95_mm"] = _describe_agreement(comparison.unrelated, "mm")["limits95_mm"]
+    rates = _describe_agreement(comparison.rates, "mm_per_day")
+    narrowing = comparison.narrowing
+    sizes["too_narrow_pct"] = _to_percent(narrowing.sizes if narrowing else None)
+    rates["too_narrow_pct"] = _to_percent(narrowing.rates if narrowing else None)
     return {
         "forecast": _describe_forecast(comparison.forecast),
         "whole_block": _describe_whole_block(comparison.whole_block),
         "counts": asdict(sum_counts(comparison.scans)),
         "sizes": sizes,
-        "rates": _describe_agreement(comparison.rates, "mm_per_day"),
+        "rates": rates,
         "corrections_left_out": sum(scan.corrections for scan in comparison.scans),
     }
 
@@ -104,6 +108,10 @@ def _describe_scan(scan: TrialScan, comparison: CaliperComparison) -> Json:
         "only_camera_mm": round_all(list(camera_mm.values()), DIGITS),
         "only_calipers_mm": list(calipers_mm.values()),
     }
+
+
+def _to_percent(fraction: float | None) -> int | None:
+    return None if fraction is None else round(100 * fraction)
 
 
 def _round_limits(limits: tuple[float, float] | None) -> list[float] | None:

@@ -8,8 +8,8 @@ from fieldcam.evaluation.comparison import CaliperComparison, TrialWarningCode, 
 from fieldcam.evaluation.pairing import FruitletMatch, summarize_matches
 
 PAIRING_CAVEAT = (
-    "Fruitlets are paired by their sizes, and no outlier is dropped. Such pairs make the limits"
-    " about a tenth too narrow, and cannot reveal swapped fruitlets."
+    "Fruitlets are paired by their sizes, and no outlier is dropped. Such pairs cannot reveal"
+    " swapped fruitlets."
 )
 
 
@@ -139,6 +139,12 @@ def _answer_sizes(comparison: CaliperComparison) -> TrialSection:
         sentences.append(f"{format_count(known, 'size')} entered in the app kept the chosen row.")
     if known < len(comparison.sizes):
         sentences.append(PAIRING_CAVEAT)
+        if (narrowing := comparison.narrowing) is not None:
+            of_rates = "" if narrowing.rates is None else f" and {narrowing.rates:.0%} for rates"
+            sentences.append(
+                "In a simulation of this table, they make the limits too narrow, by about"
+                f" {narrowing.sizes:.0%} for sizes{of_rates}."
+            )
     return TrialSection("3. Do sizes and rates agree?", rows, sentences)
 
 

@@ -31,7 +31,8 @@ def test_json_has_bias_and_pairs(capsys: Capture, field: Path, tmp_path: Path) -
     found = json.loads(out)
     assert (found["block"], found["simulated"]) == ("North", False)
     assert found["sizes"].items() >= {"pairs": 16, "bias_mm": -OFF_MM, "limits95_mm": None}.items()
-    assert found["rates"] == {"pairs": 8, "bias_mm_per_day": 0, "limits95_mm_per_day": None}
+    unknown = dict.fromkeys(("limits95_mm_per_day", "too_narrow_pct"))
+    assert found["rates"] == {"pairs": 8, "bias_mm_per_day": 0, **unknown}
     assert [found["counts"][key] for key in ("clusters", "camera", "calipers", "equal")] == [
         4,
         16,
