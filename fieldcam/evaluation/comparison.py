@@ -46,6 +46,8 @@ MAX_LINKED_RATIO = 1.5
 OUTLIER_RATIO, MIN_OUTLIER_MM = 3.0, 0.3
 """A scan is named if its mean error exceeds both this multiple of the median, and this size."""
 SIGNIFICANT_Z = 3.0
+MIN_SLOPE_ERROR = 0.03
+"""A slope of camera against caliper sizes that is closer to 1 hardly changes a growth rate."""
 MAX_LEFT_OUT_ERROR = 0.05
 """The error of the crop load that the failed scans may add without a warning."""
 ScanKey = tuple[int, date]
@@ -56,6 +58,7 @@ class TrialWarningCode(StrEnum):
     """The kinds of warning about a trial."""
 
     TAGS_MIXED_UP = "tags_mixed_up"
+    SIZE_DEPENDENT_ERROR = "size_dependent_error"
     SCALE_ERROR = "scale_error"
     OUTLIER_SCANS = "outlier_scans"
     FAILED_SCANS = "failed_scans"
@@ -318,7 +321,7 @@ def _check_clusters(sizes: Sequence[FruitletMatch]) -> Iterator[TrialWarning]:
 def _check_sizes(
     sizes: Sequence[FruitletMatch], unrelated: Sequence[FruitletMatch]
 ) -> Iterator[TrialWarning]:
-    """Warn about mixed-up tags or else a wrong scale, on the whole or on any one day."""
+    """Warn about mixed-up tags, or else a wrong slope or scale, on the whole or on any one day."""
     days = sorted({match.scan.day for match in sizes})
     groups = {"overall": days} | {f"on {day}": [day] for day in days if len(days) > 1}
     mixed = []
@@ -340,7 +343,14 @@ def _check_sizes(
             " Check the table's tag numbers, and its sizes for typos."
         )
         yield TrialWarning(TrialWarningCode.TAGS_MIXED_UP, text)
-    if scales:
+    if not mixed and (slope := _find_wrong_slope(sizes)) is not None:
+        text = (
+            f"The difference depends on the size: the camera reads {slope:.2f} mm more for each mm"
+            f" by calipers, so its growth rates are off by about {slope - 1:+.0%}. No calibration"
+            " can correct that. Look at the outlines of the smallest and the largest fruitlets."
+        )
+        yield TrialWarning(TrialWarningCode.SIZE_DEPENDENT_ERROR, text)
+    elif scales:
         text = (
             f"The camera's sizes are off by {', '.join(scales)}, as with an error of scale."
             " Check the tag's size or the calibration, and the calipers' zero."
@@ -352,6 +362,32 @@ def _check_sizes(
             f" The limits of agreement need {MIN_PAIRS_FOR_LIMITS}."
         )
         yield TrialWarning(TrialWarningCode.FEW_PAIRS, text)
+
+
+def _find_wrong_slope(sizes: Sequence[FruitletMatch]) -> float | None:
+    """Return the slope of camera against caliper sizes, if no offset or scale can explain it.
+
+    Both methods have errors, so the true slope lies between those of the two regressions of one on
+    the other. Each day is centered, so that a scale error of one visit does not count.
+    """
+    if len(sizes) < MIN_PAIRS_FOR_LIMITS:
+        return None
+    camera_mm, calipers_mm = to_arrays(sizes)
+    scale = camera_mm.mean() / calipers_mm.mean()
+    for day in {match.scan.day for match in sizes}:
+        is_of_day = np.array([match.scan.day == day for match in sizes])
+        camera_mm[is_of_day] -= camera_mm[is_of_day].mean()
+        calipers_mm[is_of_day] -= calipers_mm[is_of_day].mean()
+    (camera_mm2, shared_mm2), (_, calipers_mm2) = np.cov(camera_mm, calipers_mm)
+    if shared_mm2 <= 0:
+        return None
+    lowest = shared_mm2 / calipers_mm2
+    highest = camera_mm2 / shared_mm2
+    standard_error = math.sqrt(max(lowest * (highest - lowest), 0.0) / len(sizes))
+    margin = max(SIGNIFICANT_Z * standard_error, MIN_SLOPE_ERROR)
+    if any(lowest - margin <= harmless <= highest + margin for harmless in (1.0, scale)):
+        return None
+    return math.sqrt(lowest * highest)
 
 
 def _check_counts(scans: Sequence[TrialScan]) -> Iterator[TrialWarning]:

@@ -63,6 +63,21 @@ def test_error_of_scale_is_reported(trial: Trial) -> None:
     assert result["sizes"]["bias_mm"] == pytest.approx(0.05 * 8.75, abs=0.04)
 
 
+@pytest.mark.parametrize(
+    ("scale", "offset_mm", "code"),
+    [
+        (0.85, 1.35, "size_dependent_error"),
+        (1.2, -1.6, "size_dependent_error"),
+        (1, 0.5, "scale_error"),
+    ],
+)
+def test_error_that_depends_on_the_size_is_no_error_of_scale(
+    trial: Trial, scale: float, offset_mm: float, code: str
+) -> None:
+    trial.scan(0, 4, scale=scale, offset_mm=offset_mm)
+    assert list(trial.evaluate(trial.list_rows(0, 4))["warnings"]) == [code]
+
+
 @pytest.mark.parametrize("word", ["fallen", ""])
 def test_doubted_scans_of_stripped_clusters_are_failures(trial: Trial, word: str) -> None:
     stripped = TAGS[:3]
