@@ -1,16 +1,19 @@
-"""The invariants of a season. They read the app's output, and share no rule with the app.
+"""The invariants of a season. They read the app's output, and take the truth from the orchard.
 
 Each message starts with the number of its invariant:
 
 1. No growth rate joins two different fruitlets.
 2. Every cluster is measured, bare, skipped or visibly to do, and no failure counts as fewer fruit.
 3. A good loop around a cluster that is to do measures it.
-4. Repaired lists hold the true fruitlets, and give the estimate of a flawless season.
+4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
 5. The screen's state, the SQL tables and the forecast agree.
+6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
+
+If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.
 """
 
+from collections import Counter
 from contextlib import suppress
-from dataclasses import replace
 from datetime import date
 
 import pytest
@@ -19,31 +22,78 @@ from support.walks.stored import select
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.errors import InputError
-from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.growth.forecast import Forecast
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.store.tables import update_tables
-from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource, Stop
-from seasons.equipment import SD_MM
-from seasons.orchard import BLOOM_CLUSTERS, LEAF, Expected, Fruit, Orchard
+from fieldcam.types import BlockRecord, Stop
+from fieldcam.types.scans import FruitletList, ListedFruitlet
+from seasons.equipment import SD_MM, draw_appearance
+from seasons.orchard import BLOOM_CLUSTERS, LEAF, Expected, Fruit, Orchard, TrackerError
 
 Row = tuple[int, str, float | None, float | None]
 """A fruitlet's number, state, diameter and growth rate."""
 Table = dict[tuple[int, date], list[Row]]
 PRESENT = "sized", "seen"
+MAX_SIZE_ERROR_MM = 6 * SD_MM
+NO_SPRAY_RATIO, SPRAY_RATIO = 0.9, 1.3
+"""A true crop load of this many times the target must not be sprayed, or must be."""
+STALLED_MM_PER_DAY = 0.06
+"""If few fruitlets grow, the cutoff is low enough for a noisy rate above this to exceed it."""
+
+
+def identify(
+    orchard: Orchard, season: StoredSeason, tag_id: int, day: date, row: ListedFruitlet
+) -> Fruit | None:
+    """Return what most of a row's detections show, or else the fruit that has its caliper size."""
+    objects = orchard.list_objects(tag_id)
+    by_appearance = {draw_appearance(fruit): fruit for fruit in objects}
+    votes = Counter[Fruit]()
+    for ref in row.refs:
+        detections = season.load_view(season.captures[ref.view]).result.fruitlets
+        (detection,) = (detection for detection in detections if detection.id == ref.detection)
+        votes[by_appearance[detection.appearance]] += 1
+    by_size = (fruit for fruit in objects if fruit.has_size(row.diameter_mm, day))
+    return max(votes, key=votes.__getitem__) if votes else next(by_size, None)
+
+
+def _list_rows(listed: FruitletList) -> list[Row]:
+    return [
+        (row.number, row.presence.value, row.diameter_mm, row.rate_mm_per_day)
+        for row in listed.fruitlets
+    ]
+
+
+def read_lists(season: StoredSeason, tag_id: int) -> dict[date, tuple[str, list[Row]]]:
+    """Return the outcome and the rows of each of a cluster's scans that has found anything."""
+    lists = {}
+    for day, listed in season.load_lists(tag_id).all_by_day.items():
+        if listed.used or listed.present or listed.outcome != "unknown":
+            lists[day] = listed.outcome.value, _list_rows(listed)
+    return lists
 
 
 def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
     """Check what the route shows for a cluster whose photos have all been analyzed."""
-    expected = orchard.get_expected(stop.tag_id, day)
-    problem = f"tag {stop.tag_id} on {day} should be {expected.name}, but is {stop.state}"
+    tag_id = stop.tag_id
+    expected = orchard.get_expected(tag_id, day)
+    problem = f"tag {tag_id} on {day} should be {expected.name}, but is {stop.state}"
     assert (stop.state == "skipped") == (expected is Expected.SKIPPED), f"2: {problem}"
-    if expected is Expected.TO_DO:
-        assert stop.state.is_due, f"2: {problem}"
-    else:
-        assert not stop.state.is_due, f"3: {problem}"
-    if (counted := orchard.counted.get((stop.tag_id, day))) is not None:
-        assert stop.counted == counted, f"5: tag {stop.tag_id} on {day} lost its count"
+    if expected is Expected.TO_DO and not stop.state.is_due:
+        assert not orchard.list_fruit(tag_id, day), f"2: {problem}"
+        orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
+    elif expected is not Expected.TO_DO and stop.state.is_due:
+        _record_doubt(orchard, tag_id, day, f"3: {problem}")
+    if (counted := orchard.counted.get((tag_id, day))) is not None:
+        assert stop.counted == counted, f"5: tag {tag_id} on {day} lost its count"
+
+
+def _record_doubt(orchard: Orchard, tag_id: int, day: date, problem: str) -> None:
+    """Count a good loop that gave no outcome, unless an earlier mistake is a good reason."""
+    is_repaired = (tag_id, day) in orchard.repaired
+    assert orchard.get_expected(tag_id, day) is Expected.MEASURED and not is_repaired, problem
+    if all(tag != tag_id for tag, _ in orchard.mistaken):
+        orchard.record_error(TrackerError.DOUBT, tag_id, day, problem)
 
 
 def read_table(store: Store) -> Table:
@@ -61,9 +111,6 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
     table = read_table(store)
     season = store.choose_season("North")
     record = build_record(season, load_clusters(season))
-    for tag_id, day in {*table, *orchard.expected}:
-        _check_rows(orchard, tag_id, day, table.get((tag_id, day), []))
-    _check_rates(orchard, table)
     for day, visit in season.visits.items():
         shown = VisitReader(store, visit.ids[0]).now
         assert {stop.tag_id for stop in shown.route.stops} == set(orchard.clusters), "2: the route"
@@ -71,13 +118,19 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
             check_stop(orchard, stop, day)
             place = f"tag {stop.tag_id} on {day}"
             rows = table.get((stop.tag_id, day), [])
-            listed = shown.load_list(stop.tag_id).fruitlets
-            on_screen = [(r.number, r.presence, r.diameter_mm, r.rate_mm_per_day) for r in listed]
-            assert not rows or rows == on_screen, f"5: the screen differs for {place}"
+            if stop.state.is_due or stop.state == "skipped":
+                assert not rows, f"2: {place} is {stop.state}, but has the rows {rows}"
+                assert stop.tag_id not in record.visited.get(day, ()), f"2: {place} has weight"
+                continue
+            listed = shown.load_list(stop.tag_id)
+            is_still_bare = stop.state == "bare" and not rows
+            assert is_still_bare or rows == _list_rows(listed), f"5: the screen differs for {place}"
             in_table = sorted(size_mm or 0 for _, state, size_mm, _ in rows if state in PRESENT)
             assert _list_sizes_mm(record, stop.tag_id, day) == in_table, f"5: forecast of {place}"
-            if orchard.get_expected(stop.tag_id, day) in (Expected.TO_DO, Expected.SKIPPED):
-                assert stop.tag_id not in record.visited.get(day, ()), f"2: {place} has weight"
+            if not is_still_bare:
+                _check_rows(orchard, season, stop.tag_id, day, listed)
+    for tag_id in orchard.clusters:
+        _check_rates(orchard, season, tag_id)
     return table
 
 
@@ -86,92 +139,121 @@ def _list_sizes_mm(record: BlockRecord, tag_id: int, day: date) -> list[float]:
     return sorted(seen.diameter_mm or 0 for seen in sightings if seen and seen.presence in PRESENT)
 
 
-def _check_rows(orchard: Orchard, tag_id: int, day: date, rows: list[Row]) -> None:
+def _check_rows(
+    orchard: Orchard, season: StoredSeason, tag_id: int, day: date, listed: FruitletList
+) -> None:
     expected = orchard.get_expected(tag_id, day)
-    problem = f"tag {tag_id} on {day} is {expected.name}, but has the rows {rows}"
+    problem = f"tag {tag_id} on {day} is {expected.name}, but has the rows {_list_rows(listed)}"
     if expected is Expected.BARE:
-        assert all(state == "fallen" for _, state, _, _ in rows), f"2: {problem}"
+        assert all(row.presence == "fallen" for row in listed.fruitlets), f"2: {problem}"
         return
-    if expected is not Expected.MEASURED:
-        assert not rows, f"2: {problem}"
+    if (tag_id, day) in orchard.mistaken:
         return
+    sized = []
+    for row in listed.fruitlets:
+        if row.diameter_mm is not None:
+            fruit = identify(orchard, season, tag_id, day, row)
+            assert fruit is not None, f"2: {problem}"
+            error_mm = abs(row.diameter_mm - fruit.get_size_mm(day))
+            if error_mm > MAX_SIZE_ERROR_MM:
+                orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
+            # Until somebody answers the list's question, this row may repeat another.
+            if row.may_be is None:
+                sized.append(fruit)
+            else:
+                assert listed.has_question, f"5: tag {tag_id} hides a possible duplicate"
+                sized += [] if _is_shown(orchard, season, tag_id, day, fruit) else [fruit]
     on_tree = set(orchard.list_fruit(tag_id, day))
-    sized = [orchard.identify(tag_id, day, size_mm) for _, _, size_mm, _ in rows if size_mm]
-    assert on_tree - orchard.hidden.get((tag_id, day), set()) <= set(sized), f"3: {problem}"
-    assert set(sized) <= {*on_tree, LEAF} and len(set(sized)) == len(sized), f"2: {problem}"
+    if not on_tree - orchard.hidden.get((tag_id, day), set()) <= set(sized):
+        orchard.record_error(TrackerError.MISSED_FRUIT, tag_id, day, f"3: {problem}")
+    if not set(sized) <= {*on_tree, LEAF} or len(set(sized)) < len(sized):
+        orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
     if (tag_id, day) in orchard.repaired:
-        present = sum(state in PRESENT for _, state, _, _ in rows)
-        assert present == len(on_tree) and LEAF not in sized, f"4: {problem}"
+        assert listed.present == len(on_tree) and set(sized) <= on_tree, f"4: {problem}"
 
 
-def _check_rates(orchard: Orchard, table: Table) -> None:
-    last_sized: dict[tuple[int, int], Fruit | None] = {}
-    for (tag_id, day), rows in table.items():
-        for number, _, size_mm, rate in rows:
-            fruit = orchard.identify(tag_id, day, size_mm)
-            if rate is not None:
-                problem = f"1: number {number} of tag {tag_id} has a wrong rate on {day}"
-                assert fruit is not None and fruit == last_sized.get((tag_id, number)), problem
-                assert rate == pytest.approx(fruit.rate_mm_per_day, abs=1e-3), problem
-            if size_mm is not None:
-                last_sized[tag_id, number] = fruit
+def _is_shown(orchard: Orchard, season: StoredSeason, tag_id: int, day: date, fruit: Fruit) -> bool:
+    rows = (row for row in season.load_list(tag_id, day).fruitlets if row.refs)
+    return any(identify(orchard, season, tag_id, day, row) == fruit for row in rows)
 
 
-def check_forecast(orchard: Orchard, store: Store, table: Table) -> bool:
-    """Check the forecast, and return whether it could be compared with a flawless season's."""
+def _check_rates(orchard: Orchard, season: StoredSeason, tag_id: int) -> None:
+    last_sized: dict[int, tuple[Fruit | None, date, float]] = {}
+    for day, listed in season.load_lists(tag_id).by_day.items():
+        for row in listed.fruitlets:
+            if row.diameter_mm is None:
+                continue
+            fruit = identify(orchard, season, tag_id, day, row)
+            if row.rate_mm_per_day is not None:
+                problem = f"1: number {row.number} of tag {tag_id} has a wrong rate on {day}"
+                earlier_fruit, earlier_day, earlier_mm = last_sized[row.number]
+                rate = (row.diameter_mm - earlier_mm) / (day - earlier_day).days
+                assert row.rate_mm_per_day == pytest.approx(rate, abs=1e-3), problem
+                if fruit != earlier_fruit:
+                    orchard.record_error(TrackerError.WRONG_RATE, tag_id, day, problem)
+            last_sized[row.number] = fruit, day, row.diameter_mm
+
+
+def check_forecast(orchard: Orchard, store: Store) -> bool:
+    """Check the crop load and the advice, and return whether the app gave any."""
+    season = store.choose_season("North")
     report = None
     with suppress(InputError):  # Too little may have been measured.
-        report = forecast_block(store.choose_season("North")).report
-    for predicted in report.forecast.fruitlets if report else ():
-        if predicted.rate_mm_per_day is not None:
-            cluster = *orchard.clusters[predicted.fruitlet.tag_id], LEAF
-            errors = [abs(fruit.rate_mm_per_day - predicted.rate_mm_per_day) for fruit in cluster]
-            assert min(errors) < 1e-3, f"1: the forecast has a wrong rate: {predicted}"
-
-    measured = {scan for scan, state in orchard.expected.items() if state is Expected.MEASURED}
-    lacks_sizes = any(row[1] == "seen" for rows in table.values() for row in rows)
-    if lacks_sizes or not measured <= orchard.repaired:
+        report = forecast_block(season).report
+    if report is None:
+        assert not orchard.is_large, "4: there is no forecast"
         return False
-    # Calipers have their own estimate for a skipped cluster, so the instruments must be the same.
-    source = report.forecast.block.source if report else SizeSource.CAMERA
-    is_by_calipers = report is not None and report.forecast.tally is None
-    later_source = SizeSource.CALIPERS if is_by_calipers else SizeSource.CAMERA
-    try:
-        flawless = _forecast_flawless_season(orchard, table, source, later_source)
-    except InputError:
-        return False
-    assert report is not None, "4: there is no forecast"
-    crop_load = report.forecast.fruit_per_tree
-    wanted = flawless.forecast.fruit_per_tree
-    assert crop_load == pytest.approx(wanted), f"4: the crop load is {crop_load}, not {wanted}"
-    scans = [(tag_id, day) for tag_id in orchard.clusters for day in orchard.visits]
-    if all(orchard.get_expected(*scan) in (Expected.MEASURED, Expected.BARE) for scan in scans):
-        true = orchard.compute_crop_load(orchard.visits[-1])
-        assert crop_load == pytest.approx(true), f"4: the crop load is {crop_load}, not {true}"
+    if report.forecast.fruit_per_tree is not None:
+        _check_crop_load(orchard, season, report.forecast)
     advice = report.recommendation.code
-    assert advice is flawless.recommendation.code, f"4: the advice is {advice}"
+    if advice == "none":
+        return False
+    ratio = orchard.compute_crop_load() / orchard.target
+    problem = f"4: the advice is {advice}, but the true crop load is {ratio:.0%} of the target"
+    if advice in ("thin_again", "hand_thin"):
+        assert ratio > NO_SPRAY_RATIO, problem
+    else:
+        assert ratio < SPRAY_RATIO, problem
     return True
 
 
-def _forecast_flawless_season(
-    orchard: Orchard, table: Table, source: SizeSource, later_source: SizeSource
-) -> GrowthReport:
-    """Forecast from the true sizes, on the clusters and days that were measured."""
-    bare = (scan for scan, state in orchard.expected.items() if state is Expected.BARE)
-    scans = {*table, *bare}
-    days = sorted({day for _, day in scans})
-    visited = {day: frozenset(tag_id for tag_id, on in scans if on == day) for day in days}
-    records = []
-    for tag_id, cluster in orchard.clusters.items():
-        for index, fruit in enumerate(cluster):
-            sightings = {}
-            for day in days:
-                sized = Sighting(Presence.SIZED, fruit.get_size_mm(day), sd_mm=SD_MM)
-                seen = sized if day < fruit.falls_on else Sighting(Presence.FALLEN)
-                if tag_id in visited[day]:
-                    sightings[day] = replace(seen, source=later_source)
-            if any(seen.diameter_mm for seen in sightings.values()):
-                records.append(FruitletRecord(tag_id, str(index), sightings))
-    block = BlockRecord("North", source, tuple(days), visited, tuple(records))
-    plan = CropPlan(BLOOM_CLUSTERS, orchard.compute_crop_load(orchard.visits[-1]))
-    return compute_growth_report(block, plan=plan, today=date.today())
+def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast) -> None:
+    """Check that the crop load is the mean of the listed fruit that really grows.
+
+    Only the choice of the sample and of the last visit is taken from the forecast.
+    """
+    bearing = 0
+    scanned = 0
+    growing = 0
+    uncertain = 0
+    for tag_id in forecast.baseline.clusters:
+        lists = season.load_lists(tag_id).by_day
+        last_day = max(day for day in lists if day <= forecast.end.days[-1])
+        earlier = [listed for day, listed in lists.items() if day < forecast.end.first]
+        if not (lists[last_day].present or (earlier and earlier[-1].present)):
+            continue  # It was bare before, and so needed no scan.
+        bearing += 1
+        if last_day < forecast.end.first:
+            continue
+        scanned += 1
+        rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
+        is_mismatched = any(tag == tag_id for tag, _ in orchard.errors[TrackerError.WRONG_RATE])
+        for row in lists[last_day].fruitlets:
+            if row.presence not in PRESENT:
+                continue
+            fruit = identify(orchard, season, tag_id, last_day, row)
+            rate = rates[str(row.number)]
+            if fruit is None or rate is None or is_mismatched:
+                uncertain += 1
+            elif fruit.rate_mm_per_day > 0:
+                growing += 1
+            elif rate > STALLED_MM_PER_DAY:
+                uncertain += 1
+    if forecast.tally is None and (scanned < bearing or uncertain):
+        return  # Calipers estimate a skipped cluster from its earlier sizes.
+    per_fruit = BLOOM_CLUSTERS * bearing / scanned / len(forecast.baseline.clusters)
+    low, high = per_fruit * growing, per_fruit * (growing + uncertain)
+    crop_load = forecast.fruit_per_tree
+    assert crop_load is not None
+    problem = f"4: the crop load is {crop_load}, not {low} to {high}"
+    assert low - 1e-6 <= crop_load <= high + 1e-6, problem

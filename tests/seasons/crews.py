@@ -1,22 +1,22 @@
 """The crews of a simulated season. They make mistakes, but all of their answers are true."""
 
 import shutil
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
+from datetime import date
 from itertools import count
 from pathlib import Path
 from unittest.mock import patch
 
-import pytest
-from support.factories.clusters import FIRST_DAY, Pose
+from support.factories.clusters import Pose
 from support.gestures import ARC, HALF_LOOP, LOOPS
-from support.requests import SHOOT, Command, ask, do
+from support.requests import SHOOT, Command, Request, ask, do
 from support.sync import Laptop
 from support.walks.live import WalkHarness
 from support.walks.stored import StoredWalk, forget_caches, small_store
 
-from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, undo
+from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, scans, undo
 from fieldcam.commands.caliper_sheet import load_caliper_sheet
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.subject import CommandSubject, run_if_current
@@ -25,11 +25,12 @@ from fieldcam.importing.requests import Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session import messages
 from fieldcam.store.folder import DiskSpace
+from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, Presence
-from fieldcam.types.scans import FruitletList, ListedFruitlet
-from seasons.checks import check_folder, check_stop
-from seasons.equipment import OrchardPhone, OrchardWalk, Scene
-from seasons.orchard import LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
+from fieldcam.types.scans import FruitletList, ScanOutcome
+from seasons.checks import check_folder, check_stop, identify, read_lists
+from seasons.equipment import SD_MM, OrchardPhone, OrchardWalk, Scene
+from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
 FULL_DISK = StorageFullError("Only 3 MB are free.")
@@ -74,32 +75,66 @@ class Crew:
         self.orchard.story.append(f"{self.day:%b %d}, {self.laptop.path.name}{place}: {action}")
 
     def command(self, command: Command, *arguments: object) -> None:
-        """Give a command that the app must accept, and confirm it if the app asks."""
+        self.request(do(command, *arguments), is_routine=command is navigation.go_to)
+
+    def request(self, request: Request, is_routine: bool = False) -> None:
+        """Make a request that the app must accept, and confirm it if the app asks."""
         walk = self.walk
         known = len(walk.events)
-        walk.send(do(command, *arguments))
+        walk.send(request)
         for event in walk.events[known:]:
             if isinstance(event, messages.ConfirmationRequested):
                 event.confirm()
                 walk.settle()
         for event in walk.events[known:]:
-            assert not isinstance(event, messages.Refused), f"{command.__name__}: {event.message}"
-            if isinstance(event, messages.Done) and command is not navigation.go_to:
+            assert not isinstance(event, messages.Refused), f"{request}: {event.message}"
+            if isinstance(event, messages.Done) and not is_routine:
                 self.orchard.story.append(f"    {event.message}")
+
+    def load_season(self) -> StoredSeason:
+        """Return the season, without starting the app."""
+        if self._walk is not None:
+            return self._walk.state.season
+        with self.laptop.opened() as store:
+            return store.choose_season("North")
+
+    @contextmanager
+    def changing_nothing(self, tag_id: int, action: str) -> Iterator[None]:
+        """Check that an action leaves a cluster's sizes, rates and outcomes as they were."""
+        before = read_lists(self.load_season(), tag_id)
+        self.tell(tag_id, action)
+        yield
+        after = read_lists(self.load_season(), tag_id)
+        assert after == before, f"6: tag {tag_id} went from {before} to {after}"
+
+    def show(self, tag_id: int, fruit: Sequence[Fruit]) -> Scene:
+        """Return a scene with some fruit at the tag's spur, and any neighbor beside it."""
+        neighbors = self.orchard.neighbors.get(tag_id, ())
+        return Scene(tag_id, self.day, tuple(fruit), neighbors=neighbors, noise_mm=SD_MM)
 
     def look(self, tag_id: int) -> Scene:
         """Return what a good loop shows, which may lack a fruitlet or have a leaf."""
         orchard = self.orchard
         shown = orchard.list_fruit(tag_id, self.day)
-        if len(shown) > 3 and orchard.happens(Behavior.HIDDEN_FRUITLET, 0.4):
-            hidden = orchard.choose_hidden(tag_id)
+        if (tag_id, self.day) in orchard.mistaken:
+            shown = list(orchard.mistaken[tag_id, self.day])
+        elif len(shown) > 3 and orchard.happens(Behavior.HIDDEN_FRUITLET, 0.4):
+            hidden = orchard.rng.choice(shown[1:])
             shown = [fruit for fruit in shown if fruit != hidden]
             orchard.hidden.setdefault((tag_id, self.day), set()).add(hidden)
             self.tell(tag_id, f"the fruitlet of {hidden.get_size_mm(self.day):.1f} mm is hidden")
         elif shown and orchard.happens(Behavior.LEAF):
             shown.append(LEAF)
             self.tell(tag_id, "a leaf looks like a fruitlet")
-        return Scene(tag_id, self.day, tuple(shown))
+        return self.show(tag_id, shown)
+
+    def mistake_clusters(self, tags: Sequence[int]) -> None:
+        """Draw the clusters whose first visit shows another spur, without anybody noticing."""
+        orchard = self.orchard
+        for tag_id in tags:
+            if self.day == FIRST_DAY and orchard.happens(Behavior.WRONG_FIRST_VISIT, 0.08):
+                self.tell(tag_id, "will take another cluster for it")
+                orchard.mistaken[tag_id, self.day] = orchard.grow_stranger(0)
 
     def draw_bad_scene(self, tag_id: int) -> Scene | None:
         """Return a scene that must not measure its cluster, or None if nothing goes wrong."""
@@ -110,7 +145,7 @@ class Crew:
         # Without earlier photos, nothing could show that this is another cluster.
         if orchard.happens(Behavior.MOVED_TAG, 0.3) and self._has_earlier_photos(tag_id):
             self.tell(tag_id, "the tag hangs on another cluster for one loop")
-            return Scene(tag_id, self.day, OTHER_CLUSTER)
+            return Scene(tag_id, self.day, OTHER_CLUSTER, noise_mm=SD_MM)
         return None
 
     def _has_earlier_photos(self, tag_id: int) -> bool:
@@ -119,6 +154,13 @@ class Crew:
     def expect_good_loop(self, tag_id: int) -> None:
         if self.orchard.list_fruit(tag_id, self.day):
             self.orchard.expected[tag_id, self.day] = Expected.MEASURED
+
+    def correct_early(self, tag_id: int) -> None:
+        """Repair a list whose views are about to go, if that is drawn."""
+        orchard = self.orchard
+        if orchard.list_fruit(tag_id, self.day) and orchard.happens(Behavior.EARLY_CORRECTION, 0.8):
+            self._answer(tag_id)
+            orchard.repaired.discard((tag_id, self.day))
 
     def answer_or_postpone(self, tag_id: int) -> None:
         if self.orchard.happens(Behavior.NO_ANSWER, 0.1):
@@ -141,48 +183,85 @@ class Crew:
         A glance can raise one at any cluster, by showing a fruitlet that was added by hand.
         """
         for tag_id in self.orchard.clusters:
-            listed = self._load_list(tag_id)
-            if (row := listed.lookalike) is None:
-                continue
-            assert listed.has_question, f"5: tag {tag_id} hides a possible duplicate"
-            other = listed.find(row.may_be or 0)
-            assert other is not None
-            is_same = other.diameter_mm == pytest.approx(row.diameter_mm)
-            self.tell(tag_id, "answers a question after the sync")
-            self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, row), is_same)
-        if (shared_tag_id, self.day) in self.orchard.repaired:
-            self._repair(shared_tag_id)
+            is_changed = tag_id == shared_tag_id or self._load_list(tag_id).lookalike is not None
+            if is_changed and (tag_id, self.day) in self.orchard.repaired:
+                self.orchard.repaired.remove((tag_id, self.day))
+                if self.orchard.rng.random() < 0.5:
+                    self._answer(tag_id)
         self.quit()
 
     def _load_list(self, tag_id: int) -> FruitletList:
         return self.walk.state.season.load_list(tag_id, self.day)
 
+    def _is_doubted(self, tag_id: int) -> bool:
+        listed = self._load_list(tag_id)
+        return listed.ambiguity is not None and listed.outcome is ScanOutcome.UNKNOWN
+
     def _answer(self, tag_id: int) -> None:
         """Count a scanned cluster and repair its list, or say that it is bare."""
         orchard = self.orchard
         self.walk.deliver_results()
-        self.tell(tag_id, "checks the list")
         on_tree = len(orchard.list_fruit(tag_id, self.day))
-        has_rows = bool(self._load_list(tag_id).fruitlets)
-        if orchard.happens(Behavior.COUNT, 0.9) or not has_rows:
+        listed = self._load_list(tag_id)
+        is_doubted = self._is_doubted(tag_id)
+        if (tag_id, self.day) in orchard.mistaken:
+            return
+        if is_doubted and (Behavior.NO_DOUBT_ANSWERED in orchard.behaviors):
+            self.tell(tag_id, "leaves the doubt unanswered")
+            return
+        self.tell(tag_id, "checks the list")
+        if is_doubted and on_tree and not self._confirm_if_right(tag_id):
+            return
+        shows_stranger = not on_tree and any(row.refs for row in listed.fruitlets)
+        if orchard.happens(Behavior.COUNT, 0.9) or not listed.fruitlets or shows_stranger:
             is_asked = tag_id in self.walk.state.season.choose_clusters_to_count(self.day)
             if is_asked or not on_tree:
                 self.command(counts.enter_count, tag_id, self.day, on_tree)
                 orchard.counted[tag_id, self.day] = on_tree
         self._repair(tag_id)
+        # Unmatching the fruit from that of a wrong first visit makes the app ask about the cluster.
+        if self._is_doubted(tag_id) and not is_doubted:
+            self._answer(tag_id)
+            return
         orchard.repaired.add((tag_id, self.day))
         if not on_tree:
             orchard.expected[tag_id, self.day] = Expected.BARE
+        elif orchard.happens(Behavior.SIZE_BY_HAND, 0.5):
+            self._replace_size(tag_id)
+
+    def _replace_size(self, tag_id: int) -> None:
+        """Enter the true size of one photographed fruitlet of a repaired list."""
+        if rows := [row for row in self._load_list(tag_id).fruitlets if row.refs]:
+            row = self.orchard.rng.choice(rows)
+            fruit = self._identify(tag_id, self.day, row.number)
+            assert fruit is not None
+            pick = Pick.of(tag_id, self.day, row)
+            self.command(fruitlets.enter_size, pick, row.number, fruit.get_size_mm(self.day))
+            sized = self._load_list(tag_id).find(row.number)
+            assert sized and fruit.has_size(sized.diameter_mm, self.day), "4: a size was ignored"
+
+    def _confirm_if_right(self, tag_id: int) -> bool:
+        """Confirm a doubted cluster and return True, unless a numbered fruitlet is another's."""
+        rows = [row for row in self._load_list(tag_id).fruitlets if row.refs]
+        own = *self.orchard.clusters[tag_id], LEAF
+        if not rows or any(self._identify(tag_id, self.day, row.number) not in own for row in rows):
+            return False
+        self.command(scans.confirm_cluster, tag_id, self.day)
+        return True
+
+    def _identify(self, tag_id: int, day: date, number: int) -> Fruit | None:
+        season = self.walk.state.season
+        row = season.load_list(tag_id, day).find(number)
+        return None if row is None else identify(self.orchard, season, tag_id, day, row)
 
     def _repair(self, tag_id: int) -> None:
         for _ in range(MAX_REPAIRS):
-            before = self._load_list(tag_id).fruitlets
+            before = read_lists(self.load_season(), tag_id)
             if not self._repair_one(tag_id):
                 break
             if self.orchard.happens(Behavior.UNDO):
                 self.command(undo.undo_fruitlets, tag_id)
-                rows = self._load_list(tag_id).fruitlets
-                assert _summarize(rows) == _summarize(before), "5: Undo left another list"
+                assert read_lists(self.load_season(), tag_id) == before, "5: Undo left another list"
         else:
             raise AssertionError(f"4: the list of tag {tag_id} cannot be repaired")
 
@@ -192,21 +271,26 @@ class Crew:
         for day in sorted(lists, reverse=True):
             row = lists[day].find(number)
             if day < self.day and row is not None and row.diameter_mm is not None:
-                return self.orchard.identify(tag_id, day, row.diameter_mm)
+                return self._identify(tag_id, day, number)
         return None
 
     def _repair_one(self, tag_id: int) -> bool:
         """Correct one mistake in a list, and return False if it has none."""
         listed = self._load_list(tag_id)
+        if (by_hand := listed.lookalike) is not None:
+            numbers = by_hand.number, by_hand.may_be or 0
+            is_same = len({self._identify(tag_id, self.day, number) for number in numbers}) == 1
+            self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, by_hand), is_same)
+            return True
         unlisted = self.orchard.list_fruit(tag_id, self.day)
         earlier = {row.number: self.recognize(tag_id, row.number) for row in listed.fruitlets}
         # Rows with a size come first, because matching them may explain a missing one.
         for row in sorted(listed.fruitlets, key=lambda row: row.diameter_mm is None):
             pick = Pick.of(tag_id, self.day, row)
-            fruit = self.orchard.identify(tag_id, self.day, row.diameter_mm) or earlier[row.number]
+            fruit = self._identify(tag_id, self.day, row.number) or earlier[row.number]
             number = next((key for key in earlier if earlier[key] == fruit), 0)
             is_mismatched = earlier[row.number] != fruit and (number or earlier[row.number])
-            if row.refs and fruit is LEAF:
+            if row.refs and fruit not in self.orchard.clusters[tag_id]:
                 self.command(fruitlets.strike, pick)
             elif row.refs and is_mismatched:
                 self.command(fruitlets.match, pick, number)
@@ -232,39 +316,38 @@ class Crew:
             self.command(fruitlets.mark_missing, pick, Answer.HIDDEN)
 
 
-def _summarize(rows: Sequence[ListedFruitlet]) -> list[object]:
-    return [(row.number, row.presence, row.diameter_mm, row.rate_mm_per_day) for row in rows]
-
-
 class WalkingCrew(Crew):
     """A crew with a stereo camera."""
 
     def visit(self, tags: Sequence[int]) -> None:
         """Work on some clusters. Those that stay to do may be scanned on the next day."""
         orchard = self.orchard
+        self.mistake_clusters(tags)
         for tag_id in tags:
             if orchard.happens(Behavior.GLANCE, 0.4):
                 self._glance(orchard.rng.choice(list(orchard.clusters)))
             if orchard.get_expected(tag_id, self.day) is not Expected.TO_DO:
                 continue
+            has_fruit = bool(orchard.list_fruit(tag_id, self.day))
             has_failed = self._fail(tag_id)
             if orchard.happens(Behavior.NEXT_DAY, 0.5 if has_failed else 0.1):
                 self.tell(tag_id, "leaves it for another day")
             elif orchard.happens(Behavior.SKIP, 0.1):
-                self._give_at(tag_id, navigation.skip_cluster)
-                orchard.expected[tag_id, self.day] = Expected.SKIPPED
-            elif orchard.happens(Behavior.CALIPERS) and orchard.list_fruit(tag_id, self.day):
+                self._skip(tag_id)
+            elif has_fruit and not has_failed and orchard.happens(Behavior.BROKEN_LOOP):
+                self._keep_short_pass(tag_id)
+            elif has_fruit and orchard.happens(Behavior.CALIPERS):
                 self._use_calipers(tag_id)
             else:
                 self._measure(tag_id)
 
     def repeat_other_crew(self, tag_id: int) -> None:
         """Scan a cluster that another crew has just measured, without knowing that."""
-        shown = tuple(self.orchard.list_fruit(tag_id, self.day))
+        scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
         if self.orchard.happens(Behavior.NO_FRUIT, 0.5):
             self.tell(tag_id, "the networks will find no fruit")
-            shown = ()
-        self._scan(Scene(tag_id, self.day, shown))
+            scene = Scene(tag_id, self.day, ())
+        self._scan(scene)
 
     def _aim(self, scene: Scene, is_automatic: bool = True) -> None:
         walk = self.walk
@@ -277,7 +360,7 @@ class WalkingCrew(Crew):
         self.tell(tag_id, "rests the aim on it for half a second")
         shown = self.orchard.list_fruit(tag_id, self.day)
         hidden = self.orchard.hidden.get((tag_id, self.day), ())
-        self._aim(Scene(tag_id, self.day, tuple(f for f in shown[:-1] if f not in hidden)))
+        self._aim(self.show(tag_id, [fruit for fruit in shown[:-1] if fruit not in hidden]))
         self._wait()
 
     def _wait(self) -> None:
@@ -290,17 +373,39 @@ class WalkingCrew(Crew):
             self.quit()
             forget_caches()
 
+    def _skip(self, tag_id: int) -> None:
+        """Skip a cluster, and perhaps photograph it after all."""
+        orchard = self.orchard
+        self._give_at(tag_id, navigation.skip_cluster)
+        orchard.expected[tag_id, self.day] = Expected.SKIPPED
+        if orchard.list_fruit(tag_id, self.day) and orchard.rng.random() < 0.5:
+            self._take_photos(self.look(tag_id))
+            self.expect_good_loop(tag_id)
+            self.answer_or_postpone(tag_id)
+
+    def _keep_short_pass(self, tag_id: int) -> None:
+        self.tell(tag_id, "stops after 20 degrees")
+        self._aim(self.look(tag_id))
+        self.walk.play(self.walk.hand.swing(20, 0.5), self.walk.hand.stay())
+        self.walk.deliver_results()
+        self._give_at(tag_id, scans.finish_scan)
+        self.expect_good_loop(tag_id)
+        self.answer_or_postpone(tag_id)
+
+    def _take_photos(self, scene: Scene) -> None:
+        photos = 1 if self.orchard.is_large else self.orchard.rng.randint(1, 2)
+        self.tell(scene.tag_id, f"takes {photos} photos")
+        self._aim(scene, is_automatic=False)
+        for _ in range(photos):
+            self.walk.send(SHOOT)
+            self.walk.play(self.walk.hand.swing(30, 0.25))
+
     def _scan(self, scene: Scene) -> None:
         """Circle a cluster, or take the paper's one or two photos."""
         orchard = self.orchard
         walk = self.walk
         if orchard.is_large or orchard.happens(Behavior.PHOTOS, 0.3):
-            photos = 1 if orchard.is_large else orchard.rng.randint(1, 2)
-            self.tell(scene.tag_id, f"takes {photos} photos")
-            self._aim(scene, is_automatic=False)
-            for _ in range(photos):
-                walk.send(SHOOT)
-                walk.play(walk.hand.swing(30, 0.25))
+            self._take_photos(scene)
         else:
             gestures = {"an arc": ARC, "half an oval": HALF_LOOP, "an oval": LOOPS["oval"]}
             (name,) = orchard.rng.choices(list(gestures), (10, 1, 1))
@@ -315,7 +420,7 @@ class WalkingCrew(Crew):
         """Make some attempts that must leave a cluster to do, and return whether there were any."""
         orchard = self.orchard
         known = len(orchard.story)
-        partial = Scene(tag_id, self.day, tuple(orchard.list_fruit(tag_id, self.day)[:-1]))
+        partial = self.show(tag_id, orchard.list_fruit(tag_id, self.day)[:-1])
         for cause in (Behavior.BROKEN_LOOP, Behavior.UNPLUG):
             if orchard.happens(cause):
                 self.tell(tag_id, f"a loop ends after 20 degrees: {cause.name}")
@@ -340,9 +445,31 @@ class WalkingCrew(Crew):
             self._scan(scene)
             self._check(tag_id)
             if orchard.rng.random() < 0.5:
-                self.tell(tag_id, "walks on, and comes back")
-                self.command(navigation.step, 1)
+                self._walk_on(tag_id)
+            if orchard.happens(Behavior.BLURRED_PHOTO, 0.8):
+                self._take_blurred_photo(tag_id)
         return len(orchard.story) > known
+
+    def _walk_on(self, tag_id: int) -> None:
+        self.walk.deliver_results()
+        with self.changing_nothing(tag_id, "walks on"):
+            self.command(navigation.step, 1)
+            if self.orchard.happens(Behavior.RESTART, 0.3):
+                self.quit()
+                forget_caches()
+
+    def _take_blurred_photo(self, tag_id: int) -> None:
+        """Come back to a cluster without the live preview, and take an unusable photo."""
+        self._walk_on(tag_id)
+        self.walk.send(ask("set_preview", False))
+        with self.changing_nothing(tag_id, "takes a blurred photo"):
+            self.command(navigation.go_to, tag_id)
+            scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
+            self.walk.scene = replace(scene, is_blurred=True)
+            self.request(SHOOT)
+            self.walk.expose()
+            self.walk.deliver_results()
+        self.command(navigation.step, 1)
 
     def _check(self, tag_id: int) -> None:
         self.walk.deliver_results()
@@ -366,11 +493,18 @@ class WalkingCrew(Crew):
 
     def _measure(self, tag_id: int) -> None:
         orchard = self.orchard
-        if orchard.happens(Behavior.RETAKE):
+        if orchard.happens(Behavior.RETAKE, 0.3):
             self._scan(self.look(tag_id))
+            self.correct_early(tag_id)
             # Retake would discard only the last of two single photos.
-            is_retake = Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.8
-            self._give_at(tag_id, captures.retake if is_retake else captures.start_again)
+            if Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.6:
+                self._give_at(tag_id, captures.retake)
+            else:
+                self._give_at(tag_id, captures.start_again)
+                orchard.counted.pop((tag_id, self.day), None)
+                rows = self._load_list(tag_id).fruitlets
+                is_blank = not any(row.diameter_mm or row.answer for row in rows)
+                assert is_blank, f"2: starting again left {rows}"
             self._check(tag_id)
         earlier = CommandSubject.from_state(self.walk.state)
         self._scan(self.look(tag_id))
@@ -382,6 +516,10 @@ class WalkingCrew(Crew):
             self._give_at(tag_id, orchard.rng.choice(mistakes))
             self.command(undo.undo_last)
             self._check(tag_id)
+        if not orchard.is_large and orchard.rng.random() < 0.3:
+            self._walk_on(tag_id)
+        if orchard.happens(Behavior.BLURRED_PHOTO):
+            self._take_blurred_photo(tag_id)
         self.answer_or_postpone(tag_id)
 
     def _use_calipers(self, tag_id: int) -> None:
@@ -389,14 +527,11 @@ class WalkingCrew(Crew):
         self.tell(tag_id, "uses calipers")
         self.walk.send(ask("set_preview", False))
         self.walk.deliver_results()
-        listed = self._load_list(tag_id)
         left = self.orchard.list_fruit(tag_id, self.day)
         entries: list[tuple[float | Answer, int | None]] = []
         for row in load_caliper_sheet(self.walk.state.season, tag_id, self.day).rows[:-1]:
-            shown = listed.find(row.number)
             fruit = self.recognize(tag_id, row.number)
-            if fruit is None and shown is not None:
-                fruit = self.orchard.identify(tag_id, self.day, shown.diameter_mm)
+            fruit = fruit or self._identify(tag_id, self.day, row.number)
             if fruit in left:
                 left.remove(fruit)
                 entries.append((fruit.get_size_mm(self.day), row.number))
@@ -412,7 +547,7 @@ class WalkingCrew(Crew):
 
 
 class FilmingCrew(Crew):
-    """A crew with a phone, which imports its whole camera folder each evening."""
+    """A crew with a phone or a recorder, which imports its whole camera folder each evening."""
 
     def __init__(self, orchard: Orchard, phone: OrchardPhone) -> None:
         super().__init__(orchard, phone.data, {})
@@ -422,14 +557,17 @@ class FilmingCrew(Crew):
     def visit(self, tags: Sequence[int]) -> None:
         """Film and import some clusters. Those that stay to do may be filmed on the next day."""
         orchard = self.orchard
+        self.mistake_clusters(tags)
         due = []
+        bad_clips = []
         for tag_id in tags:
             if orchard.get_expected(tag_id, self.day) is not Expected.TO_DO:
                 continue
             scene = self.draw_bad_scene(tag_id)
             is_postponed = orchard.happens(Behavior.NEXT_DAY, 0.5 if scene else 0.1)
             if scene is not None:
-                self._import_bad_clip(scene, is_rejected=orchard.rng.random() < 0.5)
+                for _ in range(1 if orchard.is_large else orchard.rng.randint(1, 2)):
+                    bad_clips += self._import_bad_clip(scene)
             elif is_postponed and orchard.happens(Behavior.WITHDRAWN_IMPORT, 1.0):
                 self._leave_out_unstored(self._film([self.look(tag_id)]))
             if not is_postponed:
@@ -441,6 +579,12 @@ class FilmingCrew(Crew):
             due = due[length:]
         if clips:
             self._import_good_clips(clips)
+        for clip, tag_id in reversed(bad_clips):
+            if orchard.get_expected(tag_id, self.day) is Expected.MEASURED:
+                with self.changing_nothing(tag_id, "tidies up"):
+                    self._withdraw(clip)
+        if clips and orchard.happens(Behavior.WITHDRAWN_IMPORT, 0.7):
+            self._add_and_withdraw(orchard.rng.choice(tags))
         for clip_tags in clips.values():
             for tag_id in clip_tags:
                 self.answer_or_postpone(tag_id)
@@ -453,12 +597,23 @@ class FilmingCrew(Crew):
             self.tell(scene.tag_id, f"films it in {name}")
         return self._phone.film(name, self.day, *map(self._phone.circle, scenes))
 
-    def _import_bad_clip(self, scene: Scene, is_rejected: bool) -> None:
+    def _import_bad_clip(self, scene: Scene) -> list[tuple[Path, int]]:
+        """Import a clip that measures nothing. Return it with its tag if it is to go later."""
         clip = self._film([scene])
         (key,) = self._import(clip)
-        if is_rejected and self.orchard.rng.random() < 0.5:
+        (fate,) = self.orchard.rng.choices(("left out", "withdrawn", "later", "kept"), (1, 1, 3, 2))
+        if fate == "left out":
             self._import(clip, user_answers={key: UserAnswer(is_left_out=True)})
-        elif is_rejected:
+        elif fate == "withdrawn":
+            self._withdraw(clip)
+        return [(clip, scene.tag_id)] if fate == "later" and not self.orchard.is_large else []
+
+    def _add_and_withdraw(self, tag_id: int) -> None:
+        """Force in one more clip of a cluster, right or wrong, and take it back."""
+        fruit = self.orchard.rng.choice([self.orchard.list_fruit(tag_id, self.day), OTHER_CLUSTER])
+        with self.changing_nothing(tag_id, "adds a pass and withdraws it"):
+            clip = self._film([self.show(tag_id, fruit)])
+            self._import(clip, is_forced=True)
             self._withdraw(clip)
 
     def _leave_out_unstored(self, clip: Path) -> None:
@@ -478,9 +633,11 @@ class FilmingCrew(Crew):
             for tag_id in clip_tags:
                 self.expect_good_loop(tag_id)
         if orchard.happens(Behavior.REPLACED_IMPORT, 0.7):
+            self.correct_early(clips[clip][0])
             self._import_badly(list(clips), clips[clip][0], replaces=True)
             self._import(clip, replaces=True)
         if orchard.happens(Behavior.WITHDRAWN_IMPORT, 0.5):
+            self.correct_early(clips[clip][0])
             self._withdraw(clip)
             if orchard.rng.random() < 0.5:
                 self._import(clip, replaces=True)

@@ -1,22 +1,34 @@
-"""The stand-ins for the camera, the decoder and the networks, which see the orchard exactly."""
+"""The stand-ins for the camera, the decoder and the networks, which see the orchard."""
 
+import io
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date
+from functools import cache
+from pathlib import Path
 from random import Random
+from typing import Any
 
 import numpy as np
+import pytest
+from PIL import Image
 from support.factories.clusters import CAMERA, Pose, Sphere, made_view
 from support.factories.results import encoded
-from support.fake_clips import Loop, Phone
+from support.fake_clips import Loop, Phone, read_clip
 from support.walks.live import WalkHarness
 from support.walks.stepped import SteppedWalk
 
+from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError
+from fieldcam.importing.files import Video
+from fieldcam.importing.requests import ImportRequest
+from fieldcam.importing.view_selection import PassExtractor
 from fieldcam.phone.adjustment import CORNERS
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
     Expectation,
+    PixelFormat,
     Reason,
     ReasonCode,
     SavedCapture,
@@ -25,13 +37,16 @@ from fieldcam.types import (
 )
 from fieldcam.types.passes import CameraPose, OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.types.serialization import EncodedResult
+from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo
 from fieldcam.vision.providers import CPU
 from seasons.orchard import Fruit
 
 SD_MM = 0.1
 GPU = "CUDAExecutionProvider"
 NO_FRUIT = Verdict(Status.RETAKE, (Reason(ReasonCode.NO_FRUITLETS, "No fruitlet was found."),))
+BLURRED = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The photo is blurred."),))
 PHONE_ANGLES_DEG = (-45, -15, 15, 45)
+STEREO_ANGLES_DEG = (-35, 0, 35)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,30 +57,52 @@ class Scene:
     day: date
     fruit: tuple[Fruit, ...]
     is_failing: bool = False
+    is_blurred: bool = False
+    neighbors: tuple[Fruit, ...] = ()
+    noise_mm: float = 0.0
+    """The standard deviation of each measured size."""
+
+    @property
+    def shown(self) -> tuple[Fruit, ...]:
+        """Everything in view, in the order of the detections."""
+        return self.fruit + self.neighbors
+
+    def measure_mm(self, seed: float) -> list[float]:
+        """Return a size for each of `shown`. The same seed gives the same errors."""
+        rng = Random(f"{self.tag_id} {self.day} {seed}")
+        return [rng.gauss(fruit.get_size_mm(self.day), self.noise_mm) for fruit in self.shown]
 
 
-def _draw_appearance(fruit: Fruit) -> bytes:
+@cache
+def draw_appearance(fruit: Fruit) -> bytes:
+    """Return a fruit's embedding, by which the checks also recognize its detections."""
     rng = np.random.default_rng(round(1e6 * fruit.first_mm))
     return rng.normal(size=32).astype("<f2").tobytes()
 
 
 def detect(scene: Scene, pose: Pose) -> AnalysisResult:
     """Return the result of one stereo pair. Each fruit has an appearance of its own."""
+    sizes_mm = scene.measure_mm(pose.orbit_deg)
     spheres = [
-        Sphere(index, np.array(fruit.center_mm), fruit.get_size_mm(scene.day), SD_MM)
-        for index, fruit in enumerate(scene.fruit)
+        Sphere(index, np.array(fruit.center_mm, float), sizes_mm[index], SD_MM)
+        for index, fruit in enumerate(scene.shown)
     ]
     result = made_view("", spheres, pose, has_depth_map=False).result
-    detections = tuple(
-        replace(detection, appearance=_draw_appearance(fruit))
-        for detection, fruit in zip(result.fruitlets, scene.fruit, strict=True)
-    )
+    detections = []
+    for detection, fruit in zip(result.fruitlets, scene.shown, strict=True):
+        detection = replace(detection, appearance=draw_appearance(fruit))
+        # If the tag's own spur is bare, a single view takes the neighbor for the target.
+        if scene.fruit and fruit in scene.neighbors:
+            detection = replace(detection, in_target=False, cluster=1)
+        detections.append(detection)
     assert result.tag is not None
     corners_mm = TAG_SIZE_MM * CORNERS @ pose.orbit.T + np.array(result.tag.translation_mm)
     corners_px = tuple(map(tuple, CAMERA.project(corners_mm).tolist()))
     tag = replace(result.tag, id=scene.tag_id, corners_px=corners_px)
     verdict = result.verdict if detections else NO_FRUIT
-    return replace(result, tag=tag, fruitlets=detections, verdict=verdict)
+    if scene.is_blurred:
+        verdict = BLURRED
+    return replace(result, tag=tag, fruitlets=tuple(detections), verdict=verdict)
 
 
 class OrchardWalk(SteppedWalk):
@@ -131,10 +168,11 @@ class OrchardPhone(Phone):
             outlines = tuple(replace(outline, in_target=True, cluster=0) for outline in outlines)
             views.append(PassView(result.tag, outlines, place if outlines else None))
         fitted = []
-        for index, fruit in enumerate(scene.fruit):
+        sizes_mm = scene.measure_mm(loop.hand)
+        for index, fruit in enumerate(scene.shown):
             track = tuple(OutlineRef(view, index) for view in range(len(views)))
             x, y, z = map(float, fruit.center_mm)
-            fitted.append(PassFruit(track, (x, y, z), fruit.get_size_mm(scene.day), SD_MM))
+            fitted.append(PassFruit(track, (x, y, z), sizes_mm[index], SD_MM))
         camera = replace(CAMERA, baseline_mm=0.0)
         expectation = Expectation(scene.tag_id, is_followed=True)
         return PassResult(
@@ -144,4 +182,54 @@ class OrchardPhone(Phone):
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         if expectation.tag_id in self.failing_tags:
             raise AnalysisTimeoutError("The analysis timed out.")
+        return self.run_networks(saved, expectation)
+
+    def run_networks(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
         return super().analyze(saved, expectation)
+
+
+@dataclass
+class OrchardRecorder(OrchardPhone):
+    """A stereo camera whose side-by-side videos are imported like a phone's clips."""
+
+    _frames: dict[str, tuple[Scene, Pose]] = field(default_factory=dict)
+    """What each image file shows, by its name."""
+
+    def install(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        def read(reader: PassExtractor, parts: Sequence[Video]) -> list[VideoContents]:
+            return [self._choose_views(reader, video) for video in parts]
+
+        super().install(monkeypatch)
+        monkeypatch.setattr(PassExtractor, "_read_stereo_recording", read)
+        (self.folder / "camera.yml").write_bytes(format_rectified_calibration(CAMERA))
+
+    def request(self, *sources: Path, **options: Any) -> ImportRequest:  # noqa: ANN401
+        request = super().request(*sources, **options)
+        return replace(request, is_phone=False, calibration=self.folder / "camera.yml")
+
+    def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
+        for item in super()._decode(function, path, *arguments):
+            if isinstance(item, VideoInfo):
+                item = replace(item, frame_px=(2 * CAMERA.width_px, CAMERA.height_px))
+            yield item
+
+    def _choose_views(self, reader: PassExtractor, video: Video) -> VideoContents:
+        passes = []
+        for index, loop in enumerate(read_clip(video.path).loops):
+            rng = Random(loop.hand)
+            shots = []
+            for number, angle_deg in enumerate(STEREO_ANGLES_DEG):
+                jpeg = io.BytesIO()
+                comment = f"{video.sha256} {index} {number}"
+                Image.new("RGB", (64, 24), "green").save(jpeg, "JPEG", comment=comment)
+                name = reader.cache.save(jpeg.getvalue(), ".jpg")
+                pose = Pose(orbit_deg=angle_deg + rng.uniform(-5, 5), rise_deg=rng.uniform(-15, 15))
+                self._frames[name] = self.scenes[loop.hand], pose
+                time_s = 20.0 * index + number
+                shots.append(Shot(name, name, PixelFormat.RGB8_SIDE_BY_SIDE, video.sha256, time_s))
+            passes.append(FoundPass(loop.tag_id, tuple(shots)))
+        return VideoContents(passes, has_tag=True, end_s=7.0)
+
+    def run_networks(self, saved: SavedCapture, expectation: Expectation) -> EncodedResult:
+        result = detect(*self._frames[saved.left.name])
+        return encoded(replace(result, expectation=expectation))

@@ -1,17 +1,30 @@
-"""The truth of a simulated season: the fruit on the trees, and what the crews did about it."""
+"""The truth of a simulated season: the fruit on the trees, and what the crews did about it.
 
+This module imports nothing from fieldcam, so that a bug cannot be in both the app and its truth.
+"""
+
+import math
+from collections import defaultdict
 from dataclasses import dataclass, field
 from datetime import date, timedelta
 from enum import Enum, auto
 from random import Random
 
-from support.factories.clusters import FIRST_DAY, RING
-
+FIRST_DAY = date(2026, 5, 21)
 BLOOM_CLUSTERS = 100
-LARGE_BLOCK_EVERY, LARGE_BLOCK_CLUSTERS = 50, 70
+LARGE_BLOCK_EVERY, LARGE_BLOCK_CLUSTERS = 4, 40
 """The last of every so many seeds has a block that is large enough for advice."""
+HEAVY_DROP_EVERY = 4 * LARGE_BLOCK_EVERY
+"""Such a block has everything that makes a light crop look heavy, which chance rarely combines."""
 VISIT_INTERVAL_DAYS = 4
 SAME_SIZE_MM = 1e-4
+PLACES_MM = (0, -4, -9), (17, -7, 3), (6, 15, 8), (-13, 10, -5), (-16, -9, 6)
+"""The centers of a cluster's fruitlets, relative to its spur."""
+CROP_RATIOS = 0.89, 0.89, 1.0, 1.35, 1.6
+"""The true crop load over the target. Most are just beyond a limit of right advice."""
+STRIPPED_FRACTIONS = 0.12, 0.35
+"""The fraction of the clusters that lose all fruit, in a normal drop and in a heavy one."""
+NEIGHBOR_FRACTIONS = 0.3, 0.9
 
 
 class Behavior(Enum):
@@ -20,14 +33,20 @@ class Behavior(Enum):
     GLANCE = auto()
     BROKEN_LOOP = auto()
     PHOTOS = auto()
+    BLURRED_PHOTO = auto()
     RETAKE = auto()
+    EARLY_CORRECTION = auto()
+    """The crew corrects a list, and then retakes, replaces or withdraws its views."""
     SKIP = auto()
     NEXT_DAY = auto()
     UNDO = auto()
     COUNT = auto()
     CALIPERS = auto()
+    SIZE_BY_HAND = auto()
+    """The crew replaces one of the camera's sizes with a caliper reading."""
     LATE_ANSWER = auto()
     NO_ANSWER = auto()
+    NO_DOUBT_ANSWERED = auto()
     TWO_CREWS = auto()
     UNPLUG = auto()
     FULL_DISK = auto()
@@ -36,13 +55,34 @@ class Behavior(Enum):
     NO_FRUIT = auto()
     HIDDEN_FRUITLET = auto()
     LEAF = auto()
+    NEIGHBORS = auto()
     RESTART = auto()
     MOVED_TAG = auto()
+    WRONG_FIRST_VISIT = auto()
     REPEATED_IMPORT = auto()
     SPLIT_IMPORT = auto()
     CANCELED_IMPORT = auto()
     REPLACED_IMPORT = auto()
     WITHDRAWN_IMPORT = auto()
+
+
+LARGE_BLOCK_BEHAVIORS = {
+    Behavior.NO_FRUIT,
+    Behavior.LATE_ANSWER,
+    Behavior.NO_ANSWER,
+    Behavior.NO_DOUBT_ANSWERED,
+    Behavior.SKIP,
+    Behavior.WRONG_FIRST_VISIT,
+}
+"""Those that can bias the advice. The others would only make a large block slow."""
+
+
+class Equipment(Enum):
+    """How a season's views reach the app."""
+
+    WALK = auto()
+    STEREO_VIDEOS = auto()
+    PHONE = auto()
 
 
 class Expected(Enum):
@@ -52,6 +92,22 @@ class Expected(Enum):
     MEASURED = auto()
     BARE = auto()
     SKIPPED = auto()
+
+
+class TrackerError(Enum):
+    """An error that the views alone cannot always prevent, with its limit in a range of seeds.
+
+    The limit is a fraction of the scans of the clusters that are hard to track.
+    """
+
+    WRONG_RATE = "a wrong growth rate", 0.02
+    FALSE_ROW = "a row of another cluster, or one fruitlet in two rows", 0.02
+    MISSED_FRUIT = "no size for a visible fruitlet", 0.01
+    DOUBT = "a needless doubt", 0.04
+
+    def __init__(self, label: str, limit: float) -> None:
+        self.label = label
+        self.limit = limit
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,6 +132,8 @@ OTHER_CLUSTER = tuple(
     for index in range(6)
 )
 """The cluster that a moved tag hangs on. No fruitlet can have shrunk to these sizes."""
+ScanKey = tuple[int, date]
+"""A tag and a day."""
 
 
 @dataclass
@@ -84,29 +142,46 @@ class Orchard:
 
     seed: int
     story: list[str] = field(default_factory=list)
-    expected: dict[tuple[int, date], Expected] = field(default_factory=dict)
-    hidden: dict[tuple[int, date], set[Fruit]] = field(default_factory=dict)
+    expected: dict[ScanKey, Expected] = field(default_factory=dict)
+    hidden: dict[ScanKey, set[Fruit]] = field(default_factory=dict)
     """The fruitlets that any view of a scan did not show."""
-    repaired: set[tuple[int, date]] = field(default_factory=set)
-    counted: dict[tuple[int, date], int] = field(default_factory=dict)
+    repaired: set[ScanKey] = field(default_factory=set)
+    counted: dict[ScanKey, int] = field(default_factory=dict)
+    mistaken: dict[ScanKey, tuple[Fruit, ...]] = field(default_factory=dict)
+    """The fruit that a first visit took for the tag's cluster, which nobody noticed."""
+    errors: dict[TrackerError, set[ScanKey]] = field(default_factory=lambda: defaultdict(set))
 
     def __post_init__(self) -> None:
         self.rng = rng = Random(self.seed)
         self.is_large = (self.seed + 1) % LARGE_BLOCK_EVERY == 0
-        self.is_filmed = not self.is_large and rng.random() < 0.4
+        (self.equipment,) = rng.choices(list(Equipment), (11, 4, 5))
         self.behaviors = {behavior for behavior in Behavior if rng.random() < 0.5}
         visits = 3 if rng.random() < 0.3 and not self.is_large else 2
         self.visits = [FIRST_DAY + timedelta(VISIT_INTERVAL_DAYS * k) for k in range(visits)]
         count = rng.choice((4, 4, 4, 5, 5, 6, 8))
         if self.is_large:
             count = LARGE_BLOCK_CLUSTERS
-            self.behaviors &= {Behavior.NO_FRUIT, Behavior.LATE_ANSWER, Behavior.SKIP}
-            self.behaviors |= {Behavior.COUNT, Behavior.HIDDEN_FRUITLET}
-        self.clusters = {tag_id: self._grow_cluster() for tag_id in range(10, 10 + count)}
+            self.behaviors &= LARGE_BLOCK_BEHAVIORS
+            self.behaviors |= {Behavior.COUNT, Behavior.HIDDEN_FRUITLET, Behavior.NEIGHBORS}
+        stripped_fraction = rng.choice(STRIPPED_FRACTIONS)
+        neighbor_fraction = rng.choice(NEIGHBOR_FRACTIONS)
+        crop_ratio = rng.choice(CROP_RATIOS)
+        if (self.seed + 1) % HEAVY_DROP_EVERY == 0:
+            stripped_fraction = max(STRIPPED_FRACTIONS)
+            neighbor_fraction = max(NEIGHBOR_FRACTIONS)
+            crop_ratio = min(CROP_RATIOS)
+            self.behaviors.add(Behavior.NO_DOUBT_ANSWERED)
+        self.clusters: dict[int, list[Fruit]] = {}
+        self.neighbors: dict[int, tuple[Fruit, ...]] = {}
+        for tag_id in range(10, 10 + count):
+            self.clusters[tag_id] = self._grow_cluster(rng.random() < stripped_fraction)
+            if self.happens(Behavior.NEIGHBORS, neighbor_fraction):
+                self.neighbors[tag_id] = self.grow_stranger(rng.uniform(55, 85))
+        self.target = self.compute_crop_load() / crop_ratio
 
-    def _grow_cluster(self) -> list[Fruit]:
+    def _grow_cluster(self, is_stripped: bool) -> list[Fruit]:
         rng = self.rng
-        stripped_on = rng.choice(self.visits[1:]) if rng.random() < 0.12 else date.max
+        stripped_on = rng.choice(self.visits[1:]) if is_stripped else date.max
         cluster = []
         for index in range(rng.randint(4, 5)):
             is_growing = index < 2 or rng.random() < 0.3
@@ -115,8 +190,21 @@ class Orchard:
             if index == 3 and not is_growing and rng.random() < 0.5:
                 falls_on = min(falls_on, rng.choice(self.visits[1:]))
             first_mm = 9.0 - 0.8 * index + rng.uniform(0, 0.2)
-            cluster.append(Fruit(tuple(RING[index]), first_mm, rate, falls_on))
+            cluster.append(Fruit(PLACES_MM[index], first_mm, rate, falls_on))
         return cluster
+
+    def grow_stranger(self, distance_mm: float) -> tuple[Fruit, ...]:
+        """Return the fruit of an untagged spur, whose sizes are like those of the tagged ones."""
+        rng = self.rng
+        angle_rad = rng.uniform(0, math.tau)
+        spur_mm = distance_mm * math.cos(angle_rad), distance_mm * math.sin(angle_rad), 0.0
+        count = rng.randint(2, 5)
+        fruit: list[Fruit] = []
+        while len(fruit) < count:
+            center_mm = tuple(rng.gauss(along_mm, 10) for along_mm in spur_mm)
+            if all(math.dist(center_mm, other.center_mm) > 14 for other in fruit):
+                fruit.append(Fruit(center_mm, rng.uniform(5.8, 9.2), rng.choice((0.0, 0.7))))
+        return tuple(fruit)
 
     def happens(self, behavior: Behavior, probability: float = 0.2) -> bool:
         """Draw whether a behavior occurs now, which it never does if it is switched off."""
@@ -126,18 +214,30 @@ class Orchard:
         """Return the fruitlets that are on the tree."""
         return [fruit for fruit in self.clusters[tag_id] if day < fruit.falls_on]
 
-    def choose_hidden(self, tag_id: int) -> Fruit:
-        """Return the one fruitlet of a cluster that leaves can hide: the first to fall, if any is.
+    def list_objects(self, tag_id: int) -> list[Fruit]:
+        """Return everything that a view of a tag can show."""
+        mistaken = (fruit for (tag, _), fruit in self.mistaken.items() if tag == tag_id)
+        strangers = *self.neighbors.get(tag_id, ()), *next(mistaken, ())
+        return [*self.clusters[tag_id], LEAF, *OTHER_CLUSTER, *strangers]
 
-        If one fruitlet disappears as another appears, the tracker often takes them for one. That
-        is a limit of the matching, and this simulation tests the bookkeeping.
+    def is_hard(self, tag_id: int) -> bool:
+        """Return whether even a perfect tracker could err on a cluster.
+
+        It could if a neighbor is in view, if the first visit was of another cluster, or if one
+        fruitlet came into view and another left it.
         """
-        return min(self.clusters[tag_id][1:], key=lambda fruit: fruit.falls_on)
+        if tag_id in self.neighbors or any(tag == tag_id for tag, _ in self.mistaken):
+            return True
+        hidden = {
+            fruit for (tag, _), some in self.hidden.items() if tag == tag_id for fruit in some
+        }
+        falling = {fruit for fruit in self.clusters[tag_id] if fruit.falls_on != date.max}
+        return bool(hidden) and len(hidden | falling) > 1
 
-    def identify(self, tag_id: int, day: date, size_mm: float | None) -> Fruit | None:
-        """Return what had this size under a tag on a day, or None if nothing had."""
-        candidates = *self.clusters[tag_id], LEAF, *OTHER_CLUSTER
-        return next((fruit for fruit in candidates if fruit.has_size(size_mm, day)), None)
+    def record_error(self, error: TrackerError, tag_id: int, day: date, message: str) -> None:
+        """Count an error of a cluster that is hard to track. For any other, raise the message."""
+        assert self.is_hard(tag_id), message
+        self.errors[error].add((tag_id, day))
 
     def get_expected(self, tag_id: int, day: date) -> Expected:
         """Return what a scan should amount to. A cluster that was called bare stays bare."""
@@ -150,8 +250,9 @@ class Orchard:
         days = (day for tag, day in self.expected if tag == tag_id and day < before)
         return any(self.expected[tag_id, day] is wanted for day in days)
 
-    def compute_crop_load(self, day: date) -> float:
-        """Return the fruit per tree that are growing on a day."""
+    def compute_crop_load(self) -> float:
+        """Return the fruit per tree that are still growing on the last visit."""
+        day = self.visits[-1]
         on_trees = [fruit for tag_id in self.clusters for fruit in self.list_fruit(tag_id, day)]
         growing = sum(fruit.rate_mm_per_day > 0 for fruit in on_trees)
         return BLOOM_CLUSTERS * growing / len(self.clusters)

@@ -1,7 +1,8 @@
 """One season from its seed to its checks."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
+from dataclasses import dataclass
 from datetime import date, timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -12,17 +13,29 @@ from support.factories.clusters import Pose
 from support.sync import Office, give_each_folder_its_disk
 from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
+from fieldcam.journal.entries import Statement
 from fieldcam.journal.events import SettingChanged
 from fieldcam.types import Setting
 from fieldcam.vision.providers import PROVIDERS_VARIABLE
-from seasons.checks import check_folder, check_forecast, read_table
+from seasons.checks import check_folder, check_forecast, read_lists, read_table
 from seasons.crews import FilmingCrew, WalkingCrew
-from seasons.equipment import GPU, OrchardPhone, Scene
-from seasons.orchard import BLOOM_CLUSTERS, Behavior, Expected, Orchard
+from seasons.equipment import GPU, OrchardPhone, OrchardRecorder, Scene
+from seasons.orchard import BLOOM_CLUSTERS, Behavior, Equipment, Expected, Orchard, TrackerError
 
 
-def check_season(seed: int) -> bool:
-    """Run a season, and return whether its estimate was compared with a flawless season's.
+@dataclass(frozen=True, slots=True)
+class SeasonResult:
+    """What a season that kept all invariants adds to the statistics of a range of seeds."""
+
+    has_advice: bool
+    hard_scans: int
+    """The scans of the clusters that are hard to track."""
+    errors: Mapping[TrackerError, int]
+    """The number of those scans with each kind of error."""
+
+
+def check_season(seed: int) -> SeasonResult:
+    """Run a season, and check it against what hung on the trees.
 
     Raises:
         AssertionError: If an invariant is broken. Any error has the seed and the story as a note.
@@ -50,21 +63,24 @@ def _equip(
     # These threads follow the wall clock. The checks update the tables themselves.
     for service in ("BackgroundTables", "BackgroundVerifier"):
         patch.setattr(f"fieldcam.session.walk.{service}", Mock(return_value=Mock()))
-    if orchard.is_filmed:
-        phone = OrchardPhone(folder)
-        phone.install(patch)
-        return [FilmingCrew(orchard, phone)]
+    if orchard.equipment is not Equipment.WALK:
+        is_phone = orchard.equipment is Equipment.PHONE
+        camera = OrchardPhone(folder) if is_phone else OrchardRecorder(folder)
+        camera.install(patch)
+        return [FilmingCrew(orchard, camera)]
     photos: dict[str, tuple[Scene, Pose]] = {}
     names = ["ann", "bob"] if Behavior.TWO_CREWS in orchard.behaviors else ["ann"]
     return [WalkingCrew(orchard, folder / name, photos) for name in names]
 
 
-def _run(orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path) -> bool:
+def _run(
+    orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: Path
+) -> SeasonResult:
     inbox = folder / "inbox"
     inbox.mkdir()
     with crews[0].laptop.opened() as store:
         block = StoredWalk(store, tags=tuple(orchard.clusters)).block
-        target = orchard.compute_crop_load(orchard.visits[-1]) or None
+        target = orchard.target or None
         store.append(SettingChanged(block, Setting.BLOOM_CLUSTERS_PER_TREE, BLOOM_CLUSTERS))
         store.append(SettingChanged(block, Setting.TARGET_FRUIT_PER_TREE, target))
     for day in orchard.visits:
@@ -80,11 +96,13 @@ def _run(orchard: Orchard, crews: Sequence[WalkingCrew | FilmingCrew], folder: P
     forget_caches()
     with office.opened() as store:
         table = check_folder(orchard, store)
-        is_compared = check_forecast(orchard, store, table)
+        has_advice = check_forecast(orchard, store)
     for crew in crews:
         with crew.laptop.opened() as store:
             assert read_table(store) == table, f"5: {crew.laptop.path.name} differs from the office"
-    return is_compared
+    hard_scans = sum(orchard.is_hard(tag_id) for tag_id, _ in {*table, *orchard.expected})
+    errors = {error: len(scans) for error, scans in orchard.errors.items()}
+    return SeasonResult(has_advice, hard_scans, errors)
 
 
 def _work(
@@ -114,4 +132,15 @@ def _sync(crews: Sequence[WalkingCrew | FilmingCrew], inbox: Path) -> None:
     for crew in crews:
         crew.laptop.send(inbox)
     for crew in crews:
+        with crew.laptop.opened() as store:
+            before = store.choose_season("North")
         crew.laptop.pull(inbox)
+        with crew.laptop.opened() as store:
+            after = store.choose_season("North")
+        known = {entry.id for entry in before.entries}
+        new = [entry for entry in after.entries if entry.id not in known]
+        located = (after.locate(Statement(event, entry)) for entry in new for event in entry.events)
+        changed = {about.tag_id for about in located if about is not None}
+        changed |= {after.captures[key].tag_id for key in after.captures.keys() - before.captures}
+        for tag_id in before.clusters.keys() - changed:
+            assert read_lists(after, tag_id) == read_lists(before, tag_id), "6: a sync"

@@ -55,10 +55,14 @@ class Loop(msgspec.Struct, frozen=True):
     """If it is not empty, the loops that share it have the very same images."""
 
 
-class _Clip(msgspec.Struct):
+class Clip(msgspec.Struct):
     name: str
     recorded_at: datetime | None
     loops: list[Loop]
+
+
+def read_clip(path: Path) -> Clip:
+    return msgspec.json.decode(path.read_bytes(), type=Clip)
 
 
 @cache
@@ -75,7 +79,7 @@ def _analyze(loop: Loop) -> PassResult:
 
 
 def _save_pass(
-    clip: _Clip, index: int, fitted: PassResult, sha256: str, objects: Objects
+    clip: Clip, index: int, fitted: PassResult, sha256: str, objects: Objects
 ) -> FoundPass:
     loop = clip.loops[index]
     shots = []
@@ -119,7 +123,7 @@ class Phone:
         path = self.folder / "DCIM" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         recorded_at = datetime(day.year, day.month, day.day, 12, tzinfo=UTC) if day else None
-        path.write_bytes(msgspec.json.encode(_Clip(name, recorded_at, list(loops))))
+        path.write_bytes(msgspec.json.encode(Clip(name, recorded_at, list(loops))))
         return path
 
     def request(self, *sources: Path, **options: Any) -> ImportRequest:  # noqa: ANN401
@@ -153,7 +157,7 @@ class Phone:
     def _decode(self, function: str, path: Path, *arguments: Any) -> Iterator[object]:  # noqa: ANN401
         if not path.read_bytes().startswith(b"{"):
             raise VideoError(f"{path.name} is not a video that can be read.")
-        clip = msgspec.json.decode(path.read_bytes(), type=_Clip)
+        clip = read_clip(path)
         if function == "read_info":
             yield VideoInfo((1920, 1080), 7.0, clip.recorded_at)
         elif function == "sample_tags":
