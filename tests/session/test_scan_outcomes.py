@@ -216,6 +216,7 @@ def test_only_a_majority_settles_mixed_views(
         visit = add_views(made, 0, other, 50)
         assert visit.now.load_list(TAG_ID).ambiguity is not None
         assert bool(read_counted(visit)) == bool(read_counted(finish(visit))) == is_measured
+        assert bool(made.season.get_cluster(TAG_ID).numbers) == is_measured
 
 
 def shoot(walk: OrchardWalk, fruit: tuple[Fruit, ...]) -> None:
