@@ -373,8 +373,12 @@ class Scan:
 
     @cached_property
     def is_skipped(self) -> bool:
-        """Whether it was skipped, and has had no photo, whole sheet or count of 0 since."""
-        if self.conclusive or self.is_calipered or self.called_bare is not None:
+        """Whether it was skipped, and has had no good photo, whole sheet or count of 0 since.
+
+        A photo counts as good until its result arrives.
+        """
+        has_photo = any(view.may_be_used or view.is_pending for view in self.conclusive)
+        if has_photo or self.is_calipered or self.called_bare is not None:
             return False
         return self.facts.last(events.Skipped) is not None
 
