@@ -193,4 +193,6 @@ def _explain_left_out(season: StoredSeason, capture: Capture) -> str:
         return " ".join(reason.text for reason in verdict.reasons)
     if capture.tag_id is None or capture not in season.get_scan(capture.tag_id, capture.day).active:
         return "The operator set it aside."
+    if capture.has_unseen_warning:
+        return f"{verdict.reasons[0].text} To use it anyway, add --accept-confirm."
     return "It repeats another view, does not show the same fruitlets, or was replaced."

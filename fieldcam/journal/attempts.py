@@ -5,8 +5,9 @@ withdrawing one leaves the scan as it was before. Each pass is compared with tho
 
 1. A complete pass replaces an attempt whose outcome is unknown.
 2. So does a deliberate photo, unless it shows the same fruit, and so is one more view of it.
-3. A measured attempt gains only the views that fit it. Single photos are the exception, because the
-   first is no more reliable than the next. They are fused, and the majority decides.
+3. A measured attempt gains only the views that fit it, and none of a pass with an unseen warning.
+   Single photos are the exception, because the first is no more reliable than the next. They are
+   fused, and the majority decides.
 4. An interrupted pass replaces nothing, and a pass without a usable view changes nothing.
 """
 
@@ -60,7 +61,7 @@ def choose_attempt(
             contradicting = 0
         elif _is_single(later) and _is_single(earlier_usable):
             current = current + later
-        else:
+        elif not any(capture.has_unseen_warning for capture in later_usable):
             current = current + [capture for capture in later if capture not in outliers]
             if is_conclusive:
                 contradicting += sum(bool(views[capture.id].target) for capture in outliers)
