@@ -49,8 +49,8 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
     """Accept a scan as it is, and move on if it is the current one.
 
     A measured scan counts without this, but an interrupted pass or an imported photo with a warning
-    does not. Keeping a photo that is not analyzed, or the scan's only photo although it is
-    unusable, needs confirmation.
+    does not. Keeping a photo that is not analyzed, the scan's only photo although it is unusable,
+    or an interrupted pass in place of a caliper sheet needs confirmation.
 
     Args:
         visit: The visit.
@@ -64,13 +64,21 @@ def finish_scan(visit: OpenVisit, scan: tuple[int, date] | None = None) -> Comma
         tag_id, day = scan
     season = visit.now.season
     listed = season.load_list(tag_id, day)
-    captures = [capture for capture in season.get_scan(tag_id, day).active if not capture.is_kept]
+    stored = season.get_scan(tag_id, day)
+    captures = [capture for capture in stored.active if not capture.is_kept]
+    usable = [capture for capture in captures if capture.may_be_used]
+    # A caliper sheet measures the cluster meanwhile, so the list does not show such photos.
+    has_good_photo = any(capture.may_be_used for capture in stored.conclusive)
+    is_behind_sheet = stored.is_calipered and bool(captures) and not has_good_photo
     to_keep = [capture for capture in captures if capture.result is None]
     if listed.used:  # A photo whose analysis failed is worth keeping only if no other one counts.
         to_keep = [capture for capture in to_keep if not capture.failure]
     if to_keep:
         visit.confirm("This photo has no verdict. Keep it anyway?")
-    elif not listed.used and not season.load_state(tag_id, day).is_known:
+    elif is_behind_sheet and usable:
+        visit.confirm("This pass was interrupted. Use it instead of the caliper sheet?")
+        to_keep = usable
+    elif is_behind_sheet or not (listed.used or season.load_state(tag_id, day).is_known):
         if not captures:
             raise CommandRefusedError("This cluster has no usable photo yet.")
         last = captures[-1]
