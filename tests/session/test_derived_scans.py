@@ -7,13 +7,12 @@ from datetime import date
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import numpy as np
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from seasons.checks import Row, read_lists
 from support.exchange import send_all
-from support.factories.clusters import Pose, Sphere, later, made_view, ring
+from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
 from support.requests import apply, do, on, one_more
@@ -23,21 +22,23 @@ from support.walks.stored import StoredWalk, forget_caches, raw_pair, small_stor
 from fieldcam.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import enter_size
-from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import store_shown_numbers
+from fieldcam.commands.navigation import go_to, skip_cluster
+from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.evaluation.comparison import compare_block
 from fieldcam.evaluation.documents import comparison_document
 from fieldcam.journal import events
-from fieldcam.types import EntryId, Reason, ReasonCode, Status, Verdict
+from fieldcam.store.captures import get_exposure, save_images
+from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
 
 pytestmark = pytest.mark.integration
 DAY = 4
 BLURRED = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
+DRIFTED = Verdict(Status.CONFIRM, (Reason(ReasonCode.CALIBRATION_DRIFT, ""),))
 SCENES: dict[str, Sequence[Sphere]] = {
     "all": later(ring()),
     "one hidden": later(ring(without=2)),
-    "other": [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)],
+    "other": zigzag(),
     "nothing": [],
 }
 ANGLES_DEG = {"loop": (-30, 0, 30), "glance": (10,), "photo": (-15,)}
@@ -50,6 +51,8 @@ class Attempt:
     scene: str
     gesture: str = "loop"
     is_blurred: bool = False
+    has_warning: bool = False
+    """Whether it is imported, with a verdict that a person must accept."""
 
 
 ATTEMPTS = st.builds(Attempt, st.sampled_from(list(SCENES)), st.sampled_from(list(ANGLES_DEG)))
@@ -69,13 +72,19 @@ def store_attempt(walk: StoredWalk, attempt: Attempt, day: int = DAY) -> tuple[E
         result = replace(result, tag=replace(result.tag, id=TAG_ID))
         if attempt.is_blurred:
             result = replace(result, verdict=BLURRED)
-        saved = walk.store.save(
-            raw_pair(1000 * (angle_deg + 90) + index),
+        elif attempt.has_warning:
+            result = replace(result, verdict=DRIFTED)
+        raw = raw_pair(1000 * (angle_deg + 90) + index)
+        taken = events.Captured(
             visit,
+            *save_images(walk.store.objects, raw),
+            get_exposure(raw),
             tag_expected=TAG_ID,
             pass_id=pass_id,
             is_followed=pass_id is not None,
+            source="clip.mov" if attempt.has_warning else None,
         )
+        saved = walk.store.add_capture(taken)
         walk.store.save_result(saved.key, encoded(result), 1.0)
         keys.append(saved.key)
     if pass_id is not None:
@@ -164,6 +173,16 @@ def test_later_pass_adds_only_fitting_views_to_a_measured_scan() -> None:
         assert (listed.used, listed.present) == (used, 6)
 
 
+def test_imported_pass_with_a_warning_joins_a_measured_scan_only_once_it_is_kept() -> None:
+    with revisit([Attempt("one hidden")]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        before = read(walk)
+        store_attempt(walk, Attempt("all", has_warning=True))
+        assert read(walk) == before
+        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)))
+        assert visit.now.load_list(TAG_ID).present == 6
+
+
 @pytest.mark.parametrize("history", [[], [Attempt("nothing")]])
 @pytest.mark.parametrize("gesture", ["glance", "loop"])
 def test_sizes_by_hand_outlast_a_view_of_other_fruit(history: list[Attempt], gesture: str) -> None:
@@ -189,6 +208,17 @@ def test_corrected_count_of_zero_restores_the_loop_despite_a_useless_photo(added
         assert read_counted(visit).keys() == before.keys() != set()
 
 
+def test_unusable_photo_lifts_a_skip_only_once_it_is_kept() -> None:
+    with revisit([]) as walk:
+        visit = OpenVisit(walk.store, walk.visit(DAY))
+        apply(visit, do(go_to, TAG_ID))
+        apply(visit, do(skip_cluster))
+        store_attempt(walk, Attempt("all", "photo", is_blurred=True))
+        assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.SKIPPED
+        apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
+        assert walk.season.load_state(TAG_ID, visit.now.day) is ScanState.MEASURED
+
+
 def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path: Path) -> None:
     with small_store(tmp_path / "one") as store, small_store(tmp_path / "two") as other:
         walk = StoredWalk(store)
@@ -204,7 +234,16 @@ def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path:
     assert listed.has_question == (listed.lookalike is not None)
 
 
-@pytest.mark.parametrize("attempt", [Attempt("all"), Attempt("all", "photo"), Attempt("nothing")])
+@pytest.mark.parametrize(
+    "attempt",
+    [
+        Attempt("all"),
+        Attempt("all", "photo"),
+        Attempt("nothing"),
+        Attempt("all", "glance"),
+        Attempt("all", "photo", is_blurred=True),
+    ],
+)
 def test_trial_does_not_depend_on_whether_the_calipers_came_first(
     tmp_path: Path, attempt: Attempt
 ) -> None:
@@ -218,6 +257,9 @@ def test_trial_does_not_depend_on_whether_the_calipers_came_first(
 
     def use_camera(walk: StoredWalk) -> None:
         store_attempt(walk, attempt)
+        if attempt.gesture == "glance" or attempt.is_blurred:
+            visit = OpenVisit(walk.store, walk.visit(DAY))
+            apply(visit, do(finish_scan, (TAG_ID, visit.now.day)), confirmed=True)
         walk_on(walk)
 
     figures = []

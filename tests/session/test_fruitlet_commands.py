@@ -6,9 +6,8 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pytest
-from support.factories.clusters import Sphere, later, made_view, ring
+from support.factories.clusters import later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.requests import Request, apply, do, on, one_more, pick
 from support.scans import TAG_ID, add_views, finish
@@ -321,7 +320,7 @@ def test_ambiguous_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
     made: StoredWalk,
 ) -> None:
     finish(add_views(made, 0, ring()))
-    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
+    other = zigzag()
     visit = finish(add_views(made, 4, other))
     confirm = do(confirm_cluster, TAG_ID, visit.now.day)
     assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT

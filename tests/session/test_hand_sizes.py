@@ -6,10 +6,9 @@ from datetime import timedelta
 from itertools import count
 from pathlib import Path
 
-import numpy as np
 import pytest
 from support.exchange import send_all
-from support.factories.clusters import Pose, Sphere, later, made_view, ring
+from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
 from support.requests import apply, do, on, one_more
@@ -302,7 +301,7 @@ def test_added_fruitlet_can_be_joined_after_a_later_visit_has_measured_it(made: 
 @pytest.mark.integration
 def test_size_from_a_wrong_cluster_does_not_go_to_the_right_one(made: StoredWalk) -> None:
     scan(made, 0, ring())
-    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
+    other = zigzag(13.0, 0.5)
     visit = circle(made, 4, other, 1)
     number = next(each for each in visit.now.load_list(TAG_ID).fruitlets if each.refs).number
     apply(visit, on(number, enter_size, number, 14.1))

@@ -4,9 +4,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pytest
-from support.factories.clusters import Sphere, later, ring
+from support.factories.clusters import Sphere, later, ring, zigzag
 from support.requests import apply, do, on
 from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
@@ -25,7 +24,7 @@ from fieldcam.types.scans import Ambiguity
 
 pytestmark = pytest.mark.integration
 
-OTHER = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 13.0 + k / 2) for k in range(4)]
+OTHER = zigzag(13.0, 0.5)
 """Another cluster."""
 
 

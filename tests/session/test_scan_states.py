@@ -3,10 +3,9 @@
 from collections.abc import Iterator
 from pathlib import Path
 
-import numpy as np
 import pytest
 from support.exchange import send_all
-from support.factories.clusters import Sphere, later, ring
+from support.factories.clusters import Sphere, later, ring, zigzag
 from support.outcomes import read_counted, read_list
 from support.requests import START_PREVIEW, apply, do, on
 from support.scans import TAG_ID, add_views, finish
@@ -23,7 +22,7 @@ from fieldcam.errors import AnalysisError
 from fieldcam.journal import events
 from fieldcam.types import Answer, Presence, ScanState
 
-OTHER_CLUSTER = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
+OTHER_CLUSTER = zigzag()
 SHEET_MM = (11.5, 10.5, 10.0, 11.0, 9.0, 9.5)
 
 

@@ -14,6 +14,7 @@ from support.factories.clusters import (
     made_view,
     made_visit,
     ring,
+    zigzag,
 )
 
 from fieldcam.tracking.scans import list_fruitlets, list_visits
@@ -79,7 +80,7 @@ def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) 
 
 @pytest.mark.parametrize("is_same", [True, False])
 def test_only_a_scan_of_the_same_fruit_settles_a_doubted_first_visit(is_same: bool) -> None:
-    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 9.0 + k) for k in range(4)]
+    other = zigzag(9.0)
     spheres = shift(later(ring()) if is_same else other, (48, 0, 0), 10)
     scans = scan_twins(0, ring()), pass_around(2, spheres, (0, 30, 0))
     first, second = list_visits(track_fruitlets(scans)).values()
@@ -89,7 +90,7 @@ def test_only_a_scan_of_the_same_fruit_settles_a_doubted_first_visit(is_same: bo
 
 
 def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_count() -> None:
-    other = [Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), 15.0 + k) for k in range(4)]
+    other = zigzag()
     first, second = made_scan(0, ring()), made_scan(2, other)
     listed = list_last(first, second)
     assert (listed.ambiguity, list_rates(listed)) == (Ambiguity.UNLIKE_LAST_VISIT, [])

@@ -80,6 +80,14 @@ def ring(
     return [Sphere(k, RING[k], size) for k, size in enumerate(sizes_mm) if k != without]
 
 
+def zigzag(smallest_mm: float = 15.0, step_mm: float = 1.0) -> list[Sphere]:
+    """Return a cluster of four fruitlets whose arrangement is unlike that of `ring`."""
+    return [
+        Sphere(k, np.array([19.0 * k - 28, 9.0 * (k % 2), 0]), smallest_mm + k * step_mm)
+        for k in range(4)
+    ]
+
+
 def later(spheres: Sequence[Sphere], spread: float = 1.09) -> list[Sphere]:
     """Return the same fruitlets, grown and moved apart."""
     return [
