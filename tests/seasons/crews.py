@@ -29,7 +29,7 @@ from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, Presence
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from seasons.checks import check_folder, check_stop, identify, read_lists
-from seasons.equipment import SD_MM, OrchardPhone, OrchardWalk, Scene
+from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk, Scene
 from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
@@ -230,7 +230,8 @@ class Crew:
             self._replace_size(tag_id)
 
     def _replace_size(self, tag_id: int) -> None:
-        """Enter the true size of one photographed fruitlet of a repaired list."""
+        """Enter the true size of one photographed fruitlet."""
+        self.walk.deliver_results()
         if rows := [row for row in self._load_list(tag_id).fruitlets if row.refs]:
             row = self.orchard.rng.choice(rows)
             fruit = self._identify(tag_id, self.day, row.number)
@@ -382,6 +383,8 @@ class WalkingCrew(Crew):
             self._take_photos(self.look(tag_id))
             self.expect_good_loop(tag_id)
             self.answer_or_postpone(tag_id)
+        elif orchard.happens(Behavior.BLURRED_PHOTO, 0.8):
+            self._take_blurred_photo(tag_id)
 
     def _keep_short_pass(self, tag_id: int) -> None:
         self.tell(tag_id, "stops after 20 degrees")
@@ -452,11 +455,16 @@ class WalkingCrew(Crew):
 
     def _walk_on(self, tag_id: int) -> None:
         self.walk.deliver_results()
+        is_unknown = self._load_list(tag_id).outcome is ScanOutcome.UNKNOWN
+        numbers = self.load_season().get_cluster(tag_id).numbers
         with self.changing_nothing(tag_id, "walks on"):
             self.command(navigation.step, 1)
             if self.orchard.happens(Behavior.RESTART, 0.3):
                 self.quit()
                 forget_caches()
+        if is_unknown:
+            stored = self.load_season().get_cluster(tag_id).numbers
+            assert stored == numbers, f"6: the unknown scan of tag {tag_id} has stored numbers"
 
     def _take_blurred_photo(self, tag_id: int) -> None:
         """Come back to a cluster without the live preview, and take an unusable photo."""
@@ -465,7 +473,7 @@ class WalkingCrew(Crew):
         with self.changing_nothing(tag_id, "takes a blurred photo"):
             self.command(navigation.go_to, tag_id)
             scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
-            self.walk.scene = replace(scene, is_blurred=True)
+            self.walk.scene = replace(scene, verdict=BLURRED)
             self.request(SHOOT)
             self.walk.expose()
             self.walk.deliver_results()
@@ -491,6 +499,14 @@ class WalkingCrew(Crew):
                 walk.send(do(run_if_current, subject, command))
             assert walk.state.season.entries == season.entries, "4: a late tap had an effect"
 
+    def _start_again(self, tag_id: int) -> None:
+        """Enter a size, and then discard it with everything else about the scan."""
+        self._replace_size(tag_id)
+        self._give_at(tag_id, captures.start_again)
+        self.orchard.counted.pop((tag_id, self.day), None)
+        rows = self._load_list(tag_id).fruitlets
+        assert not any(row.diameter_mm or row.answer for row in rows), f"2: a restart left {rows}"
+
     def _measure(self, tag_id: int) -> None:
         orchard = self.orchard
         if orchard.happens(Behavior.RETAKE, 0.3):
@@ -500,11 +516,7 @@ class WalkingCrew(Crew):
             if Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.6:
                 self._give_at(tag_id, captures.retake)
             else:
-                self._give_at(tag_id, captures.start_again)
-                orchard.counted.pop((tag_id, self.day), None)
-                rows = self._load_list(tag_id).fruitlets
-                is_blank = not any(row.diameter_mm or row.answer for row in rows)
-                assert is_blank, f"2: starting again left {rows}"
+                self._start_again(tag_id)
             self._check(tag_id)
         earlier = CommandSubject.from_state(self.walk.state)
         self._scan(self.look(tag_id))
@@ -516,7 +528,7 @@ class WalkingCrew(Crew):
             self._give_at(tag_id, orchard.rng.choice(mistakes))
             self.command(undo.undo_last)
             self._check(tag_id)
-        if not orchard.is_large and orchard.rng.random() < 0.3:
+        if self._is_doubted(tag_id) or (not orchard.is_large and orchard.rng.random() < 0.3):
             self._walk_on(tag_id)
         if orchard.happens(Behavior.BLURRED_PHOTO):
             self._take_blurred_photo(tag_id)
@@ -585,6 +597,8 @@ class FilmingCrew(Crew):
                     self._withdraw(clip)
         if clips and orchard.happens(Behavior.WITHDRAWN_IMPORT, 0.7):
             self._add_and_withdraw(orchard.rng.choice(tags))
+        if clips and orchard.happens(Behavior.WARNED_IMPORT, 0.7):
+            self._import_with_warning(orchard.rng.choice(tags))
         for clip_tags in clips.values():
             for tag_id in clip_tags:
                 self.answer_or_postpone(tag_id)
@@ -615,6 +629,13 @@ class FilmingCrew(Crew):
             clip = self._film([self.show(tag_id, fruit)])
             self._import(clip, is_forced=True)
             self._withdraw(clip)
+
+    def _import_with_warning(self, tag_id: int) -> None:
+        """Film a measured cluster again with a camera that has drifted, and accept nothing."""
+        if self._load_list(tag_id).outcome is ScanOutcome.MEASURED:
+            scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
+            with self.changing_nothing(tag_id, "adds a pass with a warning"):
+                self._import(self._film([replace(scene, verdict=DRIFTED)]), is_forced=True)
 
     def _leave_out_unstored(self, clip: Path) -> None:
         """Leave out a good pass before it is stored, as one does with a pass that is held back."""

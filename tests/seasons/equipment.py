@@ -45,6 +45,7 @@ SD_MM = 0.1
 GPU = "CUDAExecutionProvider"
 NO_FRUIT = Verdict(Status.RETAKE, (Reason(ReasonCode.NO_FRUITLETS, "No fruitlet was found."),))
 BLURRED = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, "The photo is blurred."),))
+DRIFTED = Verdict(Status.CONFIRM, (Reason(ReasonCode.CALIBRATION_DRIFT, "The rows differ."),))
 PHONE_ANGLES_DEG = (-45, -15, 15, 45)
 STEREO_ANGLES_DEG = (-35, 0, 35)
 
@@ -57,7 +58,8 @@ class Scene:
     day: date
     fruit: tuple[Fruit, ...]
     is_failing: bool = False
-    is_blurred: bool = False
+    verdict: Verdict | None = None
+    """That of every view, if something is wrong with them."""
     neighbors: tuple[Fruit, ...] = ()
     noise_mm: float = 0.0
     """The standard deviation of each measured size."""
@@ -100,9 +102,7 @@ def detect(scene: Scene, pose: Pose) -> AnalysisResult:
     corners_px = tuple(map(tuple, CAMERA.project(corners_mm).tolist()))
     tag = replace(result.tag, id=scene.tag_id, corners_px=corners_px)
     verdict = result.verdict if detections else NO_FRUIT
-    if scene.is_blurred:
-        verdict = BLURRED
-    return replace(result, tag=tag, fruitlets=tuple(detections), verdict=verdict)
+    return replace(result, tag=tag, fruitlets=tuple(detections), verdict=scene.verdict or verdict)
 
 
 class OrchardWalk(SteppedWalk):

@@ -64,6 +64,7 @@ class Behavior(Enum):
     CANCELED_IMPORT = auto()
     REPLACED_IMPORT = auto()
     WITHDRAWN_IMPORT = auto()
+    WARNED_IMPORT = auto()
 
 
 LARGE_BLOCK_BEHAVIORS = {
