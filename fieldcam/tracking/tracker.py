@@ -108,18 +108,18 @@ def track_fruitlets(
     stored = {number.value for scan in scans for number in scan.numbers.values()}
     tracker = _Tracker(rule, stored.union(used))
     outcomes = {}
-    unknown = {}
+    unknown: dict[date, _Tracker] = {}
     ambiguities = {}
     was_bare = False
     doubted_first_visits: list[_Tracker] = []
     for scan in scans:
         extended = tracker.copy()
         ambiguity = ambiguities[scan.day] = extended.add(scan)
-        trial = extended.build_tracking()
-        outcome = decide_outcome(scan, extended.reconstruction, trial.tracks, ambiguity, was_bare)
+        trial = extended.build_tracking().tracks
+        outcome = decide_outcome(scan, extended.reconstruction, trial, ambiguity, was_bare)
         is_first = not tracker.history
         if outcome is ScanOutcome.UNKNOWN:
-            unknown[scan.day] = trial
+            unknown[scan.day] = extended
             was_bare = was_bare and not scan.has_counted_fruit
             if is_first and ambiguity is Ambiguity.WHICH_CLUSTER:
                 doubted_first_visits.append(extended)
@@ -133,9 +133,13 @@ def track_fruitlets(
             outcomes[settled.day] = ScanOutcome.MEASURED
         outcomes[scan.day] = outcome
         was_bare = outcome is ScanOutcome.BARE
-    return replace(
-        tracker.build_tracking(), ambiguities=ambiguities, outcomes=outcomes, unknown=unknown
-    )
+    tracking = tracker.build_tracking()
+    provisional = {}
+    for day, extended in unknown.items():
+        # Its new fruit must not share a number with that of a later scan, stored or not.
+        later = {track.number for track in tracking.tracks if min(track.visits) > day}
+        provisional[day] = replace(extended, used=extended.used | later).build_tracking()
+    return replace(tracking, ambiguities=ambiguities, outcomes=outcomes, unknown=provisional)
 
 
 def _settle_first_visit(doubted: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":

@@ -131,6 +131,18 @@ def test_walking_on_a_restart_and_an_unrelated_sync_change_nothing(history: list
         assert read(walk) == before
 
 
+def test_walking_on_does_not_renumber_an_earlier_unknown_scan(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        walk = StoredWalk(store)
+        store_attempt(walk, Attempt("other", "glance"), day=0)
+        store_attempt(walk, Attempt("all"))
+        before = read(walk)
+        walk_on(walk)
+        assert read(walk) == before
+    numbers = [[row[0] for row in rows] for _, rows in before.values()]
+    assert numbers == [[7, 8, 9, 10], [1, 2, 3, 4, 5, 6]]
+
+
 @FEW_EXAMPLES
 @given(HISTORIES, ATTEMPTS, st.integers(0, 3))
 @example([Attempt("other"), Attempt("all")], Attempt("other"), 1)
