@@ -6,7 +6,7 @@ Each message starts with the number of its invariant:
 2. Every cluster is measured, bare, skipped or visibly to do, and no failure counts as fewer fruit.
 3. A good loop around a cluster that is to do measures it.
 4. Repaired lists hold the true fruitlets, the crop load is that of the lists, and advice is right.
-5. The screen's state, the SQL tables and the forecast agree.
+5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
 6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
    Walking on from an unknown scan stores none of its numbers.
 
@@ -15,7 +15,9 @@ If the views alone cannot prevent a breach of the first three, it is counted as 
 
 from collections import Counter
 from contextlib import suppress
+from dataclasses import dataclass
 from datetime import date
+from statistics import fmean
 
 import pytest
 from support.walks.stored import select
@@ -24,10 +26,11 @@ from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import Forecast
+from fieldcam.growth.report import GrowthReport
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.store.tables import update_tables
-from fieldcam.types import BlockRecord, Stop
+from fieldcam.types import BlockRecord, SizeSource, Stop
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from seasons.equipment import SD_MM, draw_appearance
 from seasons.orchard import BLOOM_CLUSTERS, LEAF, Expected, Fruit, Orchard, TrackerError
@@ -41,6 +44,8 @@ NO_SPRAY_RATIO, SPRAY_RATIO = 0.9, 1.3
 """A true crop load of this many times the target must not be sprayed, or must be."""
 STALLED_MM_PER_DAY = 0.06
 """If few fruitlets grow, the cutoff is low enough for a noisy rate above this to exceed it."""
+REFERENCE_MM_PER_DAY = 0.65, 0.9
+"""The growing fruitlets add 0.65 to 0.75 mm a day, and noise makes the fastest seem faster."""
 
 
 def identify(
@@ -112,6 +117,9 @@ def check_folder(orchard: Orchard, store: Store) -> Table:
     table = read_table(store)
     season = store.choose_season("North")
     record = build_record(season, load_clusters(season))
+    for conflict in season.conflicts:
+        about = season.locate(conflict.claims[0])
+        assert about and (about.tag_id, about.day) in orchard.shared, f"5: {conflict.subject}"
     for day, visit in season.visits.items():
         shown = VisitReader(store, visit.ids[0]).now
         assert {stop.tag_id for stop in shown.route.stops} == set(orchard.clusters), "2: the route"
@@ -155,6 +163,7 @@ def _check_rows(
         if row.diameter_mm is not None:
             fruit = identify(orchard, season, tag_id, day, row)
             assert fruit is not None, f"2: {problem}"
+            _check_size(season, row)
             error_mm = abs(row.diameter_mm - fruit.get_size_mm(day))
             if error_mm > MAX_SIZE_ERROR_MM:
                 orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
@@ -171,6 +180,21 @@ def _check_rows(
         orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
     if (tag_id, day) in orchard.repaired:
         assert listed.present == len(on_tree) and set(sized) <= on_tree, f"4: {problem}"
+
+
+def _check_size(season: StoredSeason, row: ListedFruitlet) -> None:
+    """Check that a stereo camera's size is about the mean of those in the row's views."""
+    if row.source is not SizeSource.CAMERA:
+        return
+    sizes_mm = []
+    for ref in row.refs:
+        detections = season.load_view(season.captures[ref.view]).result.fruitlets
+        sizes_mm += [seen.diameter_mm or 0 for seen in detections if seen.id == ref.detection]
+    assert row.diameter_mm is not None
+    problem = f"2: the views have {sizes_mm}, but the row has {row.diameter_mm}"
+    assert min(sizes_mm) - 1e-3 <= row.diameter_mm <= max(sizes_mm) + 1e-3, problem
+    if max(sizes_mm) - min(sizes_mm) < 2 * SD_MM:  # None of them is an outlier.
+        assert row.diameter_mm == pytest.approx(fmean(sizes_mm), abs=0.5 * SD_MM), problem
 
 
 def _is_shown(orchard: Orchard, season: StoredSeason, tag_id: int, day: date, fruit: Fruit) -> bool:
@@ -206,6 +230,7 @@ def check_forecast(orchard: Orchard, store: Store) -> bool:
         return False
     if report.forecast.fruit_per_tree is not None:
         _check_crop_load(orchard, season, report.forecast)
+    _check_report(orchard, report)
     advice = report.recommendation.code
     if advice == "none":
         return False
@@ -218,6 +243,55 @@ def check_forecast(orchard: Orchard, store: Store) -> bool:
     return True
 
 
+def _check_report(orchard: Orchard, report: GrowthReport) -> None:
+    """Check that a report's figures fit each other, the true growth, and the advice."""
+    forecast = report.forecast
+    if orchard.is_large:
+        slowest, fastest = REFERENCE_MM_PER_DAY
+        assert slowest < (forecast.reference_mm_per_day or 0) < fastest, "4: the reference rate"
+    if report.crop is None or report.crop.interval90_fruit is None:
+        return
+    low, high = report.crop.interval90_fruit
+    advice = report.recommendation.code
+    problem = f"4: {advice} for {report.crop.fruit} ({low} to {high}) of {orchard.target}"
+    assert low <= round(report.crop.fruit, 6) <= high, problem
+    if advice in ("thin_again", "hand_thin"):
+        assert low > orchard.target, problem
+    elif advice == "do_not_thin":
+        assert high < orchard.target, problem
+    elif advice == "on_target":
+        assert low <= orchard.target <= high, problem
+
+
+@dataclass
+class _Rows:
+    """The rows of the last visit that are on the tree, by what the forecast must make of them."""
+
+    growing: int = 0
+    stalled: int = 0
+    uncertain: int = 0
+    """Those whose rate may be on either side of the cutoff."""
+    unrated: int = 0
+    unrated_stalled: int = 0
+    """Those of the unrated rows that show a fruitlet of the cluster that does not grow."""
+
+    def add(self, orchard: Orchard, tag_id: int, fruit: Fruit | None, rate: float | None) -> None:
+        """Count a row that shows `fruit`, and has a growth rate in mm/day."""
+        is_growing = fruit is not None and fruit.rate_mm_per_day > 0
+        is_mismatched = any(tag == tag_id for tag, _ in orchard.errors[TrackerError.WRONG_RATE])
+        # In a large block, the cutoff is known to be far above any noisy rate.
+        stalled_limit = REFERENCE_MM_PER_DAY[0] / 3 if orchard.is_large else STALLED_MM_PER_DAY
+        if rate is None:
+            self.unrated += 1
+            self.unrated_stalled += not is_growing and fruit in orchard.clusters[tag_id]
+        elif fruit is None or is_mismatched or (not is_growing and rate > stalled_limit):
+            self.uncertain += 1
+        elif is_growing:
+            self.growing += 1
+        else:
+            self.stalled += 1
+
+
 def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast) -> None:
     """Check that the crop load is the mean of the listed fruit that really grows.
 
@@ -225,8 +299,7 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
     """
     bearing = 0
     scanned = 0
-    growing = 0
-    uncertain = 0
+    rows = _Rows()
     for tag_id in forecast.baseline.clusters:
         lists = season.load_lists(tag_id).by_day
         last_day = max(day for day in lists if day <= forecast.end.days[-1])
@@ -238,23 +311,28 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
             continue
         scanned += 1
         rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
-        is_mismatched = any(tag == tag_id for tag, _ in orchard.errors[TrackerError.WRONG_RATE])
         for row in lists[last_day].fruitlets:
             if row.presence not in PRESENT:
                 continue
-            fruit = identify(orchard, season, tag_id, last_day, row)
             rate = rates[str(row.number)]
-            if fruit is None or rate is None or is_mismatched:
-                uncertain += 1
-            elif fruit.rate_mm_per_day > 0:
-                growing += 1
-            elif rate > STALLED_MM_PER_DAY:
-                uncertain += 1
-    if forecast.tally is None and (scanned < bearing or uncertain):
+            rows.add(orchard, tag_id, identify(orchard, season, tag_id, last_day, row), rate)
+            if len(earlier) == 1 and rate is not None:
+                problem = (
+                    f"5: the forecast has another rate for number {row.number} of tag {tag_id}"
+                )
+                assert rate == pytest.approx(row.rate_mm_per_day, abs=1e-3), problem
+
+    most = rows.growing + rows.uncertain + rows.unrated
+    if forecast.tally is None and (scanned < bearing or most > rows.growing):
         return  # Calipers estimate a skipped cluster from its earlier sizes.
+    assert forecast.fruit_per_tree is not None
     per_fruit = BLOOM_CLUSTERS * bearing / scanned / len(forecast.baseline.clusters)
-    low, high = per_fruit * growing, per_fruit * (growing + uncertain)
-    crop_load = forecast.fruit_per_tree
-    assert crop_load is not None
-    problem = f"4: the crop load is {crop_load}, not {low} to {high}"
-    assert low - 1e-6 <= crop_load <= high + 1e-6, problem
+    persisting = round(forecast.fruit_per_tree / per_fruit, 6)
+    problem = f"4: the crop load stands for {persisting} of {rows}"
+    assert rows.growing <= persisting <= most, problem
+    if forecast.tally is not None:
+        assert forecast.tally.listed == most + rows.stalled, f"5: the tally lacks some of {rows}"
+        assert forecast.tally.expected == pytest.approx(persisting), f"5: the tally of {rows}"
+    # A row without a rate has the chance of others of its size, of which some do not grow either.
+    if orchard.is_large and rows.unrated_stalled:
+        assert persisting < most, problem

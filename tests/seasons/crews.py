@@ -177,6 +177,25 @@ class Crew:
             self._answer(self._unanswered.pop(0))
         self.quit()
 
+    def mistype(self, tag_id: int) -> Pick | None:
+        """Enter a size that is 2 mm too large on a repaired list, and return its row, if any."""
+        rows = [row for row in self._load_list(tag_id).fruitlets if row.refs and row.diameter_mm]
+        pick = None
+        if rows and (tag_id, self.day) in self.orchard.repaired:
+            self.tell(tag_id, "mistypes a size")
+            pick = Pick.of(tag_id, self.day, rows[0])
+            self.command(fruitlets.enter_size, pick, pick.number, (rows[0].diameter_mm or 0) + 2)
+        self.quit()
+        return pick
+
+    def enter_true_size(self, pick: Pick) -> None:
+        """Replace the size of a photographed fruitlet with a caliper reading."""
+        fruit = self._identify(pick.tag_id, pick.day, pick.number)
+        assert fruit is not None
+        self.command(fruitlets.enter_size, pick, pick.number, fruit.get_size_mm(pick.day))
+        sized = self._load_list(pick.tag_id).find(pick.number)
+        assert sized and fruit.has_size(sized.diameter_mm, pick.day), "4: a size was ignored"
+
     def answer_after_sync(self, shared_tag_id: int) -> None:
         """Answer the questions that another crew's photos have raised, and check a shared list.
 
@@ -192,6 +211,9 @@ class Crew:
 
     def _load_list(self, tag_id: int) -> FruitletList:
         return self.walk.state.season.load_list(tag_id, self.day)
+
+    def _is_measured(self, tag_id: int) -> bool:
+        return self.load_season().load_list(tag_id, self.day).outcome is ScanOutcome.MEASURED
 
     def _is_doubted(self, tag_id: int) -> bool:
         listed = self._load_list(tag_id)
@@ -233,13 +255,7 @@ class Crew:
         """Enter the true size of one photographed fruitlet."""
         self.walk.deliver_results()
         if rows := [row for row in self._load_list(tag_id).fruitlets if row.refs]:
-            row = self.orchard.rng.choice(rows)
-            fruit = self._identify(tag_id, self.day, row.number)
-            assert fruit is not None
-            pick = Pick.of(tag_id, self.day, row)
-            self.command(fruitlets.enter_size, pick, row.number, fruit.get_size_mm(self.day))
-            sized = self._load_list(tag_id).find(row.number)
-            assert sized and fruit.has_size(sized.diameter_mm, self.day), "4: a size was ignored"
+            self.enter_true_size(Pick.of(tag_id, self.day, self.orchard.rng.choice(rows)))
 
     def _confirm_if_right(self, tag_id: int) -> bool:
         """Confirm a doubted cluster and return True, unless a numbered fruitlet is another's."""
@@ -344,6 +360,7 @@ class WalkingCrew(Crew):
 
     def repeat_other_crew(self, tag_id: int) -> None:
         """Scan a cluster that another crew has just measured, without knowing that."""
+        self.orchard.shared.add((tag_id, self.day))
         scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
         if self.orchard.happens(Behavior.NO_FRUIT, 0.5):
             self.tell(tag_id, "the networks will find no fruit")
@@ -467,17 +484,27 @@ class WalkingCrew(Crew):
             assert stored == numbers, f"6: the unknown scan of tag {tag_id} has stored numbers"
 
     def _take_blurred_photo(self, tag_id: int) -> None:
-        """Come back to a cluster without the live preview, and take an unusable photo."""
         self._walk_on(tag_id)
-        self.walk.send(ask("set_preview", False))
+        scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
         with self.changing_nothing(tag_id, "takes a blurred photo"):
-            self.command(navigation.go_to, tag_id)
-            scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
-            self.walk.scene = replace(scene, verdict=BLURRED)
-            self.request(SHOOT)
-            self.walk.expose()
-            self.walk.deliver_results()
+            self._come_back_and_shoot(replace(scene, verdict=BLURRED))
         self.command(navigation.step, 1)
+
+    def _take_and_discard_photo(self, tag_id: int) -> None:
+        self._walk_on(tag_id)
+        with self.changing_nothing(tag_id, "takes one more photo, and discards it"):
+            self._come_back_and_shoot(self.show(tag_id, self.orchard.list_fruit(tag_id, self.day)))
+            self._give_at(tag_id, captures.retake)
+        self.command(navigation.step, 1)
+
+    def _come_back_and_shoot(self, scene: Scene) -> None:
+        """Take a single photo of a cluster, without the live preview."""
+        self.walk.send(ask("set_preview", False))
+        self.command(navigation.go_to, scene.tag_id)
+        self.walk.scene = scene
+        self.request(SHOOT)
+        self.walk.expose()
+        self.walk.deliver_results()
 
     def _check(self, tag_id: int) -> None:
         self.walk.deliver_results()
@@ -532,6 +559,8 @@ class WalkingCrew(Crew):
             self._walk_on(tag_id)
         if orchard.happens(Behavior.BLURRED_PHOTO):
             self._take_blurred_photo(tag_id)
+        if self._is_measured(tag_id) and orchard.happens(Behavior.EXTRA_PHOTO, 0.4):
+            self._take_and_discard_photo(tag_id)
         self.answer_or_postpone(tag_id)
 
     def _use_calipers(self, tag_id: int) -> None:
@@ -626,13 +655,18 @@ class FilmingCrew(Crew):
         """Force in one more clip of a cluster, right or wrong, and take it back."""
         fruit = self.orchard.rng.choice([self.orchard.list_fruit(tag_id, self.day), OTHER_CLUSTER])
         with self.changing_nothing(tag_id, "adds a pass and withdraws it"):
-            clip = self._film([self.show(tag_id, fruit)])
-            self._import(clip, is_forced=True)
+            if fruit is OTHER_CLUSTER and self._is_measured(tag_id):
+                clip = self._film([Scene(tag_id, self.day, fruit, noise_mm=SD_MM)])
+                with self.changing_nothing(tag_id, "shows other fruit in that pass"):
+                    self._import(clip, is_forced=True)
+            else:
+                clip = self._film([self.show(tag_id, fruit)])
+                self._import(clip, is_forced=True)
             self._withdraw(clip)
 
     def _import_with_warning(self, tag_id: int) -> None:
         """Film a measured cluster again with a camera that has drifted, and accept nothing."""
-        if self._load_list(tag_id).outcome is ScanOutcome.MEASURED:
+        if self._is_measured(tag_id):
             scene = self.show(tag_id, self.orchard.list_fruit(tag_id, self.day))
             with self.changing_nothing(tag_id, "adds a pass with a warning"):
                 self._import(self._film([replace(scene, verdict=DRIFTED)]), is_forced=True)

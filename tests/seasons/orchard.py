@@ -35,6 +35,8 @@ class Behavior(Enum):
     PHOTOS = auto()
     BLURRED_PHOTO = auto()
     RETAKE = auto()
+    EXTRA_PHOTO = auto()
+    """The crew returns to a measured cluster, takes a photo, and discards it."""
     EARLY_CORRECTION = auto()
     """The crew corrects a list, and then retakes, replaces or withdraws its views."""
     SKIP = auto()
@@ -48,6 +50,8 @@ class Behavior(Enum):
     NO_ANSWER = auto()
     NO_DOUBT_ANSWERED = auto()
     TWO_CREWS = auto()
+    TYPO = auto()
+    """A crew ends its day with a wrong caliper size, which the other corrects after the sync."""
     UNPLUG = auto()
     FULL_DISK = auto()
     LAG = auto()
@@ -147,6 +151,8 @@ class Orchard:
     hidden: dict[ScanKey, set[Fruit]] = field(default_factory=dict)
     """The fruitlets that any view of a scan did not show."""
     repaired: set[ScanKey] = field(default_factory=set)
+    shared: set[ScanKey] = field(default_factory=set)
+    """The scans on which two crews worked without knowing of each other."""
     counted: dict[ScanKey, int] = field(default_factory=dict)
     mistaken: dict[ScanKey, tuple[Fruit, ...]] = field(default_factory=dict)
     """The fruit that a first visit took for the tag's cluster, which nobody noticed."""

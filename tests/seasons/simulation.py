@@ -113,6 +113,7 @@ def _work(
     inbox: Path,
 ) -> None:
     """Let the crews share some clusters for a day, sync in the evening, and check the result."""
+    crews = orchard.rng.sample(crews, len(crews))  # So they continue each other's clusters.
     for index, crew in enumerate(crews):
         crew.day = day
         crew.visit(tags[index :: len(crews)])
@@ -121,7 +122,11 @@ def _work(
             crew.repeat_other_crew(tags[0])
         crew.end_day()
     if len(crews) > 1:
+        has_typo = len(tags) > 1 and orchard.happens(Behavior.TYPO, 0.8)
+        mistyped = crews[1].mistype(tags[1]) if has_typo else None
         _sync(crews, inbox)
+        if mistyped is not None:
+            crews[0].enter_true_size(mistyped)
         crews[0].answer_after_sync(tags[0])
         _sync(crews, inbox)
     with crews[0].laptop.opened() as store:
