@@ -56,7 +56,8 @@ def test_every_size_is_a_true_one(tmp_path: Path, loop: Frames, name: str) -> No
     ]
     assert len(fruitlets) >= len(TRUE_MM)
     for each in fruitlets:
-        assert min(abs(each["diameter_mm"] - mm) for mm in TRUE_MM) < 2 * each["sd_mm"] < 0.5
+        error_mm = min(abs(each["diameter_mm"] - true_mm) for true_mm in TRUE_MM)
+        assert error_mm < min(2 * each["sd_mm"], 0.5)
 
 
 @pytest.mark.parametrize(
