@@ -736,4 +736,5 @@ class FilmingCrew(Crew):
 
     def _withdraw(self, clip: Path) -> None:
         self.tell(None, f"withdraws {clip.name}")
+        self.quit()
         withdraw_import(self._phone.request(clip))
