@@ -112,6 +112,8 @@ class Stop:
     """Whether the app chose it for a count by eye on this visit."""
     counted: int | None = None
     """The fruitlets that a person counted on this visit."""
+    is_confirmed: bool = False
+    """Whether a person has confirmed its list of this visit."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -59,6 +59,8 @@ class Sighting:
     """The standard deviation of the diameter, or None if it is unknown."""
     source: SizeSource | None = field(default=None, compare=False)
     """The instrument that gave the diameter or the state, if that can differ from the block's."""
+    is_circled: bool = False
+    """Whether the diameter is that of a circle which a person fitted to a photo."""
 
     @property
     def is_present(self) -> bool:

@@ -9,7 +9,15 @@ import numpy as np
 import numpy.typing as npt
 
 from fieldcam.types.fruitlets import SizeSource
-from fieldcam.types.images import Calibration, DisparityWindow, Ellipse, FloatMap, Mask, Points
+from fieldcam.types.images import (
+    Calibration,
+    DisparityWindow,
+    Ellipse,
+    FloatMap,
+    Mask,
+    Points,
+    Region,
+)
 
 PointPx = tuple[float, float]
 """An x, y position in the rectified left image."""
@@ -29,6 +37,8 @@ SURFACE_FRACTION = 0.7
 """
 TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
+TAP_RADIUS = 1.1
+"""A tap means a ring if it is within this many of its radii."""
 
 
 class Status(StrEnum):
@@ -219,6 +229,12 @@ class Detection:
         x0, y0, x1, y1 = self.box_px
         return max(0.4 * math.sqrt(abs((x1 - x0) * (y1 - y0))), 2.0)
 
+    def get_outline(self) -> Ellipse:
+        """Return its fitted outline, or a circle in its box if it has none."""
+        x0, y0, x1, y1 = self.box_px
+        side_px = max(x1 - x0, y1 - y0)
+        return self.outline or Ellipse(self.center_px, side_px, side_px, 0.0)
+
     def strip_depth(self) -> "Detection":
         """Return the fruit without its size, 3D data and cluster, flagged as NO_DEPTH."""
         return replace(
@@ -243,6 +259,41 @@ def find_detection(detections: Iterable[Detection], point_px: PointPx) -> Detect
         if math.dist(detection.center_px, point_px) < detection.reach_px
     )
     return min(near, key=lambda detection: math.dist(detection.center_px, point_px), default=None)
+
+
+def find_tapped(detections: Iterable[Detection], point_px: PointPx) -> Detection | None:
+    """Return the detection whose ring a tap is in, or else None. The nearest center decides."""
+    hit = []
+    for detection in detections:
+        outline = detection.get_outline()
+        if math.dist(outline.center_px, point_px) <= TAP_RADIUS * outline.major_px / 2:
+            hit.append(detection)
+    return min(hit, key=lambda detection: math.dist(detection.center_px, point_px), default=None)
+
+
+def make_unsized(circle: Ellipse) -> Detection:
+    """Return a fruit that the operator marked with a circle, and that has no depth or size."""
+    x, y = circle.center_px
+    radius_px = circle.major_px / 2
+    region = Region.around([(x, y)], radius_px + 1)
+    rows, columns = np.mgrid[region.slices]
+    return Detection(
+        id=0,
+        in_target=True,
+        diameter_mm=None,
+        center_px=(x, y),
+        box_px=(x - radius_px, y - radius_px, x + radius_px, y + radius_px),
+        score=1.0,
+        disparity_px=None,
+        range_mm=None,
+        visible_fraction=1.0,
+        flags=(Flag.MANUAL, Flag.NO_DEPTH),
+        mask=Mask(region.x0, region.y0, np.hypot(columns - x, rows - y) <= radius_px),
+        outline=circle,
+        cluster=None,
+        centroid_mm=None,
+        cloud_mm=np.zeros((0, 3), np.float32),
+    )
 
 
 def find_manual_fruitlet(

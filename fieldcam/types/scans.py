@@ -12,7 +12,7 @@ FIRST_VISIT_VIEWS = 3
 PASS_VIEWS = 9
 """The views that a full loop takes."""
 MAX_VIEWS = PASS_VIEWS + 1
-"""After this many usable views, a scan asks the operator instead of asking for another."""
+"""The views of a full loop, and the one that looks for a hidden fruitlet."""
 MAX_TURN_DEG = 45
 """The farthest that a scan asks the operator to move for another view."""
 
@@ -27,9 +27,9 @@ class NextStep(StrEnum):
     RETAKE = "retake"
     """The last view was unusable, or there is none yet."""
     CONFIRM = "confirm"
-    """More views are unlikely to help, and a person should look."""
+    """More views are unlikely to help, and a person should check the list."""
     DONE = "done"
-    """Every fruitlet has a size, has clearly fallen, or was accounted for by the operator."""
+    """Every fruitlet has a size or has clearly fallen, or a person has confirmed the list."""
 
     @property
     def is_move(self) -> bool:
@@ -63,6 +63,8 @@ class Ambiguity(StrEnum):
     """The fruitlets do not fit those of the visit before. There are no rates meanwhile."""
     MIXED_VIEWS = "mixed_views"
     """A view shows the tag beside other fruitlets, and was left out."""
+    UNLIKE_LATER_VISIT = "unlike_later_visit"
+    """A person has confirmed a later list, and said that it is of another cluster."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -98,8 +100,8 @@ class ListedFruitlet:
     """Its detections in today's views."""
     earlier_refs: tuple[DetectionRef, ...] = ()
     """Its detections on earlier visits, oldest first."""
-    expected: Ellipse | None = None
-    """Where it should be in the last view, if that view does not show it."""
+    expected: tuple[tuple[EntryId, Ellipse], ...] = ()
+    """Where it should be in each of today's usable views that does not show it."""
     place_mm: tuple[float, float, float] | None = None
     """Its center in the frame of the tag as last photographed, for marking it in a live preview."""
     confidence: float = 1.0
@@ -114,7 +116,7 @@ class ListedFruitlet:
     may_be: int | None = None
     """The number of a new fruitlet of similar size, if this one was only sized by hand.
 
-    Both count, until the operator says whether they are one.
+    Both count, until the operator removes or matches one, or confirms the list.
     """
     marks: tuple[str, ...] = ()
     """What else the operator said about it today, such as "king"."""
@@ -122,16 +124,30 @@ class ListedFruitlet:
     """The instrument that gave its diameter, or None if it has none."""
     camera_mm: float | None = None
     """The camera's diameter, even if a size by hand replaces it."""
+    is_circled: bool = False
+    """As in `Sighting`."""
 
     @property
     def sighting(self) -> Sighting:
         """Its state and size, as input for the growth model."""
-        return Sighting(self.presence, self.diameter_mm, self.confidence, self.sd_mm, self.source)
+        return Sighting(
+            self.presence,
+            self.diameter_mm,
+            self.confidence,
+            self.sd_mm,
+            self.source,
+            self.is_circled,
+        )
 
     @property
     def is_listed(self) -> bool:
         """Whether it had not already fallen by the previous visit."""
         return self.presence is not Presence.FALLEN or self.before is not Presence.FALLEN
+
+    @property
+    def is_present(self) -> bool:
+        """Whether it was seen on the tree, with or without a size."""
+        return self.presence in (Presence.SIZED, Presence.SEEN)
 
     @property
     def is_settled(self) -> bool:
@@ -160,6 +176,16 @@ class FruitletList:
     """Whether the outcome is unknown, and all of its views are from incomplete passes."""
     unaided: int | None = None
     """The fruitlets that the camera listed before any correction. None for a caliper sheet."""
+    unlisted: tuple[tuple[DetectionRef, ...], ...] = ()
+    """The detections of each other fruit near the cluster or its tag, also of removed ones."""
+    best_view: EntryId | None = None
+    """The usable view that shows most of the cluster, or None if there is none."""
+    is_changed: bool = False
+    """Whether a person has added or removed a fruitlet, or two crews' lists differ."""
+    is_confirmed: bool = False
+    """Whether a person has confirmed its members, which locks them."""
+    is_complete: bool = False
+    """Whether a person has said that the cluster has no other fruit."""
 
     def conclude(self) -> "FruitletList":
         """Return the list of a scan that gets no more views."""
@@ -167,13 +193,13 @@ class FruitletList:
 
     @property
     def unsettled(self) -> tuple[ListedFruitlet, ...]:
-        """The fruitlets that the scan still looks for. A question is about the first."""
+        """The fruitlets that the scan still looks for."""
         return tuple(row for row in self.fruitlets if not row.is_settled)
 
     @property
-    def lookalike(self) -> ListedFruitlet | None:
-        """The first fruitlet sized by hand that may be another one on the list, if there is any."""
-        return next((row for row in self.fruitlets if row.may_be is not None), None)
+    def missing(self) -> tuple[ListedFruitlet, ...]:
+        """The fruitlets that were on the tree at the last visit, and have not been seen today."""
+        return tuple(row for row in self.fruitlets if row.is_listed and not row.is_present)
 
     @property
     def numbers(self) -> dict[DetectionRef, int]:
@@ -186,15 +212,22 @@ class FruitletList:
         return 2 * sum(row.presence is Presence.SEEN for row in self.unsettled) > self.present
 
     @property
-    def has_question(self) -> bool:
-        """Whether the cluster is ambiguous or empty, or a fruitlet is lost or listed twice."""
-        if self.is_interrupted or not (self.used or self.present):
+    def needs_check(self) -> bool:
+        """Whether a camera's list is doubted, incomplete or changed, and is not confirmed."""
+        if self.is_interrupted or not self.used:
             return False
-        is_lost = any(row.presence is Presence.NOT_SEEN for row in self.unsettled)
-        is_unexpected = self.source.is_camera and self.source.shows_falls
-        return bool(self.ambiguity or self.is_empty or self.lookalike) or (
-            is_lost and is_unexpected
-        )
+        if self.is_confirmed:
+            return self.is_link_in_doubt
+        if self.outcome is ScanOutcome.BARE:
+            return False
+        has_duplicate = any(row.may_be is not None for row in self.fruitlets)
+        is_incomplete = bool(self.unsettled) or self.is_empty
+        return self.ambiguity is not None or has_duplicate or is_incomplete or self.is_changed
+
+    @property
+    def is_link_in_doubt(self) -> bool:
+        """Whether it is confirmed, and a person must say if the last visit shows its cluster."""
+        return self.is_confirmed and self.ambiguity is Ambiguity.UNLIKE_LAST_VISIT
 
     @property
     def is_empty(self) -> bool:
@@ -209,7 +242,7 @@ class FruitletList:
         Such scans are not missing at random: the scan of a stripped cluster is empty, or shows a
         neighbor and is doubted.
         """
-        shows_own_fruit = self.present > 0 and self.ambiguity is None
+        shows_own_fruit = self.present > 0 and (self.ambiguity is None or self.is_confirmed)
         return self.outcome is ScanOutcome.UNKNOWN and bool(self.used) and not shows_own_fruit
 
     def find(self, number: int) -> ListedFruitlet | None:

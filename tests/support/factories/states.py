@@ -8,6 +8,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.commands.subject import CommandSubject, run_if_current
 from fieldcam.io.images_raw import encode_raw
@@ -59,6 +60,7 @@ with open_store(Path(_FOLDER.name), DataKind.SIMULATED, SteppingClock()) as _sto
     _FILES = _store.save(_raw, _visit, tag_expected=12)
     _store.save_result(_FILES.key, encoded(make_walk_result(12)), 1.0)
     _CAPTURE = _store.load_capture(_FILES.key)
+    _SEASON_WITH_CAPTURE = _store.load_season(_block)
 SEASON = _season
 """Screens search this season for other days, and it has none."""
 CAPTURE = _CAPTURE.id
@@ -72,6 +74,7 @@ AIM = WalkState(
     shown=None,
     route=ROUTE,
     fruitlets=FruitletList(LAST_VISIT),
+    is_at_tree=True,
     free_bytes=72_000_000_000,
 )
 
@@ -101,7 +104,7 @@ def verdict(
 ) -> WalkState:
     """Build a state for tag 12 whose last photo has this verdict and sizes up to five fruitlets.
 
-    The last visit had five. The scan asks about any that are missing, and is otherwise done.
+    The last visit had five. The list needs a check if any is missing, and is otherwise done.
     """
     result = make_walk_result(12, fruitlets, status, code)
     shown = shown_with(folder, result)
@@ -119,7 +122,8 @@ def verdict(
     )
     step = NextStep.CONFIRM if fruitlets < len(LAST_VISIT) else NextStep.DONE
     listed = FruitletList((*sized, *LAST_VISIT[fruitlets:]), step, 40, used=(CAPTURE,))
-    return replace(AIM, shown=shown.with_list(listed), fruitlets=listed)
+    shown = shown.with_list(listed)
+    return replace(AIM, season=_SEASON_WITH_CAPTURE, shown=shown, fruitlets=listed)
 
 
 def with_step(state: WalkState, step: NextStep) -> WalkState:
@@ -155,8 +159,10 @@ class StubWalk:
     def set_preview(self, is_on: bool, is_automatic: bool = True) -> None:
         self.preview = ("automatic" if is_automatic else "manual") if is_on else None
 
-    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
-        self.asked.append(ask("measure_at", capture, at_px))
+    def measure_at(
+        self, capture: EntryId, at_px: PointPx | SpanPx, pick: Pick | None = None
+    ) -> None:
+        self.asked.append(ask("measure_at", capture, at_px, pick))
 
     def restart_analysis(self) -> None:
         self.asked.append(RESTART)
