@@ -55,6 +55,8 @@ Pixel = tuple[_Coordinate, _Coordinate]
 
 A corrected calibration does not change it. `Recalibrated.warp` leads to the current pixel.
 """
+PixelRef = tuple[Id, Pixel]
+"""A capture and a pixel, by which an event names a fruit."""
 
 
 class StoredFile(msgspec.Struct, frozen=True):
@@ -120,15 +122,16 @@ class Event(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="kind", t
         return ()
 
     def describe(self) -> str:
-        """Return the statement for a list of corrections, or "" if it is not worth listing.
-
-        Two crews are in conflict if they state one fact and the descriptions differ.
-        """
+        """Return the statement for a list of corrections, or "" if it is not worth listing."""
         return ""
+
+    def agrees_with(self, other: "Event") -> bool:
+        """Return whether another crew's statement of the same fact is no conflict."""
+        return self.describe() == other.describe()
 
 
 class Undone(Event, frozen=True):
-    """An earlier entry was undone."""
+    """An earlier entry was undone. From version 0.9.0 on, that may itself be an undo."""
 
     entry: Id
 
@@ -584,7 +587,7 @@ class Counted(ScanEvent, frozen=True):
 
 
 class ClusterConfirmed(ScanEvent, frozen=True):
-    """The listed fruitlets are the tag's cluster, of which the tracker was uncertain."""
+    """The list is the tag's cluster, and that of the earlier visits. It predates 0.9.0."""
 
     undo = UndoScope.FRUITLETS, "the answer"
     captures: tuple[Id, ...] = ()
@@ -594,13 +597,77 @@ class ClusterConfirmed(ScanEvent, frozen=True):
         return "cluster confirmed"
 
 
+class ListEvent(ScanEvent, frozen=True):
+    """A statement about whether the scan's list is final."""
+
+    @property
+    def fact(self) -> str:
+        """A constant name, so that confirming and reopening a list replace each other."""
+        return "the list"
+
+
+class ConfirmedFruitlet(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A fruitlet that was on the tree according to a confirmed list."""
+
+    number: Number
+    pixels: tuple[PixelRef, ...] = ()
+    """Its detections. It has none if it was hidden, or only measured by hand."""
+
+
+class ListConfirmed(ListEvent, frozen=True):
+    """A person saw these fruitlets on a picture, and said that no others in it are the cluster's.
+
+    It is a repair, and never a count. It lapses once none of its views is used.
+    """
+
+    undo = UndoScope.FRUITLETS, "the confirmation"
+    captures: tuple[Id, ...]
+    """The views that the list was made from."""
+    fruitlets: tuple[ConfirmedFruitlet, ...]
+    is_complete: bool
+    """Whether the cluster has no other fruit, so that any missing fruitlet has fallen."""
+    is_same_cluster: bool | None = None
+    """Whether the `earlier` list is of this cluster, or None if the person did not say."""
+    earlier: tuple[PixelRef, ...] = ()
+    """The detections of the earlier list that the person compared with this one."""
+
+    def describe(self) -> str:
+        numbers = ", ".join(str(fruitlet.number) for fruitlet in self.fruitlets)
+        members = numbers or ("bare" if self.is_complete else "none of the fruit")
+        link = {True: "; the same cluster as before", False: "; another cluster than before"}
+        answer = "" if self.is_same_cluster is None else link[self.is_same_cluster]
+        return f"list confirmed: {members}{answer}"
+
+    def agrees_with(self, other: Event) -> bool:
+        """Compare the fruit and not its numbers, which each crew gives out by itself."""
+        if not isinstance(other, ListConfirmed) or len(self.fruitlets) != len(other.fruitlets):
+            return False
+        if {self.is_same_cluster, other.is_same_cluster} == {True, False}:
+            return False
+        shared = set(self.captures).intersection(other.captures)
+        own, others = (
+            [at for fruitlet in event.fruitlets for at in fruitlet.pixels if at[0] in shared]
+            for event in (self, other)
+        )
+        return set(own) == set(others)
+
+
+class ListReopened(ListEvent, frozen=True):
+    """A confirmed list may be changed again."""
+
+    undo = UndoScope.FRUITLETS, "reopening the list"
+
+    def describe(self) -> str:
+        return "list reopened"
+
+
 class FruitletEvent(ScanEvent, frozen=True, kw_only=True):
     """A statement about one fruitlet of the scan's list."""
 
     mark: ClassVar[str] = ""
     """The word that the statement adds to `ListedFruitlet.marks`, if any."""
     number: Number
-    seen_at: tuple[Id, Pixel] | None = None
+    seen_at: PixelRef | None = None
     """A capture and pixel that show the fruitlet. They identify it if its number changes."""
 
 
@@ -669,7 +736,7 @@ class Calipered(FruitletEvent, frozen=True, kw_only=True):
 
 
 class Unphotographed(FruitletEvent, frozen=True, kw_only=True):
-    """A fruitlet that was sized by hand is none of those that the views have shown so far."""
+    """A fruitlet that was sized by hand is none of those in the views. It predates 0.9.0."""
 
     undo = UndoScope.FRUITLETS, "the answer"
 
@@ -823,6 +890,8 @@ class Outlined(CaptureEvent, frozen=True):
     """The corrected calibration that it was measured with, or None for the capture's own."""
     warp: PixelWarp = PixelWarp()
     """That correction's warp, because `detection` is in its pixels."""
+    is_circle: bool = False
+    """Whether its size replaces those of the other views. Before 0.9.0, a span's joined them."""
 
     def __post_init__(self) -> None:
         _check_detection(self.detection)
@@ -853,7 +922,7 @@ class DetectionEvent(CaptureEvent, frozen=True):
 
 
 class TargetChosen(DetectionEvent, frozen=True):
-    """The operator chose the cluster of the fruit at a pixel as the tagged cluster."""
+    """The cluster of the fruit at a pixel is the tag's, on all visits. It predates 0.9.0."""
 
     undo = UndoScope.WALK, "the target choice"
 
@@ -866,15 +935,24 @@ class TargetChosen(DetectionEvent, frozen=True):
         return f"the cluster at pixel {self.at_px[0]}, {self.at_px[1]} is the target"
 
 
-class Struck(DetectionEvent, frozen=True):
-    """The operator marked a detection as a false positive."""
+class Included(DetectionEvent, frozen=True):
+    """The operator put a detection on the list, even if it was removed before."""
 
-    undo = UndoScope.FRUITLETS, "the strike"
+    undo = UndoScope.FRUITLETS, "the added fruitlet"
+
+    def describe(self) -> str:
+        return "fruitlet added on the photo"
+
+
+class Struck(DetectionEvent, frozen=True):
+    """The operator removed a detection from the list."""
+
+    undo = UndoScope.FRUITLETS, "removing the fruitlet"
     number: Number
     """The number that it had on the list."""
 
     def describe(self) -> str:
-        return f"fruitlet {self.number}: struck out"
+        return f"fruitlet {self.number} removed"
 
 
 class Numbered(DetectionEvent, frozen=True):

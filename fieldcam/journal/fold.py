@@ -1,6 +1,6 @@
 """The fold from entries to a season. It holds all rules about which events are active.
 
-1. An entry that was undone is inactive.
+1. An entry that was undone is inactive. Undoing that undo makes it active again.
 2. Of the events that state one fact about one subject, the latest wins.
 3. Things are identified by their natural keys, so two crews' work adds up: a block by its details,
    a tree by its label, a visit by its day, and a scan by its day and tag.
@@ -73,7 +73,9 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
     catalog = fold_catalog(entries)
     if (merged_block := catalog.get_block(block)) is None:
         raise KeyError(block)
-    active_entries = _drop_undone(entry for entry in entries if entry.block in merged_block.members)
+    active_entries, undos = _drop_undone(
+        entry for entry in entries if entry.block in merged_block.members
+    )
     # Each step pops the statements that it uses from `pending`. Any that remain at the end are
     # about a visit or capture that has not been synced yet.
     pending = _group_by_subject(active_entries)
@@ -125,26 +127,32 @@ def fold(entries: Iterable[Entry], block: EntryId) -> Season:
         left_out=tuple(event.footage for event in setup.all(events.PassExcluded) if event.footage),
         clusters=clusters,
         entries=tuple(active_entries),
+        undos=tuple(undos),
         conflicts=tuple(conflicts),
         unknown=sum(entry.unknown for entry in (*catalog.entries, *active_entries)),
         waiting=sum(len(statements) for statements in pending.values()),
     )
 
 
-def _drop_undone(entries: Iterable[Entry]) -> list[Entry]:
-    """Return the distinct entries that were not undone, oldest first, without the undos."""
+def _drop_undone(entries: Iterable[Entry]) -> tuple[list[Entry], list[Entry]]:
+    """Return the distinct entries that were not undone, and apart from them the undos that hold.
+
+    Both are sorted oldest first.
+    """
     distinct = {entry.id: entry for entry in entries}
-    # An entry has no events if all of them are of kinds that only a later version knows.
-    undos = [
-        entry
-        for entry in distinct.values()
-        if entry.events and isinstance(entry.events[0], events.Undone)
-    ]
-    for undo in undos:
-        distinct.pop(undo.id, None)
-        for event in undo.events:
-            distinct.pop(event.parent or "", None)  # An undo's parent is the undone entry.
-    return sorted(distinct.values(), key=attrgetter("order"))
+    active = []
+    undos = []
+    undone: set[EntryId | None] = set()
+    for entry in sorted(distinct.values(), key=attrgetter("order"), reverse=True):
+        if entry.id in undone:
+            continue
+        # An entry has no events if all of them are of kinds that only a later version knows.
+        if entry.events and isinstance(entry.events[0], events.Undone):
+            undos.append(entry)
+            undone.update(event.parent for event in entry.events)
+        else:
+            active.append(entry)
+    return [entry for entry in reversed(active) if entry.id not in undone], undos[::-1]
 
 
 def _group_by_subject(entries: Iterable[Entry]) -> dict[Hashable, list[Statement[Event]]]:
@@ -161,7 +169,7 @@ def _resolve_statements(statements: Statements) -> Facts:
     """Select the active statements about one subject, and find the conflicts among them.
 
     `statements` are oldest first. For each `Event.fact`, the latest statement wins, together with
-    concurrent ones that have the same description. A concurrent one that differs makes a conflict.
+    concurrent ones that agree with it. A concurrent one that differs makes a conflict.
     A statement without a fact is always active.
     """
     # A statement replaces those that its author knew of, so only concurrent ones remain.
@@ -175,10 +183,7 @@ def _resolve_statements(statements: Statements) -> Facts:
     kept: set[Statement[Event]] = set()
     conflicts = []
     for fact, claims in latest.items():
-        last_description = claims[-1].event.describe()
-        agreeing = [
-            statement for statement in claims if statement.event.describe() == last_description
-        ]
+        agreeing = [claim for claim in claims if claim.event.agrees_with(claims[-1].event)]
         kept.update(agreeing)
         if agreeing != claims:
             conflicts.append(Conflict(fact, tuple(claims)))
@@ -345,7 +350,9 @@ def _find_void_entries(
         first = entry.events[0] if entry.events else None
         if isinstance(first, events.Recalibrated):  # It covers other captures too.
             continue
-        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.RETAKEN:
+        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.WITHDRAWN:
+            continue
+        if isinstance(first, events.PassExcluded | events.ListConfirmed):
             if withdrawn.keys() >= set(first.captures):
                 void.add(entry.id)
         elif isinstance(first, events.CaptureEvent):
@@ -513,9 +520,8 @@ def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
 
     operator_entries = [statement.entry for statement in stored if statement.event.is_confirmed]
     for scan in scans:
-        operator_entries += [
-            statement.entry for statement in scan.facts.select(events.FruitletEvent)
-        ]
+        for kind in events.FruitletEvent, events.ListConfirmed:
+            operator_entries += [statement.entry for statement in scan.facts.select(kind)]
 
     chosen = _choose_numbering_entries([statement.entry for statement in stored], operator_entries)
     active = [
@@ -841,7 +847,7 @@ def fold_catalog(entries: Iterable[Entry]) -> Catalog:
 
     Entries that belong to a block are ignored.
     """
-    active_entries = _drop_undone(entry for entry in entries if entry.block is None)
+    active_entries, _ = _drop_undone(entry for entry in entries if entry.block is None)
     return _fold_catalog(tuple(active_entries))
 
 

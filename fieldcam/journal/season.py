@@ -443,10 +443,21 @@ class Scan:
         return [view for view in self.captures if view.pass_key == capture.pass_key]
 
     @property
-    def is_confirmed(self) -> bool:
-        """Whether the operator confirmed that the views show the tag's cluster.
+    def confirmation(self) -> events.ListConfirmed | None:
+        """The statement that confirms its list, unless none of the views that it is about is used.
 
-        A confirmation lapses once none of the views that it was about is used.
+        Of two crews' statements that agree, the one from the tree says more.
+        """
+        used = {view.id for view in self.views}
+        stated = reversed(self.facts.all(events.ListConfirmed))
+        current = [event for event in stated if not used.isdisjoint(event.captures)]
+        return max(current, key=lambda event: event.is_complete, default=None)
+
+    @property
+    def is_identified(self) -> bool:
+        """Whether the operator said, before version 0.9.0, that the views show the tag's cluster.
+
+        That lapses once none of the views that it was about is used.
         """
         for confirmation in self.facts.select(events.ClusterConfirmed):
             named = confirmation.event.captures
@@ -681,6 +692,8 @@ class Season:
     """The clusters about which anything was recorded, by ascending tag."""
     entries: tuple[Entry, ...]
     """The block's entries that were not undone or withdrawn, oldest first."""
+    undos: tuple[Entry, ...]
+    """The entries that undo others, and were not undone themselves, oldest first."""
     conflicts: tuple[Conflict, ...]
     unknown: int
     """The number of events of kinds that only a later version knows."""

@@ -13,7 +13,12 @@ from fieldcam.store.journal import iter_log
 from fieldcam.types import Presence
 
 LOGS = sorted((Path(__file__).parents[1] / "samples/logs").glob("*.jsonl"))
-UNRELEASED: set[type[events.Event]] = {events.Kept}
+UNRELEASED: set[type[events.Event]] = {
+    events.Included,
+    events.Kept,
+    events.ListConfirmed,
+    events.ListReopened,
+}
 """The kinds that belong in the next release's log; see `support.walks.eventful`."""
 
 

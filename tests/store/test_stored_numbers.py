@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import later, ring
 from support.factories.results import encoded
-from support.requests import apply, on
+from support.requests import apply, keep_hidden, on
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.sync import Laptop
 from support.walks.reanalyzed import NEW
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
-from fieldcam.commands.fruitlets import enter_size, mark_missing
+from fieldcam.commands.fruitlets import enter_size
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.history import load_history
 from fieldcam.dataset.reprocess import activate_results, list_candidates
@@ -36,7 +36,7 @@ def walk(tmp_path: Path) -> Iterator[StoredWalk]:
 def answer_and_measure(visit: OpenVisit, first_day: int = 0) -> None:
     """Say that the missing fruitlet is hidden, and enter an earlier caliper size for number 2."""
     (missing,) = (each for each in visit.now.load_list(TAG_ID).fruitlets if not each.refs)
-    apply(visit, on(missing.number, mark_missing, Answer.HIDDEN, tag_id=TAG_ID))
+    apply(visit, on(missing.number, keep_hidden, tag_id=TAG_ID))
     apply(visit, on(2, enter_size, 2, 8.0, tag_id=TAG_ID, day=FIRST_DAY + timedelta(first_day)))
 
 

@@ -56,6 +56,11 @@ def add_every_kind(walk: StoredWalk) -> None:
         e.Outlined(one, made_fruitlet(0, (100.0, 130.0), 7.0, flags=(Flag.MANUAL,))),
         e.TargetChosen(two, (100, 100)),
         e.Struck(other, (100, 100), 4),
+        e.Included(other, (130, 100)),
+        e.ListConfirmed(
+            first, 12, (other,), (e.ConfirmedFruitlet(1, ((other, (130, 100)),)),), True
+        ),
+        e.ListReopened(later, 11),
         e.Numbered(one, (190, 100), 11, 2, is_confirmed=True),
         e.PassRecorded(walk.block, (one, two), is_complete=True),
         e.PassExcluded(walk.block, (walk.accept(later, 23),), e.Exclusion.WITHDRAWN),
