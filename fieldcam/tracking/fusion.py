@@ -5,6 +5,9 @@ outward, and each is aligned with those before it. Each is then taken out and ma
 the others, which corrects the early matches. The reconstruction's frame is the mean of the camera
 frames. A phone's pass is a reconstruction already, so it is added whole, and its tracks are never
 taken apart.
+
+The operator's corrections are applied afterward, so that a tap on one fruit cannot change which
+detections belong to another.
 """
 
 import math
@@ -33,16 +36,13 @@ from fieldcam.tracking.reconstruction import (
     Landmark,
     LandmarkObservation,
     Reconstruction,
+    apply_outlines,
     build_observations,
     list_sizes_mm,
     make_landmark,
 )
 from fieldcam.tracking.tracks import F64, SizeEstimate, View
-from fieldcam.types import (
-    Flag,
-    Status,
-    TagPose,
-)
+from fieldcam.types import Flag, Status, TagPose
 from fieldcam.types.passes import CameraPose, PassFruit
 from fieldcam.types.results import HARMLESS_FLAWS
 
@@ -117,8 +117,11 @@ def fuse_views(views: Sequence[View]) -> Reconstruction:
     Their order does not change the landmarks. If they show two clusters, the one with more views is
     used.
     """
-    usable = [view for view in views if is_usable(view)]
-    return _fuse_one_cluster(tuple(list_distinct(usable)))
+    corrected = {view.unaided: view for view in views if is_usable(view)}
+    reconstruction = _fuse_one_cluster(tuple(list_distinct(list(corrected))))
+    if all(view.original is None for view in views):
+        return reconstruction  # Reusing the object keeps its cached properties.
+    return apply_outlines(reconstruction, corrected)
 
 
 def select_fitting_views(

@@ -1,34 +1,33 @@
 """The 3D landmarks that one visit's views show, and their membership in the tagged cluster.
 
-`fusion.py` makes a reconstruction from the views. The operator's strikes and numbers are applied
-here.
+`fusion.py` makes a reconstruction from the views. The operator's removals, numbers and members are
+applied here.
 """
 
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache
 from statistics import median
 
 import numpy as np
 
-from fieldcam.tracking.alignment import (
-    MANUAL_LOG_ODDS,
-    Pose,
-    average_rotations,
-)
+from fieldcam.tracking.alignment import MANUAL_LOG_ODDS, Pose, average_rotations
 from fieldcam.tracking.appearance import Embeddings
 from fieldcam.tracking.membership import TargetPrior, estimate_membership
-from fieldcam.tracking.tracks import F64, SizeEstimate, StoredNumber, View, combine_views
-from fieldcam.tracking.visibility import estimate_miss_probability
-from fieldcam.types import (
-    Detection,
-    DetectionRef,
-    Flag,
-    Sighting,
-    TagPose,
+from fieldcam.tracking.tracks import (
+    F64,
+    FIRST_OUTLINE_ID,
+    ScanInput,
+    SizeEstimate,
+    StoredNumber,
+    View,
+    combine_views,
+    is_replaced,
 )
+from fieldcam.tracking.visibility import estimate_miss_probability
+from fieldcam.types import Detection, DetectionRef, Flag, Sighting, TagPose
 from fieldcam.types.passes import OutlineRef, PassFruit
 from fieldcam.types.results import SURFACE_FRACTION, TYPICAL_DIAMETER_MM
 
@@ -48,6 +47,9 @@ fruitlets.
 SIZE_SPREAD_MM = 5.0
 """The width of the range of sizes that unrelated fruitlets have."""
 MIN_SIZE_SD_MM = 0.2
+MAX_DEPTH_GAP_SD = 3.0
+MIN_CANDIDATE_PROBABILITY = 0.1
+"""After the operator has added a fruit, a listed one stays if it is this likely to be with it."""
 _combine_views_cached = lru_cache(maxsize=256)(combine_views)
 """Fusion takes landmarks apart and puts them together again, mostly as they were."""
 
@@ -112,8 +114,21 @@ class Landmark:
 
     @property
     def measurements(self) -> list[SizeEstimate]:
-        """Its independent sizes: one from each stereo view, and one from each phone's pass."""
-        return list(dict.fromkeys(observation.measurement for observation in self.observations))
+        """Its independent sizes: one from each stereo view, and one from each phone's pass.
+
+        The operator fits a circle because the other sizes are wrong, so it replaces them.
+        """
+        observations = self._circles or self.observations
+        return list(dict.fromkeys(observation.measurement for observation in observations))
+
+    @property
+    def is_circled(self) -> bool:
+        """Whether its size is from a circle that the operator fitted."""
+        return bool(self._circles)
+
+    @property
+    def _circles(self) -> list[LandmarkObservation]:
+        return [seen for seen in self.observations if seen.fruitlet.id in seen.view.circled]
 
     @property
     def diameter_mm(self) -> float:
@@ -147,6 +162,10 @@ class Reconstruction:
     landmarks: tuple[Landmark, ...] = ()
     outlier_views: int = 0
     """The number of usable views that were left out, although they show the tag."""
+    stated: frozenset[Landmark] = frozenset()
+    """The landmarks that the operator said are the cluster's."""
+    is_closed: bool = False
+    """Whether the operator also said that no other landmark is."""
 
     @cached_property
     def tag(self) -> TagPose | None:
@@ -168,9 +187,15 @@ class Reconstruction:
         return replace(tags[0], translation_mm=(x, y, z), rotation=rows)
 
     @property
-    def is_corrected(self) -> bool:
-        """Whether the operator chose the cluster in one of the views."""
-        return any(view.cluster is not None for view, _ in self.poses)
+    def candidates(self) -> list[Landmark]:
+        """The landmarks that may be the cluster's, given what the operator said."""
+        if not (self.stated or self.is_closed):
+            return list(self.landmarks)
+        return [
+            landmark
+            for landmark, probability in self.membership.items()
+            if landmark in self.target or probability >= MIN_CANDIDATE_PROBABILITY
+        ]
 
     @property
     def membership(self) -> dict[Landmark, float]:
@@ -184,9 +209,15 @@ class Reconstruction:
         _, members = self._membership_estimate
         return members
 
+    def find_landmark(self, refs: Set[DetectionRef]) -> Landmark | None:
+        """Return the landmark that has most of some detections, or None if none has any."""
+        shared = {landmark: len(refs & set(landmark.refs)) for landmark in self.landmarks}
+        best = max(shared, key=shared.__getitem__, default=None)
+        return best if best is not None and shared[best] else None
+
     def expand_target(self, known_members: Collection[Landmark]) -> list[Landmark]:
         """Return the landmarks of the tagged cluster, given some that are known to belong to it."""
-        _, members = self._estimate_membership(known_members)
+        _, members = self._estimate_membership({*known_members, *self.stated})
         return members
 
     @cached_property
@@ -214,28 +245,17 @@ class Reconstruction:
 
     @cached_property
     def _membership_estimate(self) -> tuple[dict[Landmark, float], list[Landmark]]:
-        """Each landmark's probability of belonging to the cluster, and the members.
-
-        If the operator chose the cluster in any view, the latest such view's targets are taken as
-        known members.
-        """
-        target_refs: set[DetectionRef] = set()
-        for view, _ in reversed(self.poses):
-            if view.cluster is not None:
-                target_refs = {DetectionRef(view.id, fruitlet.id) for fruitlet in view.target}
-                break
-        known_members = [
-            landmark for landmark in self.landmarks if target_refs.intersection(landmark.refs)
-        ]
-        return self._estimate_membership(known_members)
+        """Each landmark's probability of belonging to the cluster, and the members."""
+        return self._estimate_membership(self.stated)
 
     def _estimate_membership(
         self, known_members: Collection[Landmark]
     ) -> tuple[dict[Landmark, float], list[Landmark]]:
         """Return each landmark's probability of belonging to the cluster, and the members."""
         landmarks = self.landmarks
-        if not landmarks:
-            return {}, []
+        if self.is_closed or not landmarks:
+            members = [landmark for landmark in landmarks if landmark in self.stated]
+            return {landmark: float(landmark in members) for landmark in landmarks}, members
         is_known_member = [landmark in known_members for landmark in landmarks]
         membership = estimate_membership(
             centers_mm=np.array([landmark.center_mm for landmark in landmarks]),
@@ -248,7 +268,7 @@ class Reconstruction:
         members = []
         for landmark, is_member in zip(landmarks, membership.is_member, strict=True):
             # A fruit that the operator pointed at is a member, but says nothing about the others.
-            if landmark.is_manual:
+            if landmark.is_manual or landmark in self.stated:
                 probabilities[landmark] = 1.0
             if is_member or landmark.is_manual or landmark in known_members:
                 members.append(landmark)
@@ -286,6 +306,63 @@ def _transform_observation(observation: LandmarkObservation, pose: Pose) -> tupl
     covariance = observation.covariance_mm2 + pose.compute_error_mm2(center_mm)
     precision = np.linalg.inv(pose.rotation.T @ covariance @ pose.rotation)
     return center_mm, np.asarray(precision, np.float64)
+
+
+def apply_outlines(
+    reconstruction: Reconstruction, corrected: Mapping[View, View]
+) -> Reconstruction:
+    """Return a reconstruction with the corrected form of each view, and the operator's outlines.
+
+    An outline takes the place of the detection that it replaced. Any other joins the landmark that
+    should appear there, or else starts one.
+    """
+    poses = {corrected[view]: pose for view, pose in reconstruction.poses}
+    observations = {seen.ref: seen for view in poses for seen in build_observations(view)}
+    outlines = [seen for ref, seen in observations.items() if ref.detection >= FIRST_OUTLINE_ID]
+    landmarks = []
+    for landmark in reconstruction.landmarks:
+        kept = []
+        for seen in landmark.observations:
+            view = corrected[seen.view]
+            if seen.ref in observations:
+                kept.append(replace(seen, view=view))
+                continue
+            for outline in outlines:
+                if outline.view is view and is_replaced(seen.fruitlet, outline.fruitlet, True):
+                    kept.append(outline)
+                    outlines.remove(outline)
+                    break
+        if tuple(seen.ref for seen in kept) == landmark.refs:
+            landmarks.append(replace(landmark, observations=tuple(kept)))
+        elif kept:
+            landmarks.append(make_landmark(kept, poses))
+    for outline in outlines:
+        joined = _find_landmark_at(outline, landmarks, poses[outline.view])
+        if joined is None:
+            landmarks.append(make_landmark([outline], poses))
+        else:
+            landmarks[landmarks.index(joined)] = make_landmark(
+                [*joined.observations, outline], poses
+            )
+    return replace(reconstruction, poses=tuple(poses.items()), landmarks=tuple(landmarks))
+
+
+def _find_landmark_at(
+    outline: LandmarkObservation, landmarks: Sequence[Landmark], pose: Pose
+) -> Landmark | None:
+    """Return the landmark of other views whose center appears inside an outline, at its depth."""
+    camera = outline.view.result.calibration
+    gaps_px = {}
+    for landmark in landmarks:
+        center_mm = pose.apply(landmark.center_mm)
+        gap_px = math.dist(camera.project(center_mm), outline.fruitlet.center_px)
+        variance_mm2 = np.trace(landmark.covariance_mm2 + outline.covariance_mm2)
+        depth_gap_mm = abs(center_mm[2] - outline.center_mm[2]) - landmark.diameter_mm
+        is_at_depth = depth_gap_mm < MAX_DEPTH_GAP_SD * math.sqrt(variance_mm2)
+        is_inside = gap_px < outline.fruitlet.get_outline().major_px / 2
+        if is_inside and is_at_depth and all(ref.view != outline.view.id for ref in landmark.refs):
+            gaps_px[landmark] = gap_px
+    return min(gaps_px, key=gaps_px.__getitem__, default=None)
 
 
 def remove_struck(
@@ -365,6 +442,42 @@ def apply_numbers(
         reconstruction = replace(reconstruction, landmarks=tuple(landmarks))
     positions = {number: index for index, number in enumerate(stored.values())}
     return reconstruction, dict(sorted(owners.values(), key=lambda owner: positions[owner[1]]))
+
+
+def select_current_numbers(
+    reconstruction: Reconstruction, scan: ScanInput
+) -> dict[DetectionRef, StoredNumber]:
+    """Return a scan's stored numbers, without those of fruit that the operator has ruled out.
+
+    Such a number may since have gone to another fruit, to which `apply_numbers` would join it.
+    """
+    if scan.confirmation is None:
+        candidates = apply_members(reconstruction, scan).candidates
+    else:  # A confirmed fruitlet may consist of several landmarks.
+        confirmed = frozenset[DetectionRef]().union(*scan.confirmation.members.values())
+        candidates = [found for found in reconstruction.landmarks if confirmed & set(found.refs)]
+    refs = {ref for landmark in candidates for ref in landmark.refs}
+    return {ref: number for ref, number in scan.numbers.items() if ref in refs or number.is_by_hand}
+
+
+def apply_members(reconstruction: Reconstruction, scan: ScanInput) -> Reconstruction:
+    """Return a reconstruction that knows which landmarks the operator said are the cluster's.
+
+    A confirmation outranks the scan's other statements.
+    """
+    if scan.confirmation is not None:
+        found = (reconstruction.find_landmark(refs) for refs in scan.confirmation.members.values())
+        return replace(reconstruction, stated=frozenset(filter(None, found)), is_closed=True)
+    included = set(scan.included)
+    chosen_in = [view for view, _ in reconstruction.poses if view.cluster is not None]
+    for view in chosen_in[-1:]:
+        included.update(DetectionRef(view.id, fruitlet.id) for fruitlet in view.target)
+    if scan.included:  # Judging the others again must not drop a fruit that a person has named.
+        included.update(ref for ref, number in scan.numbers.items() if number.is_by_hand)
+    stated = {landmark for landmark in reconstruction.landmarks if included & set(landmark.refs)}
+    if not stated:
+        return reconstruction  # Reusing the object keeps its cached properties.
+    return replace(reconstruction, stated=frozenset(stated))
 
 
 @lru_cache(maxsize=64)

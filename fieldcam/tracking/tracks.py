@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from datetime import date
 from enum import StrEnum
 from operator import attrgetter
-from typing import NamedTuple, Protocol, Self
+from typing import Any, NamedTuple, Protocol, Self
 
 import numpy as np
 import numpy.typing as npt
@@ -30,10 +30,13 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.passes import FittedView
+from fieldcam.types.results import find_detection
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
 F64 = npt.NDArray[np.float64]
+FIRST_OUTLINE_ID = 1000
+"""The ID of the first fruit that the operator outlined. A result has far fewer detections."""
 VIEW_CORRELATION = 0.3
 """The correlation between the size errors of one fruitlet in two views of a visit."""
 AGREEING_SD = 2.5
@@ -136,15 +139,19 @@ class View:
     """The capture's ID."""
     result: AnalysisResult
     struck_out: frozenset[int] = frozenset()
-    """The detections that the operator marked as not fruitlets."""
+    """The detections that the operator removed from the list."""
     cluster: int | None = None
-    """The target cluster (`Detection.cluster`), if the operator corrected it."""
+    """The target cluster (`Detection.cluster`), if the operator chose it before version 0.9.0."""
     is_kept: bool = False
     """Whether the operator kept it, so that it is used whatever its verdict."""
     warp: PixelWarp = field(default_factory=PixelWarp)
     """The map from the pixels that the journal names to those of `result`."""
     part: FittedView | None = None
     """For a phone's view, the result of its whole pass, of which `result` shows one frame."""
+    circled: frozenset[int] = frozenset()
+    """The outlines that are circles which the operator fitted to a fruit's edges."""
+    original: "View | None" = None
+    """The view without the operator's corrections, if it has any."""
 
     @classmethod
     def from_part(cls, key: str, part: FittedView) -> Self:
@@ -173,6 +180,42 @@ class View:
             return [fruitlet for fruitlet in self.fruitlets if fruitlet.in_target]
         return [f for f in self.fruitlets if f.cluster == self.cluster or Flag.MANUAL in f.flags]
 
+    @property
+    def unaided(self) -> "View":
+        """The view as the analysis gave it."""
+        return self.original or self
+
+    def correct(self, **changes: Any) -> Self:  # noqa: ANN401
+        """Return a copy with other corrections, which remembers the original."""
+        return replace(self, original=self.unaided, **changes)
+
+    def add_outline(self, outline: Detection, is_span: bool, is_circle: bool) -> Self:
+        """Return the view with the operator's outline, in place of any of the same fruit.
+
+        Args:
+            outline: The fruit, with an unused ID from `FIRST_OUTLINE_ID` up.
+            is_span: Whether its edges were marked, as in `is_replaced`.
+            is_circle: Whether its size replaces those of the other views.
+        """
+        kept = [
+            detection
+            for detection in self.result.fruitlets
+            if not is_replaced(detection, outline, is_span)
+        ]
+        circled = self.circled | {outline.id} if is_circle else self.circled
+        result = replace(self.result, fruitlets=(*kept, outline))
+        return self.correct(result=result, circled=circled)
+
+
+def is_replaced(detection: Detection, outline: Detection, is_span: bool) -> bool:
+    """Return whether the operator's outline takes the place of a detection.
+
+    It does if both show the same fruit, judging by their centers. An outline whose edges the
+    operator marked (a span) also replaces any detection whose mask covers its center.
+    """
+    is_same_fruit = find_detection([outline], detection.center_px) is not None
+    return is_same_fruit or (is_span and detection.mask.covers(outline.center_px))
+
 
 class StoredNumber(NamedTuple):
     """The number of the fruitlet that a detection shows."""
@@ -197,6 +240,26 @@ class AbsenceAnswer(NamedTuple):
     """A detection of the fruitlet on any visit. If it is tracked, it outranks the number."""
     is_present: bool = False
     """Whether the operator saw that it is still on the tree."""
+
+
+class LinkAnswer(NamedTuple):
+    """A person's answer to whether a confirmed list and the one before it are of one cluster."""
+
+    is_same: bool
+    earlier: frozenset[DetectionRef]
+    """The detections of the earlier list. The answer lapses if most of that list changes."""
+
+
+class Confirmation(NamedTuple):
+    """A person's statement that some fruit, and no other in the views, is the cluster's."""
+
+    members: Mapping[int, frozenset[DetectionRef]]
+    """The detections of each photographed fruitlet, by number. Reprocessing may leave none."""
+    is_complete: bool
+    """Whether the cluster has no other fruit, so that any missing fruitlet has fallen."""
+    link: LinkAnswer | None = None
+    is_disputed: bool = False
+    """Whether another crew has confirmed a different list."""
 
 
 class CaliperSize(NamedTuple):
@@ -229,8 +292,13 @@ class ScanInput:
     sizes: tuple[CaliperSize, ...] = ()
     calipers: Mapping[int, Sighting] | None = None
     """The caliper sheet by number, if the whole cluster was measured that way instead."""
-    is_confirmed: bool = False
-    """Whether the operator said that the list is of the right cluster."""
+    included: frozenset[DetectionRef] = frozenset()
+    """The detections that the operator added to the list."""
+    confirmation: Confirmation | None = None
+    sought: frozenset[int] = frozenset()
+    """The numbers of the fruitlets that the operator has called hidden since the last view."""
+    is_identified: bool = False
+    """Whether the operator said, before version 0.9.0, that it is the cluster of all visits."""
     is_ready: bool = True
     """False while it awaits the rest of a pass's results, or a person's answer to a warning."""
     is_called_bare: bool = False
@@ -241,6 +309,23 @@ class ScanInput:
     """The IDs of the views from incomplete passes, which alone cannot measure the cluster."""
     contradicting_views: int = 0
     """The number of later views that were left out, because they show other fruit."""
+
+    @property
+    def is_corrected(self) -> bool:
+        """Whether the operator has added a fruitlet to the list, removed one or outlined one."""
+        for view in self.views:
+            ids = (fruitlet.id for fruitlet in view.result.fruitlets)
+            if view.struck_out or max(ids, default=0) >= FIRST_OUTLINE_ID:
+                return True
+        has_hidden = any(answered.is_present for answered in self.answers)
+        sized = {size.number for size in self.sizes}
+        return bool(self.included or self.added - sized) or has_hidden
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether a person said that the cluster has no fruit beyond that on the list."""
+        is_confirmed = self.confirmation is not None and self.confirmation.is_complete
+        return self.is_called_bare or is_confirmed
 
     @property
     def source(self) -> SizeSource:

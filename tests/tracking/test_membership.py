@@ -17,6 +17,7 @@ from support.factories.clusters import (
     zigzag,
 )
 
+from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.scans import list_fruitlets, list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View
@@ -67,13 +68,13 @@ def test_two_equally_likely_clusters_give_a_question_and_no_rates() -> None:
     first, second = scan_twins(0, ring()), scan_twins(2, later(ring()))
     for listed in (list_last(first), list_last(first, second)):
         assert (listed.ambiguity, listed.final_step) == (Ambiguity.WHICH_CLUSTER, NextStep.CONFIRM)
-        assert listed.has_question and listed.cluster_mm is None and not list_rates(listed)
+        assert listed.needs_check and listed.cluster_mm is None and not list_rates(listed)
 
 
 @pytest.mark.parametrize("answered", [0, 1])
 def test_an_answer_on_either_visit_settles_a_doubted_first_visit(answered: int) -> None:
     scans = [scan_twins(0, ring()), scan_twins(2, later(ring()))]
-    scans[answered] = replace(scans[answered], is_confirmed=True)
+    scans[: answered + 1] = CorrectedScans(tuple(scans[: answered + 1])).confirm().scans
     assert list_last(*scans).ambiguity is None
     assert list_rates(list_last(*scans))
 
@@ -94,8 +95,8 @@ def test_cluster_that_is_unlike_the_last_visits_gives_a_question_and_changes_no_
     first, second = made_scan(0, ring()), made_scan(2, other)
     listed = list_last(first, second)
     assert (listed.ambiguity, list_rates(listed)) == (Ambiguity.UNLIKE_LAST_VISIT, [])
-    assert (len(listed.fruitlets), listed.count(Presence.FALLEN)) == (6, 0)
-    assert list_last(first, replace(second, is_confirmed=True)).count(Presence.SIZED) == 4
+    assert (listed.count_before, listed.present, listed.count(Presence.FALLEN)) == (6, 4, 0)
+    assert list_last(first, replace(second, is_identified=True)).count(Presence.SIZED) == 4
 
 
 @pytest.mark.parametrize("roll_deg", [90, -90, 180])
