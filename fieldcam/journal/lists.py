@@ -4,20 +4,25 @@ This is pure code. The caller loads the views, because their results are files. 
 SciPy, so that happens only when a list is computed.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import date
 
 import msgspec
 
+from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.journal import events
 from fieldcam.journal.attempts import choose_attempt
 from fieldcam.journal.entries import Entry, Statement
+from fieldcam.journal.events import PixelRef
 from fieldcam.journal.season import Capture, Cluster, Facts, Scan
 from fieldcam.tracking.tracks import (
+    FIRST_OUTLINE_ID,
     AbsenceAnswer,
     Association,
     CaliperSize,
+    Confirmation,
+    LinkAnswer,
     ScanInput,
     SizeRule,
     StoredNumber,
@@ -28,12 +33,7 @@ from fieldcam.types.results import find_detection
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from fieldcam.types.warps import PixelWarp
 
-FIRST_OUTLINE_ID = 1000
-"""The ID of the first fruit that the operator outlined. A result has far fewer detections."""
-
-PixelRef = tuple[EntryId, events.Pixel]
-"""A capture and a pixel, by which an event names a fruit."""
-ViewCorrection = events.Outlined | events.Struck | events.TargetChosen
+ViewCorrection = events.Outlined | events.Included | events.Struck | events.TargetChosen
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +58,19 @@ class ClusterLists:
             for day, fruitlet_list in lists
             if fruitlet_list.outcome is not ScanOutcome.UNKNOWN
         }
+
+    @property
+    def unchecked(self) -> list[date]:
+        """The days whose lists need a check, unless another scan of their visit replaces them."""
+        return [
+            day
+            for day, fruitlet_list in self.all_by_day.items()
+            if fruitlet_list.needs_check and (day in self.by_day or not self.has_outcome_near(day))
+        ]
+
+    def has_outcome_near(self, day: date) -> bool:
+        """Return whether the cluster is measured or bare on any day of the same visit."""
+        return any(abs((known_on - day).days) < MIN_DAYS for known_on in self.by_day)
 
 
 def compute_lists(
@@ -164,7 +177,7 @@ def list_used_numbers(cluster: Cluster) -> set[int]:
 def align_corrections(
     statements: Sequence[Statement[events.Event]], correction: events.Recalibrated | None
 ) -> list[ViewCorrection]:
-    """Return a capture's outlines, strikes and target choices in its current result's pixels.
+    """Return the corrections of a capture's detections in its current result's pixels.
 
     A fruit that was outlined under another calibration has no size until it is measured again.
 
@@ -180,7 +193,7 @@ def align_corrections(
         if isinstance(event, events.Outlined):
             detection = measured.get(statement.entry.id) or _move_without_size(event, warp)
             aligned.append(msgspec.structs.replace(event, detection=detection))
-        elif isinstance(event, events.Struck | events.TargetChosen):
+        elif isinstance(event, events.Included | events.Struck | events.TargetChosen):
             x, y = warp.apply(event.at_px)
             aligned.append(msgspec.structs.replace(event, at_px=(round(x), round(y))))
     return aligned
@@ -240,45 +253,30 @@ def _move_without_size(outlined: events.Outlined, warp: PixelWarp) -> Detection:
 
 
 def apply_corrections(view: View, stated: Iterable[ViewCorrection]) -> View:
-    """Return a view with the operator's outlines, strikes and target choices applied in order.
+    """Return a view with the operator's outlines, removals and target choices applied in order.
 
-    `stated` comes from `align_corrections`. A strike or a target choice is ignored if the current
-    result has no detection at its pixel.
+    `stated` comes from `align_corrections`. A statement about a pixel is ignored if the current
+    result has no detection there.
     """
-    detections = list(view.result.fruitlets)
-    struck_out: set[int] = set()
-    target_cluster = None
     for index, event in enumerate(stated):
         if isinstance(event, events.Outlined):
-            detections = [
-                detection for detection in detections if not is_replaced(detection, event)
-            ]
-            detections.append(replace(event.detection, id=FIRST_OUTLINE_ID + index))
-        elif (detection := find_detection(detections, event.at_px)) is None:
+            outline = replace(event.detection, id=FIRST_OUTLINE_ID + index)
+            view = view.add_outline(outline, event.is_span, event.is_circle)
+        elif (detection := find_detection(view.result.fruitlets, event.at_px)) is None:
             continue
         elif isinstance(event, events.Struck):
-            struck_out.add(detection.id)
+            view = view.correct(struck_out=view.struck_out | {detection.id})
+        elif isinstance(event, events.Included):
+            view = view.correct(struck_out=view.struck_out - {detection.id})
         else:
-            target_cluster = detection.cluster
-    result = replace(view.result, fruitlets=tuple(detections))
-    return replace(view, result=result, struck_out=frozenset(struck_out), cluster=target_cluster)
-
-
-def is_replaced(detection: Detection, outlined: events.Outlined) -> bool:
-    """Return whether the operator's outline takes the place of a detection.
-
-    It does if both show the same fruit, judging by their centers. An outline whose edges the
-    operator marked (a span) also replaces any detection whose mask covers its center.
-    """
-    outline_center_px = outlined.detection.center_px
-    is_same_fruit = find_detection([outlined.detection], detection.center_px) is not None
-    return is_same_fruit or (outlined.is_span and detection.mask.covers(outline_center_px))
+            view = view.correct(cluster=detection.cluster)
+    return view
 
 
 def _build_camera_input(
-    scan: Scan, views: Mapping[EntryId, View], stored: Iterable[events.Numbered]
+    scan: Scan, views: Mapping[EntryId, View], stored: Sequence[events.Numbered]
 ) -> ScanInput:
-    """Return the tracker's input without what a person said about single fruitlets."""
+    """Return the tracker's input without the sizes and answers that a person gave by number."""
     own_views = {view.id: views[view.id] for view in scan.views if view.id in views}
     numbers: dict[DetectionRef, StoredNumber] = {}
     for numbered in stored:
@@ -286,11 +284,14 @@ def _build_camera_input(
         if ref is not None:
             numbers.pop(ref, None)  # This keeps them in the order of their latest statements.
             numbers[ref] = StoredNumber(numbered.number, numbered.is_confirmed, numbered.scope)
+    inclusions = (event for view in scan.views for event in view.facts.all(events.Included))
     return ScanInput(
         scan.day,
         tuple(own_views.values()),
         numbers,
-        is_confirmed=scan.is_confirmed,
+        included=_find_refs(own_views, ((event.capture, event.at_px) for event in inclusions)),
+        confirmation=_build_confirmation(scan, views, stored),
+        is_identified=scan.is_identified,
         is_ready=scan.is_ready,
         is_called_bare=scan.called_bare is not None,
         has_counted_fruit=scan.has_counted_fruit,
@@ -299,10 +300,32 @@ def _build_camera_input(
     )
 
 
+def _build_confirmation(
+    scan: Scan, views: Mapping[EntryId, View], stored: Iterable[events.Numbered]
+) -> Confirmation | None:
+    """Resolve a confirmed list's pixels to detections, with arguments as for the scan's input."""
+    if (event := scan.confirmation) is None:
+        return None
+    # A match by hand may have changed a number since.
+    numbers = {(numbered.capture, numbered.at_px): numbered.number for numbered in stored}
+    members: dict[int, frozenset[DetectionRef]] = {}
+    for fruitlet in event.fruitlets:
+        if fruitlet.pixels:
+            number = numbers.get(fruitlet.pixels[0], fruitlet.number)
+            if number in members:
+                number = max(*members, *numbers.values()) + 1
+            members[number] = _find_refs(views, fruitlet.pixels)
+    link = None
+    if event.is_same_cluster is not None:
+        link = LinkAnswer(event.is_same_cluster, _find_refs(views, event.earlier))
+    is_disputed = any(conflict.subject == event.fact for conflict in scan.facts.conflicts)
+    return Confirmation(members, event.is_complete, link, is_disputed)
+
+
 def build_scan_input(
     scan: Scan,
     views: Mapping[EntryId, View],
-    stored: Iterable[events.Numbered],
+    stored: Sequence[events.Numbered],
 ) -> ScanInput:
     """Convert a scan to the tracker's input, resolving the pixels in its events to detections.
 
@@ -359,9 +382,20 @@ def build_scan_input(
         numbers=numbers,
         answers=tuple(answers),
         added=frozenset(added),
+        sought=frozenset(_iter_sought(scan)),
         sizes=tuple(sizes),
         calipers=scan.caliper_sheet if is_by_calipers else None,
     )
+
+
+def _iter_sought(scan: Scan) -> Iterator[int]:
+    """Yield the numbers of the fruitlets that were called hidden since the last view."""
+    for statement in scan.facts.select(events.FruitletEvent):
+        event = statement.event
+        is_hidden = isinstance(event, events.Missing) and event.is_present
+        is_added = isinstance(event, events.Added) and event.diameter_mm is None
+        if (is_hidden or is_added) and all(view.precedes(statement.entry) for view in scan.views):
+            yield event.number
 
 
 def list_needed_captures(scan: Scan) -> list[Capture]:
@@ -446,12 +480,12 @@ def _list_other_fruit(
     for statement in scan.facts.select(events.Unphotographed):
         if statement.event.number == size.event.number:
             entries.append(statement.entry)
-    refs = []
+    pixel_refs = []
     for view in scan.views:
         for stored in view.facts.select(events.Numbered):
             if any(entry is stored.entry or entry.has_seen(stored.entry) for entry in entries):
-                refs.append(_find_ref(views, (view.id, stored.event.at_px)))
-    return frozenset(filter(None, refs))
+                pixel_refs.append((view.id, stored.event.at_px))
+    return _find_refs(views, pixel_refs)
 
 
 def _has_seen_result(entry: Entry, view: Capture) -> bool:
@@ -472,6 +506,13 @@ def _find_ref(views: Mapping[EntryId, View], pixel_ref: PixelRef | None) -> Dete
         return None
     detection = find_detection(view.result.fruitlets, view.warp.apply(at_px))
     return None if detection is None else DetectionRef(view.id, detection.id)
+
+
+def _find_refs(
+    views: Mapping[EntryId, View], pixel_refs: Iterable[PixelRef]
+) -> frozenset[DetectionRef]:
+    refs = (_find_ref(views, pixel_ref) for pixel_ref in pixel_refs)
+    return frozenset(ref for ref in refs if ref is not None)
 
 
 def _add_marks(

@@ -36,12 +36,7 @@ from fieldcam.journal.season import Capture, Cluster, Season
 from fieldcam.store.captures import CACHED_RESULTS, read_pass_part, read_result
 from fieldcam.store.connection import connect_read_only, fetch_rows
 from fieldcam.store.folder import DataFolder, find_database
-from fieldcam.tracking.tracks import (
-    Association,
-    ScanInput,
-    SizeRule,
-    View,
-)
+from fieldcam.tracking.tracks import Association, ScanInput, SizeRule, View
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -124,7 +119,7 @@ class StoredSeason(Season):
     def load_view(self, capture: Capture, is_unaided: bool = False) -> View:
         """Load an analyzed capture, or raise CorruptResultError.
 
-        It has the operator's outlines, strikes and choice of the cluster, unless it `is_unaided`.
+        It has the operator's outlines, removals and choice of the cluster, unless it `is_unaided`.
         """
         assert capture.result is not None
         path = self.folder.objects.path
@@ -236,6 +231,7 @@ class StoredSeason(Season):
                 self.load_state(tag_id, day),
                 has_photos=bool(scan.captures),
                 is_calipered=scan.is_calipered,
+                is_confirmed=scan.confirmation is not None,
                 is_to_count=tag_id in to_count,
                 counted=None if count is None else count.fruitlets,
             )
@@ -272,8 +268,13 @@ def _cache_lists(key: str, lists: ClusterLists) -> None:
 
 
 def _may_be_bare(cluster: Cluster) -> bool:
-    scans = cluster.scans.values()
-    return any(scan.called_bare or scan.facts.last(events.Missing) for scan in scans)
+    for scan in cluster.scans.values():
+        is_confirmed_empty = any(
+            not event.fruitlets for event in scan.facts.all(events.ListConfirmed)
+        )
+        if scan.called_bare or scan.facts.last(events.Missing) or is_confirmed_empty:
+            return True
+    return False
 
 
 @lru_cache(maxsize=CACHED_KEYS)
@@ -287,6 +288,7 @@ def _hash_cluster(cluster: Cluster, tag_sizes_mm: tuple[float | None, ...]) -> s
         parts += (
             scan.day,
             scan.is_ready,
+            len(scan.facts.conflicts),
             entry_ids,
             conclusive_ids,
             [view.id for view in scan.views],

@@ -7,10 +7,13 @@ is known, so a failed or ambiguous one is no reference for the next.
 A stored number decides which track a detection joins, and geometry decides for the others. New
 tracks take the lowest numbers that were never used, in order of appearance and decreasing size.
 Caliper sizes are entered under the same numbers.
+
+A confirmation fixes the members of one list, and says nothing about another visit. Only a person's
+answer that two lists are not of one cluster reaches back, and makes the earlier scans unknown.
 """
 
 import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from datetime import date
 from itertools import product
@@ -35,8 +38,10 @@ from fieldcam.tracking.outcomes import decide_outcome
 from fieldcam.tracking.reconstruction import (
     Landmark,
     Reconstruction,
+    apply_members,
     apply_numbers,
     remove_struck,
+    select_current_numbers,
 )
 from fieldcam.tracking.tracks import (
     F64,
@@ -82,6 +87,8 @@ class Tracking:
     outcomes: Mapping[date, ScanOutcome] = field(default_factory=dict)
     unknown: Mapping[date, "Tracking"] = field(default_factory=dict)
     """The provisional tracks up to each scan with an unknown outcome, which `tracks` omits."""
+    unaided: Mapping[date, int] = field(default_factory=dict)
+    """For each scan that a person has corrected, the fruitlets that its views alone would list."""
 
 
 def track_fruitlets(
@@ -108,18 +115,28 @@ def track_fruitlets(
     stored = {number.value for scan in scans for number in scan.numbers.values()}
     tracker = _Tracker(rule, stored.union(used))
     outcomes = {}
-    unknown: dict[date, _Tracker] = {}
-    ambiguities = {}
+    ambiguities: dict[date, Ambiguity | None] = {}
+    unaided = {}
+    trackers: dict[date, _Tracker] = {}  # The state after each scan, whatever its outcome.
     was_bare = False
     doubted_first_visits: list[_Tracker] = []
     for scan in scans:
-        extended = tracker.copy()
+        is_corrected = any(view.original is not None for view in scan.views)
+        if is_corrected or scan.included or scan.confirmation is not None:
+            trial = tracker.copy()
+            trial.add(ScanInput(scan.day, tuple(view.unaided for view in scan.views)))
+            unaided[scan.day] = sum(bool(track.visits[scan.day].refs) for track in trial.tracks)
+        if tracker.find_link_answer(scan) is False:
+            tracker, denied_days = tracker.drop_photographed_scans()
+            for day in denied_days:
+                del outcomes[day]
+                ambiguities[day] = Ambiguity.UNLIKE_LATER_VISIT
+        extended = trackers[scan.day] = tracker.copy()
         ambiguity = ambiguities[scan.day] = extended.add(scan)
-        trial = extended.build_tracking().tracks
-        outcome = decide_outcome(scan, extended.reconstruction, trial, ambiguity, was_bare)
+        tracks = list(extended.build_tracking().tracks)
+        outcome = decide_outcome(scan, extended.reconstruction, tracks, ambiguity, was_bare)
         is_first = not tracker.history
         if outcome is ScanOutcome.UNKNOWN:
-            unknown[scan.day] = extended
             was_bare = was_bare and not scan.has_counted_fruit
             if is_first and ambiguity is Ambiguity.WHICH_CLUSTER:
                 doubted_first_visits.append(extended)
@@ -128,18 +145,19 @@ def track_fruitlets(
         if is_first and (joined := _settle_first_visit(doubted_first_visits, extended)):
             tracker = joined
             settled, _ = joined.history[0]
-            del unknown[settled.day]
             ambiguities[settled.day] = None
             outcomes[settled.day] = ScanOutcome.MEASURED
         outcomes[scan.day] = outcome
         was_bare = outcome is ScanOutcome.BARE
     tracking = tracker.build_tracking()
-    provisional = {}
-    for day, extended in unknown.items():
+    unknown = {}
+    for day in trackers.keys() - outcomes.keys():
         # Its new fruit must not share a number with that of a later scan, stored or not.
         later = {track.number for track in tracking.tracks if min(track.visits) > day}
-        provisional[day] = replace(extended, used=extended.used | later).build_tracking()
-    return replace(tracking, ambiguities=ambiguities, outcomes=outcomes, unknown=provisional)
+        unknown[day] = replace(trackers[day], used=trackers[day].used | later).build_tracking()
+    return replace(
+        tracking, ambiguities=ambiguities, outcomes=outcomes, unknown=unknown, unaided=unaided
+    )
 
 
 def _settle_first_visit(doubted: Iterable["_Tracker"], measured: "_Tracker") -> "_Tracker | None":
@@ -264,8 +282,10 @@ class _Tracker:
     reference: tuple[date, Reconstruction] | None = None
     """The latest reconstruction that has a usable view, in whose frame the tracks are."""
 
-    is_confirmed: bool = False
-    """Whether the operator chose or confirmed today's cluster."""
+    is_vouched_for: bool = False
+    """Whether the operator said that today's list is of the tag's cluster."""
+    is_linked: bool = False
+    """Whether the operator said that today's views and the reference show one cluster."""
     same_cluster: float = 0.0
     """The probability that the latest views that were matched show the tracked fruit."""
     history: tuple[tuple[ScanInput, Reconstruction], ...] = ()
@@ -282,6 +302,30 @@ class _Tracker:
     def list_refs(self, day: date) -> set[DetectionRef]:
         """Return the detections that are on the list of a scan, which must be the latest."""
         return {ref for track in self.tracks for ref in track.visits[day].refs}
+
+    def find_link_answer(self, scan: ScanInput) -> bool | None:
+        """Return whether a person said that the next scan is of the tracked cluster, if anyone did.
+
+        An answer is about the earlier list that the person saw, so it lapses once that has changed.
+        """
+        if scan.confirmation is None or scan.confirmation.link is None or self.reference is None:
+            return None
+        is_same, earlier = scan.confirmation.link
+        day, _ = self.reference
+        visits = (track.visits[day] for track in self.tracks if day in track.visits)
+        was_shown = [not earlier.isdisjoint(visit.refs) for visit in visits if visit.refs]
+        return is_same if 2 * sum(was_shown) > len(was_shown) else None
+
+    def drop_photographed_scans(self) -> tuple["_Tracker", list[date]]:
+        """Return a tracker with only the scans that have no views, and the days of the others."""
+        tracker = _Tracker(self.rule, self.used)
+        dropped = []
+        for scan, reconstruction in self.history:
+            if reconstruction.poses:
+                dropped.append(scan.day)
+            else:
+                tracker.add(scan)
+        return tracker, dropped
 
     def build_tracking(self) -> Tracking:
         """Return the tracks so far. A later scan may still give a new one another number."""
@@ -321,13 +365,15 @@ class _Tracker:
             self._add_calipers(scan.day, scan.calipers)
         fits_earlier_visits = True
         if self.reconstruction.poses:
-            fits_earlier_visits = self._add_reconstruction(scan.day, scan.sizes)
+            fits_earlier_visits = self._add_reconstruction(scan)
             self.reference = scan.day, self.reconstruction
+        if scan.confirmation is not None:
+            self._keep_lost_members(scan.day, scan.confirmation.members)
         for track in self.tracks:
             today = track.visits.setdefault(scan.day, _NOT_SEEN)
             if self.reconstruction.poses and track.position is not None:
                 track.positions[scan.day] = track.position
-            if scan.is_called_bare and not today.is_present:
+            if scan.is_complete and not today.is_present:
                 track.fall_probability = 1.0
                 track.visits[scan.day] = replace(today, fall_probability=1.0)
 
@@ -339,12 +385,25 @@ class _Tracker:
             return Ambiguity.UNLIKE_LAST_VISIT
         return self._find_ambiguity(scan)
 
+    def _keep_lost_members(self, day: date, members: Mapping[int, Set[DetectionRef]]) -> None:
+        """List each confirmed fruitlet that a new analysis has lost, or has joined to another."""
+        landmarks = {
+            number: self.reconstruction.find_landmark(refs) for number, refs in members.items()
+        }
+        for number, landmark in landmarks.items():
+            stored = None if landmark is None else self.numbers.get(landmark)
+            is_joined = stored is not None and stored.value != number and stored.value in members
+            if landmark is None or is_joined:
+                visits = self._find_or_start_track(number).visits
+                if not visits.get(day, _NOT_SEEN).is_present:
+                    visits[day] = TrackedVisit(Sighting(Presence.SEEN))
+
     def _find_ambiguity(self, scan: ScanInput) -> Ambiguity | None:
         """Return why a scan may be of the wrong cluster, although it fits earlier ones.
 
         Returns None if the operator confirmed the cluster, or if there is no such reason.
         """
-        if self.is_confirmed:
+        if self.is_vouched_for:
             return None
         memberships = [track.membership for track in self.tracks if track.visits[scan.day].refs]
         if memberships and np.mean(memberships) < MIN_MATCH_CONFIDENCE:
@@ -415,16 +474,19 @@ class _Tracker:
                 track.fall_probability = 0.0
 
     def _set_reconstruction(self, scan: ScanInput) -> None:
-        """Fuse a scan's views, and set `reconstruction`, `numbers` and `is_confirmed`."""
+        """Fuse a scan's views, and apply what the operator said about them."""
         reconstruction = remove_struck(fuse_views(scan.views), scan.numbers)
-        self.reconstruction, self.numbers = apply_numbers(reconstruction, scan.numbers)
-        self.is_confirmed = scan.is_confirmed or self.reconstruction.is_corrected
-        # Numbers outside the cluster that the operator chose lapse.
-        if self.reconstruction.is_corrected:
-            chosen = self.reconstruction.target
-            self.numbers = {
-                landmark: number for landmark, number in self.numbers.items() if landmark in chosen
-            }
+        stored = select_current_numbers(reconstruction, scan)
+        reconstruction, numbers = apply_numbers(reconstruction, stored)
+        self.reconstruction = apply_members(reconstruction, scan)
+        candidates = self.reconstruction.candidates
+        self.numbers = {
+            landmark: number for landmark, number in numbers.items() if landmark in candidates
+        }
+        has_chosen_cluster = any(view.cluster is not None for view, _ in reconstruction.poses)
+        is_identified = scan.is_identified or has_chosen_cluster
+        self.is_vouched_for = is_identified or scan.confirmation is not None
+        self.is_linked = is_identified or self.find_link_answer(scan) is True
 
     def _apply_answers(self, scan: ScanInput) -> None:
         """Set the fall probability of each fruitlet that the operator called present or fallen."""
@@ -437,13 +499,8 @@ class _Tracker:
             elif answered.answer is Answer.FALLEN:
                 track.fall_probability = 1.0
 
-    def _add_reconstruction(self, day: date, sizes: Sequence[CaliperSize]) -> bool:
+    def _add_reconstruction(self, scan: ScanInput) -> bool:
         """Match the tracks to today's landmarks, and start tracks for the new fruitlets.
-
-        Args:
-            day: Today.
-            sizes: Today's caliper sizes, by which a new landmark may be paired with a hand-sized
-                track.
 
         Returns:
             Whether the reconstruction fits the earlier visits. It does if there is none to compare
@@ -454,17 +511,18 @@ class _Tracker:
         fits = True
         if located and self.reference:
             last_day, last_reconstruction = self.reference
-            matched, fits = self._match_tracks(located, day, last_day, last_reconstruction)
+            matched, fits = self._match_tracks(located, scan.day, last_day, last_reconstruction)
         cluster = self._choose_members(matched)
         new = sorted(
             (landmark for landmark in cluster if landmark not in matched),
             key=self._get_numbering_order,
         )
-        # A reconstruction that may be of another cluster adds only numbered or hand-outlined fruit.
-        placeable = [
-            landmark for landmark in new if fits or landmark in self.numbers or landmark.is_manual
-        ]
-        self._start_tracks(placeable, day, sizes)
+        if not fits and any(answered.answer is Answer.FALLEN for answered in scan.answers):
+            # That answer is about the earlier fruitlets. If all of them fell, the cluster is bare,
+            # so fruit that may be a neighbor's is listed only if a person has referred to it.
+            named = {*self.numbers, *self.reconstruction.stated}
+            new = [landmark for landmark in new if landmark in named or landmark.is_manual]
+        self._start_tracks(new, scan.day, scan.sizes)
         return fits
 
     def _choose_members(self, matched: Sequence[Landmark]) -> list[Landmark]:
@@ -474,8 +532,6 @@ class _Tracker:
         would now leave them out, so that storing the numbers of a list does not change that list.
         """
         reconstruction = self.reconstruction
-        if reconstruction.is_corrected:
-            return reconstruction.target
         known = [*matched, *filter(self._is_by_hand, self.numbers)]
         members = reconstruction.expand_target(known) if known else reconstruction.target
         if all(landmark in members for landmark in self.numbers):
@@ -509,7 +565,10 @@ class _Tracker:
         days = (day - last_day).days
         # A statement constrains the matching only if it adds something. So confirming a match that
         # is already certain changes neither the other matches nor the falls.
-        constraints: dict[int, int | None] = {}
+        candidates = self.reconstruction.candidates
+        constraints: dict[int, int | None] = {
+            column: None for column, landmark in enumerate(landmarks) if landmark not in candidates
+        }
         matching = match_visit(
             predicted, last_reconstruction.tag, self.reconstruction, days, constraints
         )
@@ -520,7 +579,11 @@ class _Tracker:
                     predicted, last_reconstruction.tag, self.reconstruction, days, constraints
                 )
         probabilities = matching.probabilities
-        matches |= self._assign_by_geometry(tracks, probabilities, matches)
+        fits = self.is_linked or matching.same_cluster >= MIN_MATCH_CONFIDENCE
+        for row, column in self._assign_by_geometry(tracks, probabilities, matches).items():
+            # If the views may show another cluster, a chance match must not decide what is listed.
+            if fits or landmarks[column] in self.reconstruction.target:
+                matches[row] = column
 
         for row, track in enumerate(tracks):
             if row not in matches:
@@ -537,19 +600,18 @@ class _Tracker:
                 confidence = 1.0
             self._record_landmark(track, day, landmark, confidence)
         self.same_cluster = matching.same_cluster if self.reconstruction.target else 0.0
-        fits = self.is_confirmed or matching.same_cluster >= MIN_MATCH_CONFIDENCE
         return [landmarks[column] for column in matches.values()], fits
 
     def _compute_match_probability(self, matching: VisitMatching, row: int, column: int) -> float:
         """Return the probability that both the cluster and one match in it are right."""
-        same_cluster = 1.0 if self.is_confirmed else matching.same_cluster
+        same_cluster = 1.0 if self.is_linked else matching.same_cluster
         return same_cluster * min(float(matching.probabilities[row, column]), 1.0)
 
     def _estimate_membership(
         self, track: _ActiveTrack, landmark: Landmark, is_by_hand: bool
     ) -> float:
         """Return the probability that a track with today's landmark is of the tagged cluster."""
-        if is_by_hand or self.is_confirmed:
+        if is_by_hand or self.is_vouched_for:
             return 1.0
         return max(track.membership, self.reconstruction.membership.get(landmark, 0.0))
 
@@ -615,11 +677,7 @@ class _Tracker:
         scores[list(matches)] = 0
         for column, landmark in enumerate(self.reconstruction.landmarks):
             number = self.numbers.get(landmark)
-            is_matched_by_number = number is not None and number.value in track_numbers
-            is_outside_chosen_cluster = (
-                self.reconstruction.is_corrected and landmark not in self.reconstruction.target
-            )
-            if is_matched_by_number or is_outside_chosen_cluster:
+            if number is not None and number.value in track_numbers:
                 scores[:, column] = 0
             elif number is not None:
                 # No track has this landmark's number, so only a track without one can take it. Such
@@ -660,6 +718,8 @@ class _Tracker:
         ]
         unpaired = [size for size in unplaced_sizes if size.number not in by_size.values()]
         lookalikes = _pair_by_size(unclaimed, unpaired, SAME_SIZE_FRACTION)
+        if self.reconstruction.is_closed:  # The operator has confirmed both rows.
+            lookalikes = {}
         for landmark, hand_number in lookalikes.items():
             visits = unplaced[hand_number].visits
             visits[day] = replace(visits.get(day, _NOT_SEEN), may_be=landmark.refs[0])
@@ -703,7 +763,7 @@ class _Tracker:
             track.number = number.value
         track.is_confirmed = number is not None and number.is_confirmed
         track.visits[day] = TrackedVisit(
-            replace(sighting, confidence=confidence),
+            replace(sighting, confidence=confidence, is_circled=landmark.is_circled),
             landmark.refs,
             self._is_by_hand(landmark),
             camera_mm=sighting.diameter_mm,
