@@ -4,7 +4,7 @@ The screens, the phone page, `import` and the Python API all show and act on thi
 """
 
 import math
-from collections.abc import Container, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 
@@ -13,17 +13,17 @@ import numpy as np
 from fieldcam.growth.rates import judge_growth
 from fieldcam.tracking.fusion import fuse_views, list_distinct
 from fieldcam.tracking.missing import PositionEstimate, compare_side_visibility
-from fieldcam.tracking.reconstruction import Reconstruction
+from fieldcam.tracking.reconstruction import Landmark, Reconstruction
 from fieldcam.tracking.tracker import Tracking
 from fieldcam.tracking.tracks import F64, ScanInput, Track, TrackedVisit, View
-from fieldcam.types import DetectionRef, Ellipse, Flag, Presence, Sighting, TagPose
+from fieldcam.types import DetectionRef, Ellipse, EntryId, Presence, Sighting, TagPose
 from fieldcam.types.aiming import measure_angle_deg
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
 from fieldcam.types.scans import (
     FIRST_VISIT_VIEWS,
     MAX_TURN_DEG,
-    MAX_VIEWS,
     MOVES,
+    PASS_VIEWS,
     FruitletList,
     ListedFruitlet,
     NextStep,
@@ -44,6 +44,15 @@ WIDE_VIEW = 3
 """This view of a pass is searched in full, in case the first ones misled."""
 ROUGH_SD_MM = 0.3
 """A size with a larger standard deviation is worth as many views as a first visit takes."""
+LOOP_VIEWS = 7
+"""A pass with this many views has gone around the cluster.
+
+After rendered loops, only 5 of 41 further views gained a size, so the scan asks for none.
+"""
+NEARBY_MM = 70.0
+"""An unlisted fruit this near the list's center or the tag is offered for the list."""
+UNLISTED_WEIGHT = 0.3
+"""What an unlisted fruit adds to a view's worth, relative to a listed one."""
 
 
 def list_visits(tracking: Tracking) -> dict[date, FruitletList]:
@@ -62,6 +71,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     outcome = tracking.outcomes.get(day, ScanOutcome.UNKNOWN)
     ambiguity = tracking.ambiguities.get(day)
     known_days = [known_on for known_on in tracking.outcomes if known_on <= day]
+    unaided = tracking.unaided.get(day)
     tracking = tracking.unknown.get(day, tracking)
     scan = tracking.scans.get(day) or ScanInput(day, ())
     reconstruction = tracking.reconstructions.get(day) or Reconstruction()
@@ -73,7 +83,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         if min(track.visits) > day:
             continue  # This fruitlet first appears on a later visit.
         position = position_estimates.get(track.number)
-        row = _list_fruitlet(track, scan, _predict_outline(position, reconstruction, scan.views))
+        row = _list_fruitlet(track, scan, dict(_predict_outlines(position, reconstruction)))
         if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
             row = replace(row, may_be=numbers[lookalike])
         place_mm = _locate_fruitlet_by_tag(position, reconstruction)
@@ -83,47 +93,92 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
     used_views = [view for view in scan.views if view in dict(reconstruction.poses)]
     if outcome is ScanOutcome.UNKNOWN and (ambiguity or not any(row.refs for row in rows)):
         rows = [_drop_inferences(row) for row in rows]
-    final_step = (
-        NextStep.CONFIRM if ambiguity else _choose_final_step(rows, reconstruction, positions)
-    )
-    step = _choose_step(rows, scan.views, reconstruction, positions, final_step)
-    if final_step is NextStep.DONE and any(row.may_be for row in rows):
-        # No further view can tell whether two rows are one fruitlet, but the operator can.
-        final_step = NextStep.CONFIRM
-        step = final_step if step is NextStep.DONE else step
-    are_all_interrupted = bool(used_views) and scan.interrupted_views >= {
-        view.id for view in used_views
-    }
-    is_interrupted = outcome is ScanOutcome.UNKNOWN and are_all_interrupted
-    if is_interrupted:
-        step = final_step = NextStep.RETAKE
-    elif outcome is ScanOutcome.BARE:
-        step = final_step = NextStep.DONE
-    turn_deg = 0
-    if step is None:  # The scan needs a view from another angle.
-        unsettled = [row.number for row in rows if not row.is_settled]
-        unsettled_positions = [
-            position_estimates[number] for number in unsettled if number in position_estimates
-        ]
-        step, turn_deg = _choose_move(
-            reconstruction, used_views[-1], positions, unsettled_positions
-        )
-
+    if unaided is None:
+        unaided = sum(bool(row.refs) for row in rows)
+    used_ids = tuple(view.id for view in used_views)
+    are_all_interrupted = bool(used_ids) and scan.interrupted_views.issuperset(used_ids)
+    is_disputed = scan.confirmation is not None and scan.confirmation.is_disputed
+    unlisted = _find_unlisted(scan, rows, _find_center_mm(reconstruction, positions))
     # Without a `cluster_mm`, the next view is searched in full and not only around the cluster.
     is_next_view_wide = ambiguity is not None or len(used_views) + 1 == WIDE_VIEW
-    return FruitletList(
+    listed = FruitletList(
         fruitlets=tuple(rows),
-        next_step=step,
-        turn_deg=turn_deg,
-        used=tuple(view.id for view in used_views),
+        used=used_ids,
         cluster_mm=None if is_next_view_wide else _locate_cluster_by_tag(reconstruction, positions),
-        final_step=final_step,
         source=scan.source,
         ambiguity=ambiguity,
         outcome=outcome,
-        is_interrupted=is_interrupted,
-        unaided=_count_unaided(scan, rows) if scan.source.is_camera else None,
+        is_interrupted=outcome is ScanOutcome.UNKNOWN and are_all_interrupted,
+        unaided=unaided if scan.source.is_camera else None,
+        unlisted=tuple(landmark.refs for landmark in unlisted),
+        best_view=_choose_best_view(used_views, rows, unlisted),
+        is_changed=scan.is_corrected or is_disputed,
+        is_confirmed=scan.confirmation is not None and not is_disputed,
+        is_complete=scan.is_complete,
     )
+    return _add_steps(listed, scan, reconstruction, position_estimates)
+
+
+def _add_steps(
+    listed: FruitletList,
+    scan: ScanInput,
+    reconstruction: Reconstruction,
+    position_estimates: Mapping[int, PositionEstimate],
+) -> FruitletList:
+    """Return a list with its next and its final step, given its fruitlets' positions by number."""
+    if listed.is_interrupted:
+        return replace(listed, next_step=NextStep.RETAKE, final_step=NextStep.RETAKE)
+    if listed.is_confirmed or listed.outcome is ScanOutcome.BARE:
+        step = NextStep.CONFIRM if listed.needs_check else NextStep.DONE
+        return replace(listed, next_step=step, final_step=step)
+
+    rows = listed.fruitlets
+    positions = list(position_estimates.values())
+    by_views = _choose_final_step(rows, reconstruction, positions)
+    if listed.ambiguity is not None:
+        by_views = NextStep.CONFIRM
+    final_step = NextStep.CONFIRM if listed.needs_check else by_views
+    sought = [row for row in rows if row.number in scan.sought and row.diameter_mm is None]
+    next_step = _choose_step(rows, scan.views, reconstruction, positions, by_views)
+    if next_step is by_views:  # It needs no view, although it may need a check.
+        next_step = final_step
+    if next_step is not None and not (sought and listed.used):
+        return replace(listed, next_step=next_step, final_step=final_step)
+
+    numbers = (row.number for row in sought or listed.unsettled)
+    wanted = [position_estimates[number] for number in numbers if number in position_estimates]
+    (last_view,) = (view for view in scan.views if view.id == listed.used[-1])
+    move, turn_deg = _choose_move(reconstruction, last_view, positions, wanted)
+    return replace(listed, next_step=move, turn_deg=turn_deg, final_step=final_step)
+
+
+def _find_unlisted(
+    scan: ScanInput, rows: Sequence[ListedFruitlet], center_mm: F64
+) -> list[Landmark]:
+    """Return the landmarks near the tag or the list's (3,) center that are on no row."""
+    reconstruction = fuse_views(scan.views)  # It still has the fruit that was removed.
+    anchors_mm = [center_mm, _find_center_mm(reconstruction, [])]
+    listed_refs = {ref for row in rows for ref in row.refs}
+    unlisted = []
+    for landmark in reconstruction.landmarks:
+        distance_mm = min(math.dist(landmark.center_mm, anchor_mm) for anchor_mm in anchors_mm)
+        if distance_mm < NEARBY_MM and listed_refs.isdisjoint(landmark.refs):
+            unlisted.append(landmark)
+    return unlisted
+
+
+def _choose_best_view(
+    views: Sequence[View], rows: Sequence[ListedFruitlet], unlisted: Sequence[Landmark]
+) -> EntryId | None:
+    """Return the ID of the view that shows the most fruit, and shows it most clearly."""
+    weights = {ref: UNLISTED_WEIGHT for landmark in unlisted for ref in landmark.refs}
+    weights.update({ref: 1.0 for row in rows for ref in row.refs})
+    scores = dict.fromkeys((view.id for view in views), 0.0)
+    for view in views:
+        for fruitlet in view.result.fruitlets:
+            weight = weights.get(DetectionRef(view.id, fruitlet.id), 0.0)
+            scores[view.id] += weight * (1 + fruitlet.visible_fraction)
+    return max(scores, key=scores.__getitem__, default=None)
 
 
 def _drop_inferences(row: ListedFruitlet) -> ListedFruitlet:
@@ -134,22 +189,6 @@ def _drop_inferences(row: ListedFruitlet) -> ListedFruitlet:
     if row.presence is Presence.FALLEN and row.is_listed and row.answer is None:
         return replace(row, presence=Presence.NOT_SEEN)
     return row
-
-
-def _count_unaided(scan: ScanInput, rows: Sequence[ListedFruitlet]) -> int:
-    """Count the fruit that the detector put on a list, including any that a person has struck."""
-    listed_refs = {ref for row in rows for ref in row.refs}
-    for view in scan.views:
-        listed_refs.update(DetectionRef(view.id, struck) for struck in view.struck_out)
-    count = 0
-    for landmark in fuse_views(scan.views).landmarks:
-        detected = [
-            seen for seen in landmark.observations if Flag.MANUAL not in seen.fruitlet.flags
-        ]
-        if landmark.is_manual:  # Pointing at it may be what put it on the list.
-            detected = [seen for seen in detected if seen.fruitlet.in_target]
-        count += any(seen.ref in listed_refs for seen in detected)
-    return count
 
 
 def _pair_lost_with_new(tracking: Tracking, days: Container[date]) -> dict[int, int]:
@@ -191,7 +230,7 @@ def _find_day_lost(track: Track) -> date | None:
 
 
 def _list_fruitlet(
-    track: Track, scan: ScanInput, expected: tuple[str, Ellipse] | None
+    track: Track, scan: ScanInput, outlines: Mapping[EntryId, Ellipse]
 ) -> ListedFruitlet:
     """Build a fruitlet's row in the list of a scan.
 
@@ -199,8 +238,8 @@ def _list_fruitlet(
         track: The fruitlet's track.
         scan: The scan. If it has not begun, the track has no entry for its day, and the fruitlet is
             listed as not seen, or as fallen if it had already fallen.
-        expected: The last view's ID and the fruitlet's predicted outline in it, if known. The row
-            gets the outline only if that view does not show the fruitlet and it had not fallen.
+        outlines: The fruitlet's predicted outline in each view. The row gets those of the views
+            that do not show it, unless it had fallen.
     """
     earlier = [visit for day, visit in track.visits.items() if day < scan.day]
     before = earlier[-1].sighting.presence if earlier else None
@@ -211,11 +250,8 @@ def _list_fruitlet(
     source = None
     if today.sighting.diameter_mm is not None:
         source = today.sighting.source or scan.source
-    expected_outline = None
-    if expected is not None and not had_fallen:
-        view_id, outline = expected
-        if all(ref.view != view_id for ref in today.refs):
-            expected_outline = outline
+    showing = {ref.view for ref in today.refs}
+    expected = [(view, outline) for view, outline in outlines.items() if view not in showing]
     return ListedFruitlet(
         number=track.number,
         presence=today.sighting.presence,
@@ -232,7 +268,8 @@ def _list_fruitlet(
         source=source,
         camera_mm=today.camera_mm,
         confidence=today.sighting.confidence,
-        expected=expected_outline,
+        expected=() if had_fallen and not showing else tuple(expected),
+        is_circled=today.sighting.is_circled,
     )
 
 
@@ -256,24 +293,18 @@ def _measure_growth(track: Track, scan: ScanInput) -> tuple[float | None, float 
     return last_mm, judged.growth.rate_mm_per_day, False
 
 
-def _predict_outline(
-    position: PositionEstimate | None, reconstruction: Reconstruction, views: Sequence[View]
-) -> tuple[str, Ellipse] | None:
-    """Return the ID of the last of `views`, and the circle where a fruitlet should appear in it.
-
-    Returns None if `position` is None, or if the reconstruction left
-    that view out.
-    """
+def _predict_outlines(
+    position: PositionEstimate | None, reconstruction: Reconstruction
+) -> Iterator[tuple[EntryId, Ellipse]]:
+    """Yield each view's ID and the circle where a fruitlet should appear, if it has a position."""
     if position is None:
-        return None
-    view = views[-1]
-    if (pose := dict(reconstruction.poses).get(view)) is None:
-        return None
-    camera = view.result.calibration
-    center_mm = pose.apply(position.center_mm)
-    x, y = camera.project(center_mm).tolist()
-    width_px = position.diameter_mm * camera.px_per_mm(float(center_mm[2]))
-    return view.id, Ellipse((x, y), width_px, width_px, 0.0)
+        return
+    for view, pose in reconstruction.poses:
+        camera = view.result.calibration
+        center_mm = pose.apply(position.center_mm)
+        x, y = camera.project(center_mm).round(1).tolist()
+        width_px = round(position.diameter_mm * camera.px_per_mm(float(center_mm[2])), 1)
+        yield view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
 def _locate_fruitlet_by_tag(
@@ -339,8 +370,11 @@ def _choose_step(
     usable_count = len(reconstruction.poses)
     if not usable_count:
         return final_step  # There is no view to move away from.
-    if usable_count >= MAX_VIEWS or len(list_distinct(views)) - usable_count >= MAX_UNUSED_VIEWS:
-        return final_step  # There were so many usable or unusable views that more will not help.
+    distinct = list_distinct(views)
+    if len(distinct) >= PASS_VIEWS or sum(view.is_followed for view in distinct) >= LOOP_VIEWS:
+        return final_step
+    if len(distinct) - usable_count >= MAX_UNUSED_VIEWS:
+        return final_step
     # A scan that could end takes a few more views if something is uncertain or a size is imprecise.
     is_uncertain = usable_count <= FIRST_VISIT_VIEWS and _has_uncertainty(
         rows, reconstruction, positions

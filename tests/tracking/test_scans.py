@@ -17,6 +17,7 @@ from support.factories.clusters import (
     with_numbers,
 )
 
+from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import AbsenceAnswer, ScanInput
@@ -85,8 +86,9 @@ def test_hidden_fruitlet_is_outlined_where_it_should_be() -> None:
     (missing,) = listed.unsettled
     hangs = made_view("", later(ring())).result.fruitlets[HIDDEN]
     assert listed.next_step in MOVES
-    assert missing.number == HIDDEN_NUMBER and missing.expected is not None
-    assert dist(missing.expected.center_px, hangs.center_px) < missing.expected.major_px / 2
+    ((_, outline),) = missing.expected
+    assert missing.number == HIDDEN_NUMBER
+    assert dist(outline.center_px, hangs.center_px) < outline.major_px / 2
 
 
 @pytest.mark.parametrize(
@@ -133,7 +135,8 @@ def test_one_more_fruitlet_is_sought_until_a_view_shows_it() -> None:
     listed = list_last(visit)
     assert listed.next_step in MOVES and [each.number for each in listed.unsettled] == [6]
     found = list_last(replace(visit, views=(*before, whole)))
-    assert (found.next_step, found.count(Presence.SIZED), found.on_tree) == (NextStep.DONE, 6, 6)
+    assert (found.count(Presence.SIZED), found.on_tree) == (6, 6)
+    assert found.next_step is NextStep.CONFIRM, "A person has changed the list."
 
 
 @pytest.mark.integration
@@ -166,13 +169,16 @@ def test_many_views_from_one_angle_end_in_a_question() -> None:
 
 @pytest.mark.integration
 @pytest.mark.parametrize("direction", [-1, 1])
-def test_full_pass_that_misses_a_fruitlet_asks_for_one_nearby_look(direction: int) -> None:
+def test_full_pass_asks_for_a_nearby_look_only_for_a_hidden_one(direction: int) -> None:
     orbits_deg = direction * np.linspace(-40, 40, PASS_VIEWS)
     blind = (
         replace(each, result=replace(each.result, window=None))  # No spot looks empty.
         for each in made_scan(2, later(ring(without=HIDDEN)), *orbits_deg).views
     )
-    listed = list_last(FIRST, made_visit(2, *blind))
+    corrected = CorrectedScans((FIRST, made_visit(2, *blind)))
+    assert corrected.listed.next_step is NextStep.CONFIRM
+    (missing,) = corrected.listed.missing
+    listed = corrected.add_hidden(missing).listed
     assert listed.next_step in MOVES and 0 < listed.turn_deg <= MAX_TURN_DEG
     assert listed.conclude().next_step is NextStep.CONFIRM
 
