@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from datetime import date
 from enum import StrEnum
 from functools import cached_property
+from itertools import compress
 from statistics import median
 
 import numpy as np
@@ -178,15 +179,24 @@ class _Sample:
         self.growth = [interval.growth for interval in ordered if interval.growth is not None]
         self.rates = np.array([growth.rate_mm_per_day for growth in self.growth])
         self.source = block.source
-        self.true_rates: Floats = np.zeros((bootstrap.IMPUTATIONS, 0))
-        if self.growth:
-            rng = np.random.default_rng(bootstrap.SEED)
-            self.true_rates = bootstrap.impute_true_rates(
-                rng, self.growth, self.cluster[self.is_rated], NOISE[self.source]
-            )
+        # The reference selects the fastest rates, and so would collect the circles' larger errors.
+        self.in_reference = np.array([not growth.is_circled for growth in self.growth], bool)
+        self.true_rates: Floats = np.zeros((bootstrap.IMPUTATIONS, len(self.growth)))
+        if not self.in_reference.all():
+            self._impute(np.ones_like(self.in_reference))
+        if self.in_reference.any():
+            self._impute(self.in_reference)
         # The fastest 20 of all fruitlets on the tree are faster than those of the rated ones.
         on_tree = sum(not (interval.has_fallen or interval.missed_visits) for interval in ordered)
-        self.reference_weight = on_tree / max(len(self.growth), 1)
+        self.reference_weight = on_tree / max(int(self.in_reference.sum()), 1)
+
+    def _impute(self, is_chosen: BoolMask) -> None:
+        """Set the `true_rates` of some of the rated fruitlets, from their sizes alone."""
+        rng = np.random.default_rng(bootstrap.SEED)
+        growth = list(compress(self.growth, is_chosen))
+        clusters = self.cluster[self.is_rated][is_chosen]
+        imputed = bootstrap.impute_true_rates(rng, growth, clusters, NOISE[self.source])
+        self.true_rates[:, is_chosen] = imputed
 
     def compute_reference(self, rule: Assumption) -> Reference | None:
         """Compute the reference rate, corrected for measurement error only for a camera.
@@ -198,13 +208,14 @@ class _Sample:
             None if no rate counts, or if only the growing fruitlets do, and they are too few or too
             slow to be told from misread sizes.
         """
-        if not self.growth:
+        if not self.in_reference.any():
             return None
-        rates = self.rates
+        rates = self.rates[self.in_reference]
+        true_rates = self.true_rates[:, self.in_reference]
         measured, count = compute_reference_rates(rates, np.ones(len(rates)), rule)
         is_group = count >= (LEADERS if measured >= SLOW_MM_PER_DAY else REFERENCE_COUNT)
-        weights = np.full(self.true_rates.shape, self.reference_weight)
-        imputed, counts = compute_reference_rates(self.true_rates, weights, rule)
+        weights = np.full(true_rates.shape, self.reference_weight)
+        imputed, counts = compute_reference_rates(true_rates, weights, rule)
         if rule is Assumption.REFERENCE_GROWING and not (is_group and counts.any()):
             return None
         corrected = round(float(np.nanmean(imputed)), 9)
@@ -241,8 +252,8 @@ class _Sample:
         for rates in self.true_rates + errors:
             clusters = bootstrap.draw_cluster_weights(rng, len(self.cluster_weights), count)
             weights = clusters[:, self.cluster]
-            in_reference = weights[:, self.is_rated] * self.reference_weight
-            references, _ = compute_reference_rates(rates[None], in_reference, rule)
+            rate_weights = weights[:, self.is_rated] * self.in_reference * self.reference_weight
+            references, _ = compute_reference_rates(rates[None], rate_weights, rule)
             persists = rates > CUTOFF_FRACTION * np.maximum(references, 0.0)[:, None]
             factors = rng.uniform(*UNSEEN_FACTORS[unseen], (len(weights), 1))
             probabilities = self.estimate_persistence(persists, weights, factors)
@@ -511,8 +522,9 @@ def compute_forecast(
     unseen = _choose_unseen(sample, choices, assumptions)
     # A small sample never has 20 growing fruitlets. It gets no advice, and matches the spreadsheet.
     rules = [Assumption.REFERENCE_TOP20]
-    if sample.growth and len(baseline.clusters) >= MIN_CLUSTERS:
-        rules = list_plausible_rules(np.sort(sample.true_rates).mean(axis=0))
+    if sample.in_reference.any() and len(baseline.clusters) >= MIN_CLUSTERS:
+        true_rates = sample.true_rates[:, sample.in_reference]
+        rules = list_plausible_rules(np.sort(true_rates).mean(axis=0))
     rule = assumptions.choose(rules, count=int(Assumption.REFERENCE_GROWING in rules))
     reference = sample.compute_reference(rule.chosen)
     plan, odd_trees = choose_plan(plan, assumptions)

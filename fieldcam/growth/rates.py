@@ -49,6 +49,8 @@ class Growth:
     days: int
     sd_mm: float | None = None
     """The standard deviation of the growth, or None if that of either size is unknown."""
+    is_circled: bool = False
+    """Whether a person fitted a circle for either size. The reference omits such a rate."""
 
     @property
     def grown_mm(self) -> float:
@@ -210,7 +212,8 @@ def judge_growth(
     sd_mm = None
     if before.sd_mm is not None and after.sd_mm is not None:
         sd_mm = math.hypot(before.sd_mm, after.sd_mm)
-    growth = Growth(before.diameter_mm, after.diameter_mm, (end - start).days, sd_mm)
+    is_circled = before.is_circled or after.is_circled
+    growth = Growth(before.diameter_mm, after.diameter_mm, (end - start).days, sd_mm, is_circled)
 
     flags = []
     confidence, linked_on = find_weakest_link(sightings, start, end)

@@ -1,6 +1,6 @@
 """Confidence intervals reflect each source of error, and the reference rate is corrected."""
 
-from dataclasses import replace
+from dataclasses import astuple, replace
 
 import numpy as np
 import pytest
@@ -13,7 +13,7 @@ from fieldcam.cli.growth_text import format_growth
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption
 from fieldcam.growth.bootstrap import interval90
 from fieldcam.growth.crop import CropPlan
-from fieldcam.growth.forecast import compute_forecast
+from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.rates import NOISE, SizingNoise
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.trees import compute_tree_forecasts
@@ -21,7 +21,7 @@ from fieldcam.report.documents.growth import growth_document
 from fieldcam.report.growth_page import render_forecast_page
 from fieldcam.report.summary import summarize_forecast
 from fieldcam.tui.text.growth import list_figures
-from fieldcam.types import BlockRecord, SizeSource
+from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 
 
 @pytest.mark.integration
@@ -170,3 +170,23 @@ def test_imputed_fruitlets_widen_the_interval_of_a_tree() -> None:
         return float(np.ptp(tree.crop.interval90_fruit))
 
     assert compute_width({0: 8.0, 4: SEEN}) > 1.3 * compute_width({0: 8.0, 4: FALLEN})
+
+
+def test_circle_decides_its_own_fruitlet_but_not_the_reference() -> None:
+    ordinary = [made_fruitlet(k % 4, str(k), {0: 8.0, 4: 10.0 + k / 10}) for k in range(24)]
+
+    def forecast_with(circled_mm: float) -> Forecast:
+        sightings = {
+            on(0): Sighting(Presence.SIZED, 8.0),
+            on(4): Sighting(Presence.SIZED, circled_mm, is_circled=True),
+        }
+        circled = FruitletRecord(1, "circled", sightings)
+        return compute_forecast(made_block([*ordinary, circled], SizeSource.CAMERA), on(0), on(4))
+
+    stalled, fastest = forecast_with(8.0), forecast_with(13.5)
+    # It would add 0.04 mm/day. The correction's random draws differ, because the order does.
+    assert astuple(get_reference(stalled)) == pytest.approx(
+        astuple(get_reference(fastest)), abs=0.002
+    )
+    assert stalled.persisting is not None
+    assert fastest.persisting == pytest.approx(stalled.persisting + 1)
