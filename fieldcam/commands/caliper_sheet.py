@@ -13,6 +13,7 @@ from fieldcam.types import (
     Sighting,
     SizeSource,
 )
+from fieldcam.types.scans import Ambiguity
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +69,10 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
             if listed_on < day and row.diameter_mm and row.source:
                 last_sizes[row.number] = LastSize(listed_on, row.diameter_mm, row.source)
     rows = {number: CaliperRow(number, seen) for number, seen in entered.items()}
-    for row in season.load_list(tag_id, day).fruitlets:
+    listed = season.load_list(tag_id, day)
+    for row in listed.fruitlets:
+        if listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT and row.refs and row.before is None:
+            continue  # It may be of another cluster, and is listed only so that it can be checked.
         # A fruitlet is known unless today's caliper entry is the only evidence of it.
         rows[row.number] = CaliperRow(
             row.number,
@@ -78,7 +82,8 @@ def load_caliper_sheet(season: StoredSeason, tag_id: int, day: date) -> CaliperS
             last=last_sizes.get(row.number),
             refs=(*row.earlier_refs, *row.refs),
         )
-    empty_row = CaliperRow(max(rows, default=0) + 1)
+    used_numbers = [*rows, *(row.number for row in listed.fruitlets)]
+    empty_row = CaliperRow(max(used_numbers, default=0) + 1)
     in_order = [rows[number] for number in sorted(rows)]
     return CaliperSheet(tag_id, (*in_order, empty_row))
 

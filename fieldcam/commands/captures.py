@@ -1,28 +1,16 @@
-"""Commands about a pass or a photo: discarding it, its tag and cluster, outlines and notes."""
+"""Commands about a pass or a photo: discarding it, correcting its tag, and notes."""
 
 from collections.abc import Iterator
-from datetime import date
 
-from fieldcam._util.text import escape_surrogates, format_count, format_sd
+from fieldcam._util.text import escape_surrogates, format_count
 from fieldcam.commands import CommandOutcome, check_tag_id
-from fieldcam.commands.errors import Alternative, CommandRefusedError
-from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import exclude_passes, store_numbers, to_pixel
-from fieldcam.commands.state import DisplayedCapture
+from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.scans import check_unlocked, exclude_passes, store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
-from fieldcam.journal.lists import FIRST_OUTLINE_ID, align_corrections, is_replaced
 from fieldcam.journal.season import Capture, Scan
-from fieldcam.types import Detection, EntryId, Flag, Status, cluster_name
-
-UNSIZED_REASONS = {
-    Flag.CUT_BY_BORDER: "it is at the edge of the measured area",
-    Flag.HIDDEN: "too much of it is hidden",
-    Flag.NO_DEPTH: "only one of the two cameras sees it",
-    Flag.OUTLIER: "the size would be implausible",
-    Flag.MANUAL: "its outline is too uncertain",
-}
-"""Why a fruitlet that was pointed at has no size. The first entry whose flag it has applies."""
+from fieldcam.tracking.tracks import FIRST_OUTLINE_ID
+from fieldcam.types import Status, cluster_name
 
 
 def retake(visit: OpenVisit) -> CommandOutcome:
@@ -37,6 +25,8 @@ def retake(visit: OpenVisit) -> CommandOutcome:
             visit.store.append(*exclude_passes(visit, [last]))
         return CommandOutcome("Retake the photo.")
     scan = now.season.get_scan(tag_id, now.day)
+    if now.route.get_state(tag_id).is_known:
+        check_unlocked(now.load_list(tag_id))
     name = cluster_name(tag_id)
     is_single = last.taken.pass_id is None
     attempt = scan.captures if now.load_list(tag_id).is_empty else scan.list_pass(last)
@@ -174,46 +164,6 @@ def _void_count_since(visit: OpenVisit, scan: Scan, first: Capture) -> list[even
     return []
 
 
-def switch_target(visit: OpenVisit) -> CommandOutcome:
-    """Make the next cluster the tagged one in all of the scan's views, wrapping around.
-
-    The choice is stored with the last usable view that shows several clusters. A view that was
-    searched only around the other cluster is analyzed again.
-    """
-    visit.require_capture()
-    tag_id = visit.require_tag()
-    season = visit.now.season
-    used = visit.now.load_list(tag_id).used
-    if not used:
-        raise CommandRefusedError("This cluster has no usable photo yet.")
-    for key in reversed(used):
-        view = season.load_view(season.captures[key])
-        member_of_cluster = {
-            fruitlet.cluster: fruitlet
-            for fruitlet in view.fruitlets
-            if fruitlet.cluster is not None
-        }
-        if len(member_of_cluster) > 1:
-            break
-    else:
-        raise CommandRefusedError("Only one cluster was found in this scan.")
-    clusters = sorted(member_of_cluster)
-    target = _require_analyzed(visit, key).target
-    current = target[0].cluster if target else None
-    index = 0
-    if current in clusters:
-        index = (clusters.index(current) + 1) % len(clusters)
-    # The choice is stored as the pixel of any one fruitlet of the chosen cluster.
-    member = member_of_cluster[clusters[index]]
-    at_px = to_pixel(view.warp.invert(member.center_px))
-    visit.store.append(events.TargetChosen(key, at_px))
-    views_with_target = {ref.view for ref in visit.now.load_list(tag_id).numbers}
-    views_without_target = tuple(view_id for view_id in used if view_id not in views_with_target)
-    return CommandOutcome(
-        f"The target is cluster {index + 1} of {len(clusters)}.", to_reanalyze=views_without_target
-    )
-
-
 def write_note(visit: OpenVisit, text: str) -> str:
     """Add a note to the displayed capture, or else to the visit."""
     if not (text := escape_surrogates(text.strip())):
@@ -222,82 +172,3 @@ def write_note(visit: OpenVisit, text: str) -> str:
     note = events.PhotoNoted(capture.id, text) if capture else events.VisitNoted(visit.id, text)
     visit.store.append(note)
     return "Note saved."
-
-
-def add_outline(visit: OpenVisit, capture: EntryId, found: Detection | None, is_span: bool) -> str:
-    """Add a fruit that the operator pointed at to a capture, and return a status message.
-
-    A point is refused if it would give the cluster neither a new fruitlet nor a new size. A span
-    replaces the outline that covers its center, which corrects two fruitlets outlined as one.
-
-    Args:
-        visit: The visit.
-        capture: The ID of an analyzed capture, of any visit.
-        found: The fruit as the worker measured it, or None if it found none.
-        is_span: Whether the operator marked two opposite edges instead of one point.
-    """
-    if found is None:
-        raise CommandRefusedError("No fruit was found there.", Alternative.MARK_EDGES)
-    photo = _require_analyzed(visit, capture).capture
-    outlined = events.Outlined(capture, found, is_span, photo.correction_name, photo.warp)
-    if photo.tag_id is None:
-        raise CommandRefusedError("This photo's tag is not known yet.")
-    if capture not in visit.now.season.load_list(photo.tag_id, photo.day).used:
-        return _add_without_size(visit, outlined, photo.tag_id, photo.day)
-    target = _require_analyzed(visit, capture).target
-    replaced = [fruitlet for fruitlet in target if is_replaced(fruitlet, outlined)]
-    if not is_span and any(detection.diameter_mm is not None for detection in replaced):
-        raise CommandRefusedError("That fruitlet is already measured.")
-    message = _describe_outline(found, is_span, is_replacement=bool(replaced))
-    visit.store.append(outlined)
-    return message
-
-
-def _describe_outline(found: Detection, is_span: bool, is_replacement: bool) -> str:
-    """Return the status message for the fruit that was `found` at a point or a span.
-
-    `is_replacement` says whether its outline replaces one of the cluster's. Such an outline must
-    have a size, or CommandRefusedError is raised.
-    """
-    if found.diameter_mm is None:
-        reason = next(text for flag, text in UNSIZED_REASONS.items() if flag in found.flags)
-        if is_replacement:
-            message = f"That fruitlet has no size because {reason}."
-            raise CommandRefusedError(message, Alternative.MARK_EDGES)
-        return f"Added a fruitlet without a size, because {reason}."
-    size = f"{found.diameter_mm:.2f} mm{format_sd(found.sd_mm)}"
-    if is_span and is_replacement:
-        return f"Replaced the outline: {size}. If it held two fruitlets, mark the other too."
-    return f"Added a fruitlet of {size}."
-
-
-def _add_without_size(visit: OpenVisit, outlined: events.Outlined, tag_id: int, day: date) -> str:
-    """Add a fruit that was pointed at in a photo whose sizes are not used; return a message.
-
-    The outline alone would not reach the list, so the fruit is also recorded as added by hand.
-    """
-    season = visit.now.season
-    scan = season.get_scan(tag_id, day)
-    listed = season.load_list(tag_id, day)
-    if not listed.used:
-        raise CommandRefusedError("This cluster has no usable photo. Take one first.")
-    photo = season.captures[outlined.capture]
-    corrections = align_corrections(photo.facts.statements, photo.correction)
-    earlier_outlines = [event for event in corrections if isinstance(event, events.Outlined)]
-    seen_at = outlined.capture, to_pixel(photo.warp.invert(outlined.detection.center_px))
-    is_outlined_again = any(is_replaced(event.detection, outlined) for event in earlier_outlines)
-    if is_outlined_again and scan.facts.last(events.Added):
-        raise CommandRefusedError("That fruitlet has already been added.")
-    number = Pick.of_new(season, tag_id, day, listed).number
-    added = events.Added(visit.get_id_on(day), tag_id, number=number, seen_at=seen_at)
-    visit.store.append(outlined, added, *store_numbers(season, tag_id, day))
-    return f"Added fruitlet {number} without a size, because this photo is not usable."
-
-
-def _require_analyzed(visit: OpenVisit, capture: EntryId) -> DisplayedCapture:
-    """Load a capture with its result, or raise CommandRefusedError if it has none."""
-    season = visit.now.season
-    shown = DisplayedCapture.load(season, season.captures[capture])
-    if shown.view is None:
-        raise CommandRefusedError("This photo has not been analyzed yet.")
-    return shown

@@ -13,8 +13,6 @@ class Alternative(Enum):
 
     SET_TAG_OR_RETAKE = auto()
     RETAKE_OR_SET_TAG = auto()
-    MARK_EDGES = auto()
-    """Measure a fruitlet from its two edges on the Photo screen."""
     ASSIGN_TREES = auto()
     """Plan a route that assigns each tag to a tree."""
 

@@ -1,4 +1,4 @@
-"""Commands about one fruitlet of a list: answers, marks, matches and caliper sizes.
+"""Commands about one fruitlet of a list: marks, matches and caliper sizes.
 
 Each names its fruitlet with a `Pick`, and stores the numbers that the operator was looking at. A
 key that is pressed twice therefore changes nothing more.
@@ -10,14 +10,14 @@ from datetime import date
 from itertools import takewhile
 from typing import Any, Self
 
-from fieldcam.commands import CommandOutcome, check_diameter
+from fieldcam.commands import check_diameter
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.scans import locate_detection, store_numbers
+from fieldcam.commands.scans import check_unlocked, locate_detection, store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.journal.lists import list_used_numbers
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, DetectionRef, EntryId, NumberScope, Presence
+from fieldcam.types import Answer, DetectionRef, NumberScope, Presence
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
 
@@ -98,7 +98,7 @@ def record_statement(
     return row
 
 
-def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, events.Pixel] | None:
+def _locate_row(season: StoredSeason, row: ListedFruitlet) -> events.PixelRef | None:
     """Return a capture and a pixel that show a fruitlet, or None if it is in no photo.
 
     The capture is of the list's day if possible, or else the latest earlier one.
@@ -110,90 +110,44 @@ def _locate_row(season: StoredSeason, row: ListedFruitlet) -> tuple[EntryId, eve
     return None
 
 
-def _is_found_later(season: StoredSeason, pick: Pick, number: int) -> bool:
-    """Return whether a visit after the pick's day found fruitlet `number` on the tree."""
-    for day, scan_list in season.load_lists(pick.tag_id).by_day.items():
-        row = scan_list.find(number)
-        if day > pick.day and row is not None and row.presence in (Presence.SIZED, Presence.SEEN):
-            return True
-    return False
-
-
-def mark_missing(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
-    """Record that a fruitlet has fallen or is still there, unless the data contradicts it."""
-    row = find_row(visit, pick)
-    is_fall_disproved_by_photo = bool(row.refs) and answer is Answer.FALLEN
-    if row.presence is Presence.SIZED or is_fall_disproved_by_photo:
-        why = "is in a photo of" if row.refs else "has a size on"
-        raise CommandRefusedError(f"Fruitlet {row.number} {why} this visit.")
-    if answer is Answer.FALLEN and _is_found_later(visit.now.season, pick, row.number):
-        raise CommandRefusedError(f"Fruitlet {row.number} was on the tree on a later visit.")
-    # On a caliper sheet, HIDDEN means "not found", which may still be changed to "still there".
-    if row.answer is answer and row.presence is not Presence.NOT_SEEN:
-        raise CommandRefusedError(f"Fruitlet {row.number} is already marked as {answer}.")
-    record_statement(visit, pick, events.Missing, answer=answer, is_present=answer is Answer.HIDDEN)
-    return f"Fruitlet {row.number} was marked as {answer}."
-
-
 def mark_king(visit: OpenVisit, pick: Pick) -> str:
     """Mark a fruitlet as its cluster's king (central) fruit, replacing an earlier choice."""
     row = record_statement(visit, pick, events.KingChosen)
     return f"Fruitlet {row.number} was marked as the king fruit."
 
 
-def can_strike(row: ListedFruitlet) -> bool:
-    """Return whether a row is in its day's photos, or was added on that day."""
-    return bool(row.refs) or row.before is None
+def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float) -> str:
+    """Add a fruitlet with its caliper size, under the number from `Pick.of_new`.
 
-
-def strike(visit: OpenVisit, pick: Pick) -> str:
-    """Mark a fruitlet's detections of that day as not a fruitlet, or remove one added by hand.
-
-    A fruitlet of an earlier visit that is in none of that day's photos has nothing to strike. Any
-    other statements about the fruitlet on that day are retracted.
+    An implausible size needs confirmation.
     """
-    season = visit.now.season
-    row = find_row(visit, pick)
-    if not can_strike(row):
-        raise CommandRefusedError("Select a fruitlet that is in today's photos first.")
-    new_events: list[events.Event] = []
-    for ref in row.refs:
-        capture, at_px = locate_detection(season, ref)
-        new_events.append(events.Struck(capture, at_px, row.number))
-    statements = season.get_scan(pick.tag_id, pick.day).facts.all(events.FruitletEvent)
-    if _is_only_by_hand(row) or any(event.number == row.number for event in statements):
-        new_events.append(
-            events.Retracted(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
-        )
-    visit.store.append(*new_events, *store_numbers(season, pick.tag_id, pick.day))
-    return "Excluded because it is not a fruitlet."
+    check_diameter(diameter_mm)
+    if warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm):
+        visit.confirm(f"{warning} Continue?")
+    number = record_addition(visit, pick, diameter_mm)
+    return f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm)."
 
 
-def add_by_hand(visit: OpenVisit, pick: Pick, diameter_mm: float | None = None) -> CommandOutcome:
-    """Add a fruitlet that the views missed, under the number from `Pick.of_new`.
+def record_addition(visit: OpenVisit, pick: Pick, diameter_mm: float | None) -> int:
+    """Store a fruitlet that no view shows, and return its number.
 
-    Without a diameter, the scan goes on to look for it. An implausible one needs confirmation.
+    Raises:
+        CommandRefusedError: If the pick's number was added already, or the scan has no open list.
     """
     season = visit.now.season
     tag_id = pick.tag_id
     day = pick.day
     scan = season.get_scan(tag_id, day)
     listed = season.load_list(tag_id, day)
+    check_unlocked(listed)
     if any(event.number == pick.number for event in scan.facts.all(events.Added)):
         raise CommandRefusedError(f"Fruitlet {pick.number} has already been added.")
     if not (scan.views or listed.outcome is not ScanOutcome.UNKNOWN):
         raise CommandRefusedError("This cluster has no usable photo. Take one first.")
-    if diameter_mm is not None:
-        check_diameter(diameter_mm)
-        if warning := FRUITLET_DIAMETER_MM.format_warning(diameter_mm):
-            visit.confirm(f"{warning} Continue?")
     number = Pick.of_new(season, tag_id, day, listed).number  # A view may have taken the pick's.
     added = events.Added(visit.get_id_on(day), tag_id, number=number, diameter_mm=diameter_mm)
     visit.store.append(added, *store_numbers(season, tag_id, day))
-    if diameter_mm is not None:
-        return CommandOutcome(f"Added fruitlet {number}, measured by hand ({diameter_mm:.2f} mm).")
-    message = "Added one more fruitlet, which the next views will look for."
-    return CommandOutcome(message, reopened=tag_id if day == visit.now.day else None)
+    return number
 
 
 def match(visit: OpenVisit, pick: Pick, number: int) -> str:
@@ -229,19 +183,6 @@ def match(visit: OpenVisit, pick: Pick, number: int) -> str:
     return "Matched by hand." if number else "Unmatched by hand."
 
 
-def answer_lookalike(visit: OpenVisit, pick: Pick, is_same: bool) -> str:
-    """Say whether a fruitlet that was sized by hand is the photographed one that it resembles."""
-    row = find_row(visit, pick)
-    other = visit.now.season.load_list(pick.tag_id, pick.day).find(row.may_be or 0)
-    if other is None:
-        raise CommandRefusedError(f"There is no question about fruitlet {row.number}.")
-    if is_same:
-        return match(visit, Pick.of(pick.tag_id, pick.day, other), row.number)
-    stated = events.Unphotographed(visit.get_id_on(pick.day), pick.tag_id, number=row.number)
-    visit.store.append(stated, *store_numbers(visit.now.season, pick.tag_id, pick.day))
-    return f"Fruitlet {row.number} is none of those in the photos."
-
-
 def _plan_match(
     season: StoredSeason, tag_id: int, day: date, row: ListedFruitlet, other: ListedFruitlet | None
 ) -> list[events.Numbered]:
@@ -262,6 +203,7 @@ def _plan_match(
         )
     if other is not None and other is not row and _may_be_same_fruit(row, other):
         # Two of today's rows are one fruitlet, which keeps the lower number.
+        check_unlocked(season.load_list(tag_id, day))
         kept, merged = sorted((row, other), key=lambda fruitlet: fruitlet.number)
         return _renumber(season, tag_id, day, merged, {merged.number: kept.number})
     raise CommandRefusedError("A match needs a fruitlet from each of two photos.")
@@ -279,6 +221,7 @@ def _merge_added(visit: OpenVisit, pick: Pick, added: ListedFruitlet, kept: List
     `kept` is marked as still there if it counted as missing. Return a status message.
     """
     season = visit.now.season
+    check_unlocked(season.load_list(pick.tag_id, pick.day))
     visit_and_tag = visit.get_id_on(pick.day), pick.tag_id
     kept_fields: dict[str, Any] = {"number": kept.number, "seen_at": _locate_row(season, kept)}
     stated: list[events.Event] = [events.Retracted(*visit_and_tag, number=added.number)]
@@ -342,6 +285,8 @@ def enter_size(visit: OpenVisit, pick: Pick, number: int, diameter_mm: float | N
         raise CommandRefusedError("Only a fruitlet in this visit's photos can get another number.")
     if not is_photographed and diameter_mm is None:
         raise CommandRefusedError("Type the fruitlet's diameter.")
+    if not row.is_present:  # A size would put it on the list.
+        check_unlocked(season.load_list(tag_id, day))
     if diameter_mm is not None:
         check_diameter(diameter_mm)
 

@@ -12,10 +12,16 @@ from fieldcam.journal.season import Capture, group_by_pass
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
-from fieldcam.types.scans import NextStep, ScanOutcome
+from fieldcam.types.scans import FruitletList, NextStep, ScanOutcome
 
 NUMBERS_SHOWN = "the app showed these numbers"
 """The reason of an entry that only stores a list's numbers, and so is no step for Undo."""
+
+
+def check_unlocked(listed: FruitletList) -> None:
+    """Raise CommandRefusedError if a list is confirmed, so that its members must not change."""
+    if listed.is_confirmed:
+        raise CommandRefusedError("This list is confirmed. Reopen it first.")
 
 
 def exclude_passes(visit: OpenVisit, captures: Iterable[Capture]) -> list[events.PassExcluded]:
@@ -119,19 +125,6 @@ def _describe_finish(season: StoredSeason, tag_id: int, day: date, had_views: bo
     return f"{name} is finished: {listed.count(Presence.SIZED)} of {on_tree} sized."
 
 
-def confirm_cluster(visit: OpenVisit, tag_id: int, day: date) -> CommandOutcome:
-    """Record that an ambiguous scan does show its tag's cluster, and store its numbers."""
-    season = visit.now.season
-    listed = season.load_list(tag_id, day)
-    if listed.ambiguity is None:
-        raise CommandRefusedError("This cluster needs no confirmation.")
-    confirmed = events.ClusterConfirmed(visit.get_id_on(day), tag_id, listed.used)
-    visit.store.append(confirmed, *store_numbers(season, tag_id, day))
-    message = f"These are the fruitlets of {cluster_name(tag_id)}."
-    # Coming back to answer may have started another pass, which is needless now.
-    return CommandOutcome(message, finished=tag_id if day == visit.now.day else None)
-
-
 def store_final_numbers(visit: OpenVisit, tag_id: int | None) -> None:
     """Store the numbers of today's scan of a cluster, if it is complete or was left.
 
@@ -185,7 +178,7 @@ def store_numbers(
     return numbered
 
 
-def locate_detection(season: StoredSeason, ref: DetectionRef) -> tuple[EntryId, events.Pixel]:
+def locate_detection(season: StoredSeason, ref: DetectionRef) -> events.PixelRef:
     """Return the capture and the pixel under which a statement about a detection is stored.
 
     The pixel is the detection's center as the capture's first calibration rectifies it, so that it

@@ -158,6 +158,8 @@ class WalkState:
     route: WalkRoute
     fruitlets: FruitletList = field(default_factory=FruitletList)
     """The current cluster's fruitlet list and the next step of its scan."""
+    is_at_tree: bool = False
+    """Whether the camera shows that the operator stands in front of the current cluster."""
     tree: str = ""
     """The label of the current tree, or empty if it is unknown."""
     learning: bool = False

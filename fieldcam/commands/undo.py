@@ -1,4 +1,4 @@
-"""Choosing the entry that an undo key means. `fold` decides what follows from that."""
+"""Choosing the entry that Undo or Redo means. `fold` decides what follows from that."""
 
 from collections.abc import Collection, Iterable
 
@@ -15,6 +15,10 @@ from fieldcam.types import cluster_name
 
 PHOTO_UNDONE = "the photo was undone"
 """The reason of the entry that discards a photo for the undo key."""
+NUMBERS_UNDONE = "their photo was undone"
+"""The reason of the entry just before that one, if the photo's scan had stored numbers."""
+STEP_UNDONE = "the step was undone"
+"""The reason of an undo that Redo can take back."""
 
 
 def undo_last(visit: OpenVisit) -> CommandOutcome:
@@ -22,15 +26,15 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
 
     A step is a command or a photo. The photo is discarded, and never deleted.
     """
-    steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
+    steps = _list_steps(visit)
     if (photo := _find_last_photo(visit, steps)) is not None:
-        _revoke_later_numbers(visit, photo.entry, photo.tag_id)
+        if numbers := _undo_later_numbers(visit, photo.entry, photo.tag_id):
+            visit.store.append(*numbers, why=NUMBERS_UNDONE)
         visit.store.append(*exclude_passes(visit, [photo]), why=PHOTO_UNDONE)
         label = "the photo"
         tag_id = photo.tag_id
     elif steps:
-        _revoke_later_numbers(visit, steps[-1], _get_tag(visit, steps[-1]))
-        label = revoke(visit.store, steps[-1])
+        label = _undo_step(visit, steps[-1])
         tag_id = _get_tag(visit, steps[-1])  # Undoing a tag correction changes it.
     else:
         raise CommandRefusedError("There is nothing to undo.")
@@ -40,17 +44,55 @@ def undo_last(visit: OpenVisit) -> CommandOutcome:
     return CommandOutcome(f"Undone: {label} on {cluster_name(tag_id)}.", reopened=tag_id)
 
 
-def undo_fruitlets(visit: OpenVisit, tag_id: int) -> str:
-    """Undo the latest change to one cluster's fruitlets."""
-    steps = _list_steps(visit, (UndoScope.WALK, UndoScope.FRUITLETS))
-    cluster_steps = [entry for entry in steps if _get_tag(visit, entry) == tag_id]
-    if not (changes := filter_undoable(cluster_steps, [UndoScope.FRUITLETS])):
-        raise CommandRefusedError(
-            f"The fruitlets of {cluster_name(tag_id)} have no change to undo."
-        )
-    _revoke_later_numbers(visit, changes[-1], tag_id)
-    label = revoke(visit.store, changes[-1])
-    return f"Undone: {label} on {cluster_name(tag_id)}."
+def undo_in_cluster(visit: OpenVisit, tag_id: int) -> CommandOutcome:
+    """Undo the latest command about one cluster. It discards no photo, and stays where it is."""
+    steps = [entry for entry in _list_steps(visit) if _get_tag(visit, entry) == tag_id]
+    if not steps:
+        raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has no change to undo.")
+    is_about_photos = bool(filter_undoable(steps[-1:], [UndoScope.WALK]))
+    message = f"Undone: {_undo_step(visit, steps[-1])} on {cluster_name(tag_id)}."
+    return CommandOutcome(message, reopened=tag_id if is_about_photos else None)
+
+
+def redo(visit: OpenVisit, tag_id: int | None = None) -> CommandOutcome:
+    """Take back the latest undo, unless a command or a photo has come since.
+
+    Args:
+        visit: The visit.
+        tag_id: The only cluster whose step may be redone, or None for any.
+    """
+    season = visit.now.season
+    device = visit.store.identity.device
+    steps = _list_steps(visit)
+    photo = _find_last_photo(visit, steps)
+    last_steps = [photo.entry] if photo else steps[-1:]
+    (began,) = (entry for entry in season.entries if entry.id == visit.id)
+    since = max(entry.logical_time for entry in (began, *last_steps))
+    own = [entry for entry in (*season.undos, *season.entries) if entry.device == device]
+    undos = [entry for entry in own if entry.reason in (STEP_UNDONE, PHOTO_UNDONE)]
+    undo = max(undos, key=lambda entry: entry.seq, default=None)
+    if undo is None or undo.logical_time < since:
+        raise CommandRefusedError("There is nothing to redo.")
+
+    step = undo
+    label = "the photo"
+    if undo.reason == STEP_UNDONE:
+        step = visit.store.journal.find(undo.events[0].parent or "") or undo
+        label = _get_label(step)
+    step_tag = _get_tag(visit, step)
+    if tag_id not in (None, step_tag):
+        raise CommandRefusedError(f"{cluster_name(tag_id).capitalize()} has nothing to redo.")
+    numbers = [
+        entry for entry in own if (entry.seq, entry.reason) == (undo.seq - 1, NUMBERS_UNDONE)
+    ]
+    # Numbers that were stored since are those of the list without the step.
+    stale = _undo_later_numbers(visit, undo, step_tag)
+    visit.store.append(*(events.Undone(entry.id) for entry in (undo, *numbers)), *stale)
+    if step_tag is None:
+        return CommandOutcome(f"Redone: {label}.")
+    if tag_id is None:
+        visit.move_to(step_tag)
+    return CommandOutcome(f"Redone: {label} on {cluster_name(step_tag)}.")
 
 
 def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> list[Entry]:
@@ -71,23 +113,36 @@ def filter_undoable(entries: Iterable[Entry], scopes: Collection[UndoScope]) -> 
 
 def revoke(store: Store, entry: Entry) -> str:
     """Undo an undoable entry, and return its name for the message, such as "the skip"."""
+    store.append(events.Undone(entry.id))
+    return _get_label(entry)
+
+
+def _get_label(entry: Entry) -> str:
     undo = entry.events[0].undo
     assert undo is not None
     _, label = undo
-    store.append(events.Undone(entry.id))
     return label
 
 
-def _revoke_later_numbers(visit: OpenVisit, step: Entry, tag_id: int | None) -> None:
-    """Undo the numbers that this app stored for a cluster after a step, since they depend on it."""
+def _undo_step(visit: OpenVisit, step: Entry) -> str:
+    """Undo a step in a way that Redo can take back, and return its name for the message."""
+    numbers = _undo_later_numbers(visit, step, _get_tag(visit, step))
+    visit.store.append(events.Undone(step.id), *numbers, why=STEP_UNDONE)
+    return _get_label(step)
+
+
+def _undo_later_numbers(visit: OpenVisit, step: Entry, tag_id: int | None) -> list[events.Undone]:
+    """Return the events that undo the numbers which this app stored for a cluster after a step."""
+    undos = []
     for entry in visit.now.season.entries:
         is_later = entry.device == step.device and entry.has_seen(step)
         if is_later and entry.reason == NUMBERS_SHOWN and _get_tag(visit, entry) == tag_id:
-            visit.store.append(events.Undone(entry.id))
+            undos.append(events.Undone(entry.id))
+    return undos
 
 
-def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
-    """Return this device's entries since the visit began that `scopes` can undo, oldest first.
+def _list_steps(visit: OpenVisit) -> list[Entry]:
+    """Return this device's commands since the visit began that a walk can undo, oldest first.
 
     Imports, reprocessing and the app's own numbers are left out. So are the entries by which undo
     discarded a photo, or the next undo would bring that photo back.
@@ -101,7 +156,7 @@ def _list_steps(visit: OpenVisit, scopes: Collection[UndoScope]) -> list[Entry]:
         if entry.device == device and entry.is_by_person
         if entry.reason not in (PHOTO_UNDONE, NUMBERS_SHOWN)
     )
-    return filter_undoable(own, scopes)
+    return filter_undoable(own, (UndoScope.WALK, UndoScope.FRUITLETS))
 
 
 def _get_tag(visit: OpenVisit, entry: Entry) -> int | None:

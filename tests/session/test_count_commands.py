@@ -9,18 +9,18 @@ import pytest
 from support.exchange import send_all
 from support.factories.clusters import later, made_scan, ring
 from support.factories.results import encoded
-from support.requests import Request, apply, do, on, one_more
+from support.requests import Request, apply, do, on, on_list, one_more
 from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.commands.calipers import enter_caliper
 from fieldcam.commands.captures import correct_tag
+from fieldcam.commands.checks import add_hidden, remove
 from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.fruitlets import Pick, add_by_hand, strike
 from fieldcam.commands.navigation import go_to, skip_cluster
-from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.undo import undo_in_cluster, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
 from fieldcam.journal.events import ResultChosen
@@ -62,12 +62,12 @@ def test_repairing_the_list_or_correcting_the_count_keeps_the_comparison(visit: 
     apply(visit, one_more())
     assert read_count(visit) == (7, 5)
     apply(visit, count(6))
-    apply(visit, on(1, strike))
+    apply(visit, on(1, remove))
     assert read_count(visit) == (6, 5)
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize("undo", [do(undo_last), do(undo_fruitlets, TAG_ID)])
+@pytest.mark.parametrize("undo", [do(undo_last), do(undo_in_cluster, TAG_ID)])
 def test_a_count_can_be_undone(visit: OpenVisit, undo: Request) -> None:
     for fruitlets in (6, 4, 4):
         apply(visit, count(fruitlets))
@@ -123,7 +123,7 @@ def test_a_whole_caliper_sheet_is_a_count_of_the_list_without_it(
     assert read_count(visit) == (6, 5)
     apply(visit, do(go_to, TAG_ID))
     apply(visit, do(enter_caliper, 5.0), confirmed=True)
-    apply(visit, on(1, strike))
+    apply(visit, on(1, remove))
     counted = read_count(visit)
     assert counted is not None and counted[1] == 5
 
@@ -148,8 +148,7 @@ def test_the_chosen_clusters_check_a_block_whose_lists_are_all_repaired(made: St
         apply(visit, do(enter_count, tag_id, day, 5))
     before = forecast_block(made.season).report.forecast
     for tag_id in set(tags) - {chosen[0]}:
-        new = Pick.of_new(made.season, tag_id, day, visit.now.load_list(tag_id))
-        apply(visit, do(add_by_hand, new))
+        apply(visit, on_list(add_hidden, tag_id=tag_id))
     after = forecast_block(made.season).report.forecast
     assert (before.persisting, after.persisting) == (29 * 4, 29 * 5)
     assert before.tally and after.tally

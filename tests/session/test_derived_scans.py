@@ -242,8 +242,8 @@ def test_glance_never_lists_another_crews_added_fruitlet_twice_unasked(tmp_path:
         store_attempt(StoredWalk(other, range(500, 600)), Attempt("all", "glance"))
         send_all(other, store)
         listed = visit.now.load_list(TAG_ID)
-    assert listed.present == 6 + (listed.lookalike is not None)
-    assert listed.has_question == (listed.lookalike is not None)
+    has_duplicate = any(row.may_be for row in listed.fruitlets)
+    assert (listed.present, listed.needs_check) == (6 + has_duplicate, has_duplicate)
 
 
 @pytest.mark.parametrize(

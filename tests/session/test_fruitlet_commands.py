@@ -9,25 +9,28 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import later, made_view, ring, zigzag
 from support.factories.results import encoded
-from support.requests import Request, apply, do, on, one_more, pick
+from support.requests import (
+    CONFIRM,
+    Request,
+    answer_as_0_8,
+    apply,
+    do,
+    keep_hidden,
+    on,
+    one_more,
+    pick,
+)
 from support.scans import TAG_ID, add_views, finish
 from support.walks.live import make_walk_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.fruitlets import (
-    Pick,
-    add_by_hand,
-    enter_size,
-    mark_king,
-    mark_missing,
-    match,
-    strike,
-)
+from fieldcam.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
 from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import confirm_cluster, finish_scan
-from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.scans import finish_scan
+from fieldcam.commands.undo import undo_in_cluster, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.types import Answer, Presence, ReasonCode, Status
@@ -156,7 +159,7 @@ def test_size_far_from_camera_size_is_confirmed_once(
         *(one_more(size_mm) for size_mm in (0.0, math.nan)),
         on(9, enter_size, 1, 9.0),
         on(9, mark_king),
-        on(9, strike),
+        on(9, remove),
         on(1, mark_king, tag_id=12),
         on(1, match, 9),
         on(1, match, 2),
@@ -203,11 +206,11 @@ def test_undo_on_a_cluster_takes_back_only_its_fruitlets(
         one_more(8.0),
     ):
         apply(second, request)
-    undone = [apply(second, do(undo_fruitlets, TAG_ID)) for _ in range(4)]
+    undone = [apply(second, do(undo_in_cluster, TAG_ID)) for _ in range(4)]
     labels = "the added fruitlet", "the king fruit", "the caliper size", "the match"
     assert undone == [f"Undone: {label} on tag 11." for label in labels]
-    with pytest.raises(CommandRefusedError, match="tag 11 have no change to undo"):
-        apply(second, do(undo_fruitlets, TAG_ID))
+    with pytest.raises(CommandRefusedError, match="no change to undo"):
+        apply(second, do(undo_in_cluster, TAG_ID))
     assert second.now.load_list(TAG_ID) == before
     assert second.now.load_list(12).fruitlets[0].marks == ("king",)
 
@@ -244,7 +247,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
     result = replace(result, tag=replace(result.tag, id=TAG_ID), window=None)
     made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
     if answer is not None:
-        apply(visit, on(3, mark_missing, answer))
+        apply(visit, on(3, answer_as_0_8, answer))
     apply(visit, do(finish_scan))
     present = [each for each in get_forecast_input(visit) if each[-1] is not Presence.FALLEN]
     listed = visit.now.load_list(TAG_ID)
@@ -256,8 +259,7 @@ def test_forecast_and_list_agree_on_a_lost_and_a_new_fruitlet(
 @pytest.mark.parametrize(
     ("command", "arguments"),
     [
-        (mark_missing, [Answer.FALLEN]),
-        (mark_missing, [Answer.HIDDEN]),
+        (keep_hidden, []),
         (mark_king, []),
     ],
 )
@@ -271,7 +273,7 @@ def test_repeated_answer_changes_nothing_more(
 
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    ("command", "arguments"), [(strike, []), (match, [2]), (match, [0]), (enter_size, [2, 9.5])]
+    ("command", "arguments"), [(remove, []), (match, [2]), (match, [0]), (enter_size, [2, 9.5])]
 )
 def test_repeated_correction_changes_nothing_more(
     second: OpenVisit, command: Callable[..., str], arguments: list[object]
@@ -280,7 +282,7 @@ def test_repeated_correction_changes_nothing_more(
 
 
 def test_repeated_key_on_a_first_visit_changes_nothing_more(first: OpenVisit) -> None:
-    check_repeat(first, do(strike, pick(first, 2)))
+    check_repeat(first, do(remove, pick(first, 2)))
     assert get_sizes(first) == {1: 9, 3: 7.5}
     new = Pick.of_new(first.now.season, TAG_ID, FIRST_DAY, first.now.load_list(TAG_ID))
     check_repeat(first, do(add_by_hand, new, 8.0))
@@ -322,11 +324,10 @@ def test_ambiguous_cluster_counts_once_it_is_confirmed_and_that_can_be_undone(
     finish(add_views(made, 0, ring()))
     other = zigzag()
     visit = finish(add_views(made, 4, other))
-    confirm = do(confirm_cluster, TAG_ID, visit.now.day)
     assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
-    apply(visit, confirm)
+    apply(visit, CONFIRM)
     assert visit.now.load_list(TAG_ID).count(Presence.SIZED) == 4
     with pytest.raises(CommandRefusedError):
-        apply(visit, confirm)
-    apply(visit, do(undo_fruitlets, TAG_ID))
-    assert visit.now.load_list(TAG_ID).has_question
+        apply(visit, CONFIRM)
+    apply(visit, do(undo_in_cluster, TAG_ID))
+    assert visit.now.load_list(TAG_ID).needs_check

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
-from datetime import timedelta
 from itertools import count
 from pathlib import Path
 
@@ -11,21 +10,15 @@ from support.exchange import send_all
 from support.factories.clusters import Pose, Sphere, later, made_view, ring, zigzag
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import apply, do, on, one_more
+from support.requests import CONFIRM, answer_as_0_8, apply, do, keep_hidden, on, one_more
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
 from fieldcam.commands.calipers import enter_caliper, finish_calipers
 from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import (
-    answer_lookalike,
-    enter_size,
-    mark_king,
-    mark_missing,
-    match,
-    strike,
-)
+from fieldcam.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.commands.navigation import go_to, skip_cluster
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
@@ -119,7 +112,7 @@ def test_size_by_hand_is_not_given_to_a_new_fruitlet_unasked(
     listed, counted = visit.now.load_list(TAG_ID), read_counted(visit)
     assert (counted[6], counted[7]) == ((SIZED, hand_mm), (SIZED, 6.5))
     assert [each.may_be for each in listed.fruitlets] == [*[None] * 5, may_be, None]
-    assert listed.has_question == (listed.next_step is NextStep.CONFIRM) == bool(may_be)
+    assert listed.needs_check == (listed.next_step is NextStep.CONFIRM) == bool(may_be)
 
 
 @pytest.mark.parametrize(("is_same", "sizes_mm"), [(True, [6.8]), (False, [6.8, 6.5])])
@@ -127,11 +120,11 @@ def test_operator_says_whether_the_new_fruitlet_is_the_one_sized_by_hand(
     made: StoredWalk, is_same: bool, sizes_mm: list[float]
 ) -> None:
     visit = add_hidden_fruitlet(made, 6.8)
-    apply(visit, on(6, answer_lookalike, is_same))
+    apply(visit, on(7, match, 6) if is_same else CONFIRM)
     assert [size_mm for _, size_mm in read_counted(visit).values()][5:] == sizes_mm
     assert visit.now.load_list(TAG_ID).next_step is NextStep.DONE
     apply(visit, do(undo_last))
-    assert visit.now.load_list(TAG_ID).has_question
+    assert visit.now.load_list(TAG_ID).needs_check
 
 
 def circle(made: StoredWalk, day: int, spheres: list[Sphere], pass_id: int) -> OpenVisit:
@@ -183,7 +176,7 @@ def test_size_by_hand_is_asked_about_if_the_retake_does_not_show_its_fruit(
     apply(visit, on(6, enter_size, 6, 10.5))
     apply(visit, do(retake))
     finish(circle(made, 0, spheres[1:], 2))
-    assert get_hand_sizes(visit) == {None: 10.5} and visit.now.load_list(TAG_ID).has_question
+    assert get_hand_sizes(visit) == {None: 10.5} and visit.now.load_list(TAG_ID).needs_check
 
 
 def test_match_joins_an_added_fruitlet_with_a_photographed_one(made: StoredWalk) -> None:
@@ -198,7 +191,7 @@ def test_added_fruitlet_can_be_struck(made: StoredWalk) -> None:
     visit = scan(made, 0, ring())
     before = read_counted(visit)
     apply(visit, one_more(6.9))
-    apply(visit, on(7, strike))
+    apply(visit, on(7, remove))
     assert read_counted(visit) == before
 
 
@@ -232,7 +225,7 @@ def test_still_there_persists_like_others_of_its_size(made: StoredWalk) -> None:
     visit = scan(made, 4, grown, 0)
     unanswered_pct = forecast_block(made.season).report.forecast.set_pct
     assert unanswered_pct == pytest.approx(100 * 5 / 6)
-    apply(visit, on(6, mark_missing, Answer.HIDDEN))
+    apply(visit, on(6, keep_hidden))
     assert read_counted(visit)[6] == (Presence.SEEN, None)
     assert forecast_block(made.season).report.forecast.set_pct == pytest.approx(100)
 
@@ -241,14 +234,14 @@ def test_not_found_on_a_caliper_sheet_is_not_still_there(made: StoredWalk) -> No
     visit = lose_smallest(made)
     apply(visit, do(enter_caliper, Answer.HIDDEN, 6))
     assert read_counted(visit)[6] == (Presence.NOT_SEEN, None)
-    apply(visit, on(6, mark_missing, Answer.HIDDEN))
+    apply(visit, on(6, keep_hidden))
     assert read_counted(visit)[6] == (Presence.SEEN, None)
 
 
 def test_fall_of_a_fruitlet_that_was_only_added_counts(made: StoredWalk) -> None:
     visit = scan(made, 0, ring())
     apply(visit, one_more())
-    apply(visit, on(7, mark_missing, Answer.FALLEN))
+    apply(visit, on(7, answer_as_0_8, Answer.FALLEN))
     assert read_counted(visit)[7] == (Presence.FALLEN, None)
 
 
@@ -256,8 +249,6 @@ def test_fall_of_a_fruitlet_that_was_only_added_counts(made: StoredWalk) -> None
 def test_corrections_that_could_not_count_are_refused(made: StoredWalk) -> None:
     lose_smallest(made)
     visit = scan(made, 8, later(later(ring())))
-    with pytest.raises(CommandRefusedError):
-        apply(visit, on(6, mark_missing, Answer.FALLEN, day=FIRST_DAY + timedelta(4)))
     apply(visit, do(skip_cluster))
     with pytest.raises(CommandRefusedError):
         apply(visit, on(1, enter_size, 1, 12.0, tag_id=TAG_ID))

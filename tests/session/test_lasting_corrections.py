@@ -8,25 +8,16 @@ import pytest
 from support.factories.clusters import Pose, later, made_view, ring
 from support.factories.results import encoded
 from support.outcomes import read_counted
-from support.requests import apply, do, on
+from support.requests import answer_as_0_8, apply, do, on
 from support.scans import TAG_ID, add_views, finish, get_numbers_by_id
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.commands.captures import add_outline, retake
+from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import Outline, add_outline, remove
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import mark_missing, strike
-from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.undo import undo_in_cluster
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.types import (
-    Answer,
-    Detection,
-    Flag,
-    Presence,
-    Reason,
-    ReasonCode,
-    Status,
-    Verdict,
-)
+from fieldcam.types import Answer, Detection, Flag, Presence, Reason, ReasonCode, Status, Verdict
 
 MISSED = 5
 
@@ -44,7 +35,8 @@ def outline_missed(orbit_deg: float) -> Detection:
 
 def point_in_last_photo(visit: OpenVisit, orbit_deg: float) -> None:
     assert visit.now.last_capture is not None
-    apply(visit, do(add_outline, visit.now.last_capture.id, outline_missed(orbit_deg), False))
+    outline = Outline(visit.now.last_capture.id, outline_missed(orbit_deg), None)
+    apply(visit, do(add_outline, outline))
 
 
 @pytest.mark.parametrize("day", [0, 4])
@@ -54,25 +46,21 @@ def test_struck_fruit_stays_struck_in_further_views(made: StoredWalk, day: int) 
         finish(add_views(made, 0, ring(without=MISSED)))
         spheres = later(spheres)
     visit = add_views(made, day, spheres, 0)
-    apply(visit, on(get_numbers_by_id(visit)[MISSED], strike))
+    apply(visit, on(get_numbers_by_id(visit)[MISSED], remove))
     finish(add_views(made, day, spheres, 35, -35))
     assert len(read_counted(visit)) == 5
     assert MISSED not in get_numbers_by_id(visit)
 
 
-def test_fruit_that_was_pointed_at_in_a_blurred_photo_is_listed_once(made: StoredWalk) -> None:
+def test_fruit_cannot_be_pointed_at_in_a_blurred_photo(made: StoredWalk) -> None:
     visit = add_views(made, 0, ring(without=MISSED), 0)
     blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
     result = made_view("", ring(without=MISSED), Pose(orbit_deg=20)).result
     key = made.take(visit.id, TAG_ID).key
     made.store.save_result(key, encoded(replace(result, verdict=blurred)), 1.0)
-    point_in_last_photo(visit, 20)
     with pytest.raises(CommandRefusedError):
         point_in_last_photo(visit, 20)
-    assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
-    add_views(made, 0, ring(), -35)
-    assert len(read_counted(visit)) == 6
-    assert get_numbers_by_id(visit)[MISSED] == 6
+    assert len(read_counted(finish(visit))) == 5
 
 
 def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWalk) -> None:
@@ -82,13 +70,13 @@ def test_fruit_that_was_pointed_at_outlasts_a_retake_of_its_photo(made: StoredWa
     assert read_counted(finish(visit))[6] == (Presence.SEEN, None)
 
 
-def test_undoing_an_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None:
+def test_undoing_an_old_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None:
     finish(add_views(made, 0, ring()))
     spheres = [replace(e, diameter_mm=None) if e.id == MISSED else e for e in later(ring())]
     visit = add_views(made, 4, spheres)
-    apply(visit, on(None, mark_missing, Answer.HIDDEN))
+    apply(visit, on(None, answer_as_0_8, Answer.HIDDEN))
     assert not visit.now.load_list(TAG_ID).unsettled
-    apply(visit, do(undo_fruitlets, TAG_ID))
+    apply(visit, do(undo_in_cluster, TAG_ID))
     assert len(visit.now.load_list(TAG_ID).unsettled) == 1
 
 
@@ -96,6 +84,6 @@ def test_undoing_an_answer_asks_for_the_fruitlet_again(made: StoredWalk) -> None
 def test_strike_is_undone_on_the_cluster_screen(made: StoredWalk) -> None:
     visit = finish(add_views(made, 0, ring()))
     before = read_counted(visit)
-    apply(visit, on(2, strike, tag_id=TAG_ID))
-    apply(visit, do(undo_fruitlets, TAG_ID))
+    apply(visit, on(2, remove, tag_id=TAG_ID))
+    apply(visit, do(undo_in_cluster, TAG_ID))
     assert read_counted(visit) == before

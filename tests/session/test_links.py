@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 from support.factories.clusters import Sphere, later, ring, zigzag
-from support.requests import apply, do, on
+from support.requests import CONFIRM, apply, do, on, on_list
 from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.commands.calipers import enter_caliper, finish_calipers
+from fieldcam.commands.checks import answer_link
 from fieldcam.commands.fruitlets import enter_size, match
 from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import confirm_cluster
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block, load_clusters
 from fieldcam.growth.forecast import compute_forecast
@@ -82,7 +82,8 @@ def test_undoing_a_match_does_not_vouch_for_the_cluster(made: StoredWalk) -> Non
     apply(visit, on(matched.number, match, 0))
     assert visit.now.load_list(TAG_ID).ambiguity is Ambiguity.UNLIKE_LAST_VISIT
     assert not any(list_rates(visit))
-    apply(visit, do(confirm_cluster, TAG_ID, visit.now.day))
+    apply(visit, CONFIRM)
+    apply(visit, on_list(answer_link, True))
     assert visit.now.load_list(TAG_ID).ambiguity is None
 
 

@@ -1,23 +1,30 @@
 """Retake, Undo, Tag and Target apply to a whole pass."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from support.factories.clusters import Pose, later, made_view, ring
-from support.factories.results import encoded
+from support.factories.clusters import later, ring
 from support.outcomes import read_counted, read_list
-from support.requests import SHOOT, START_PREVIEW, STOP_PREVIEW, apply, do, on, one_more
+from support.requests import (
+    SHOOT,
+    START_PREVIEW,
+    STOP_PREVIEW,
+    apply,
+    do,
+    keep_hidden,
+    on,
+    one_more,
+)
 from support.scans import TAG_ID, add_views, finish
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.capturing.passes import ARC_VIEWS
-from fieldcam.commands.captures import correct_tag, retake, start_again, switch_target
+from fieldcam.commands.captures import correct_tag, retake, start_again
 from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
-from fieldcam.commands.fruitlets import enter_size, mark_missing
+from fieldcam.commands.fruitlets import enter_size
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
@@ -25,7 +32,7 @@ from fieldcam.journal import events
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Scan
 from fieldcam.session import messages
-from fieldcam.types import Answer, Presence, Reason, ReasonCode, ScanState, Status, Verdict
+from fieldcam.types import Presence, ScanState
 
 
 @pytest.fixture
@@ -119,7 +126,7 @@ def test_tag_moves_the_whole_pass_with_its_sizes(walk: SteppedWalk) -> None:
 def test_starting_again_discards_photos_and_statements_until_undone(made: StoredWalk) -> None:
     finish(add_views(made, 0, ring()))
     visit = add_views(made, 4, later(ring(without=2)))
-    apply(visit, on(4, mark_missing, Answer.HIDDEN))
+    apply(visit, on(4, keep_hidden))
     apply(visit, one_more(7.0))
     before = read_counted(visit)
     with pytest.raises(ConfirmationRequiredError):
@@ -134,20 +141,10 @@ def test_starting_again_discards_photos_and_statements_until_undone(made: Stored
 def test_confirmation_goes_with_the_views_that_it_was_about(made: StoredWalk) -> None:
     visit = add_views(made, 0, ring(), 0)
     made.store.append(events.ClusterConfirmed(visit.id, TAG_ID))
-    assert visit.now.season.get_scan(TAG_ID, visit.now.day).is_confirmed
+    assert visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
     apply(visit, do(retake))
     add_views(made, 0, ring(), 20)
-    assert not visit.now.season.get_scan(TAG_ID, visit.now.day).is_confirmed
-
-
-def test_target_changes_the_scan_although_its_last_photo_is_unusable(made: StoredWalk) -> None:
-    visit = OpenVisit(made.store, made.visit())
-    made.read(made.take(visit.id, TAG_ID).key, TAG_ID, other_mm=6.0)
-    blurred = Verdict(Status.RETAKE, (Reason(ReasonCode.BLURRED, ""),))
-    result = replace(made_view("", ring(), Pose(orbit_deg=20)).result, verdict=blurred)
-    made.store.save_result(made.take(visit.id, TAG_ID).key, encoded(result), 1.0)
-    apply(visit, do(switch_target))
-    assert {each.diameter_mm for each in visit.now.load_list(TAG_ID).fruitlets} == {6.0}
+    assert not visit.now.season.get_scan(TAG_ID, visit.now.day).is_identified
 
 
 def test_pass_is_not_moved_to_where_it_would_not_count(made: StoredWalk) -> None:

@@ -22,9 +22,6 @@ SENTENCES = {
     ("These tags are not assigned to trees.", Alternative.ASSIGN_TREES): (
         "These tags are not assigned to trees. Choose Route in Setup to import a CSV file."
     ),
-    ("No fruit was found there.", Alternative.MARK_EDGES): (
-        "No fruit was found there. While zoomed in, press E to mark its edges."
-    ),
     ("The note is empty.", None): "The note is empty.",
 }
 

@@ -11,7 +11,16 @@ from seasons.equipment import OrchardWalk, Scene
 from seasons.orchard import LEAF, OTHER_CLUSTER, Fruit
 from support.factories.clusters import RING, Sphere, later, ring
 from support.outcomes import read_counted
-from support.requests import SHOOT, START_PREVIEW, apply, ask, do, on
+from support.requests import (
+    SHOOT,
+    START_PREVIEW,
+    apply,
+    ask,
+    do,
+    keep_hidden,
+    on,
+    on_list,
+)
 from support.scans import TAG_ID, add_views, finish
 from support.walks.grown import photograph
 from support.walks.live import open_walk_harness
@@ -19,14 +28,15 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.commands.calipers import enter_caliper
 from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import answer_link, confirm_list
 from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to
-from fieldcam.commands.scans import confirm_cluster, finish_scan
+from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
+from fieldcam.journal.events import Missing
 from fieldcam.journal.legacy import Decided
 from fieldcam.report.growth_text import format_reason
 from fieldcam.tracking.tracks import build_block_record
@@ -63,7 +73,7 @@ def open_visit(walk: OrchardWalk, day: int = 4) -> OpenVisit:
 @pytest.mark.integration
 @pytest.mark.parametrize(
     ("fruit", "degrees", "headline"),
-    [(CLUSTER, 0, "○ INCOMPLETE"), ((), 80, "? NO FRUIT"), (OTHER_CLUSTER, 80, "? CONFIRM")],
+    [(CLUSTER, 0, "○ INCOMPLETE"), ((), 80, "? CHECK"), (OTHER_CLUSTER, 80, "? CHECK")],
 )
 def test_unknown_scan_stays_to_do_until_a_good_loop(
     walk: OrchardWalk, fruit: tuple[Fruit, ...], degrees: float, headline: str
@@ -105,7 +115,8 @@ def test_doubted_scan_is_no_reference_until_it_is_confirmed(walk: OrchardWalk) -
     third = finish(add_views(walk.harness.made, 5, later(ring(SIZES_MM))))
     rates = [row.rate_mm_per_day for row in third.now.load_list(TAG_ID).fruitlets]
     assert rates == pytest.approx([0.9 / 5] * 4)
-    walk.send(do(confirm_cluster, TAG_ID, walk.state.day))
+    walk.send(on_list(confirm_list, True, tag_id=TAG_ID))
+    walk.send(on_list(answer_link, True, tag_id=TAG_ID))
     assert open_visit(walk).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
 
 
@@ -126,7 +137,8 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
     assert open_visit(walk, 8).now.route.get_state(TAG_ID) is ScanState.BARE
     third = finish(add_views(walk.harness.made, 8, later(ring(SIZES_MM))))
     assert third.now.route.get_state(TAG_ID).is_due  # The fruit may be a neighbor's.
-    apply(third, do(confirm_cluster, TAG_ID, third.now.day))
+    apply(third, on_list(confirm_list, True, tag_id=TAG_ID))
+    apply(third, on_list(answer_link, True, tag_id=TAG_ID))
     assert open_visit(walk, 8).now.load_list(TAG_ID).outcome is ScanOutcome.MEASURED
     assert open_visit(walk, 12).now.route.get_state(TAG_ID) is ScanState.TODO
 
@@ -134,7 +146,7 @@ def test_count_of_zero_says_bare_until_fruit_is_seen(
 @pytest.mark.integration
 def test_one_answer_does_not_make_an_empty_scan_count(walk: OrchardWalk) -> None:
     circle(walk, ())
-    walk.send(on(1, mark_missing, Answer.HIDDEN))
+    walk.send(on(1, keep_hidden))
     walk.send(do(finish_scan))
     assert not read_counted(open_visit(walk))
 
@@ -275,11 +287,12 @@ def test_caliper_size_ends_bare(walk: OrchardWalk) -> None:
 
 
 @pytest.mark.integration
-def test_fallen_for_every_row_says_bare_despite_a_doubt(walk: OrchardWalk) -> None:
+def test_old_answer_of_fallen_for_every_row_says_bare_despite_a_doubt(walk: OrchardWalk) -> None:
     circle(walk, OTHER_CLUSTER)
+    visit = open_visit(walk)
     for number in range(1, 5):
-        walk.send(on(number, mark_missing, Answer.FALLEN))
-    assert walk.state.route.get_state(TAG_ID) is ScanState.BARE
+        visit.store.append(Missing(visit.id, TAG_ID, number=number, answer=Answer.FALLEN))
+    assert visit.now.route.get_state(TAG_ID) is ScanState.BARE
 
 
 def test_empty_first_scan_stays_a_question_if_the_cluster_is_bare_later(tmp_path: Path) -> None:

@@ -7,14 +7,13 @@ import pytest
 from support.exchange import send_all
 from support.factories.clusters import Sphere, later, ring, zigzag
 from support.outcomes import read_counted, read_list
-from support.requests import START_PREVIEW, apply, do, on
+from support.requests import START_PREVIEW, answer_as_0_8, apply, do, on
 from support.scans import TAG_ID, add_views, finish
 from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from fieldcam.commands.calipers import enter_caliper
-from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to, plan_shot, skip_cluster
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
@@ -125,7 +124,7 @@ def test_part_of_a_sheet_does_not_count(made: StoredWalk, first: Answer | float)
 def test_cluster_that_lost_all_fruit_is_finished_without_a_photo(made: StoredWalk) -> None:
     visit = go_back(made)
     for number in read_list(visit.now.load_list(TAG_ID)):
-        apply(visit, on(number, mark_missing, Answer.FALLEN))
+        apply(visit, on(number, answer_as_0_8, Answer.FALLEN))
     assert get_state(visit) is ScanState.BARE
     assert list(read_counted(visit).values()) == [(Presence.FALLEN, None)] * 6
 

@@ -4,15 +4,15 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 
-from fieldcam.commands import calipers, captures, counts, fruitlets, navigation, scans
+from fieldcam.commands import calipers, captures, checks, counts, fruitlets, navigation, scans
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.season import Scan
-from fieldcam.types import Answer, Flag, Presence, ScanState
+from fieldcam.types import Flag, Presence, ScanState
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from support.factories.results import made_fruitlet
 from support.outcomes import read_counted
-from support.requests import Request, do
+from support.requests import CONFIRM, Request, do, keep_hidden, on_list
 
 Checked = tuple[Request, Callable[[str], bool]]
 """A request, and whether the store shows what its message says."""
@@ -90,8 +90,11 @@ def correct_tag(case: Case) -> Checked:
     return do(captures.correct_tag, tag_id), check
 
 
-def switch_target(case: Case) -> Checked:
-    return do(captures.switch_target), lambda _: case.listed.numbers != case.old_list.numbers
+def include(case: Case) -> Checked:
+    if not case.old_list.unlisted:
+        return finish(case)
+    refs = case.old_list.unlisted[case.row.number % len(case.old_list.unlisted)]
+    return on_list(checks.include, refs[0]), lambda _: refs[0] in case.listed.numbers
 
 
 def point(case: Case) -> Checked:
@@ -107,7 +110,7 @@ def point(case: Case) -> Checked:
         )
         return is_listed or len(case.listed.fruitlets) > len(case.old_list.fruitlets)
 
-    return do(captures.add_outline, photo, found, False), check
+    return do(checks.add_outline, checks.Outline(photo, found, None)), check
 
 
 def finish(case: Case) -> Checked:
@@ -117,31 +120,45 @@ def finish(case: Case) -> Checked:
     return do(scans.finish_scan), check
 
 
-def confirm_cluster(case: Case) -> Checked:
-    request = do(scans.confirm_cluster, case.tag_id, case.before.day)
-    return request, lambda _: case.listed.ambiguity is None
+def confirm(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        listed = case.listed
+        has_fallen = all(row.presence is Presence.FALLEN for row in listed.missing)
+        is_same = listed.present == case.old_list.present and listed.is_confirmed
+        return is_same and (has_fallen or listed.is_link_in_doubt)
+
+    return CONFIRM, check
 
 
-def mark_fallen(case: Case) -> Checked:
-    request = do(fruitlets.mark_missing, case.pick, Answer.FALLEN)
-    return request, lambda _: case.new_row.presence is Presence.FALLEN
+def confirm_away(case: Case) -> Checked:
+    def check(message: str) -> bool:
+        return case.listed.is_confirmed and case.listed.present == case.old_list.present
+
+    return on_list(checks.confirm_list, False), check
 
 
-def mark_still_there(case: Case) -> Checked:
-    request = do(fruitlets.mark_missing, case.pick, Answer.HIDDEN)
-    return request, lambda _: case.new_row.presence is Presence.SEEN
+def call_bare(case: Case) -> Checked:
+    return on_list(checks.call_bare), lambda _: case.state is ScanState.BARE
+
+
+def reopen(case: Case) -> Checked:
+    return on_list(checks.reopen), lambda _: not case.listed.is_confirmed
+
+
+def mark_hidden(case: Case) -> Checked:
+    return do(keep_hidden, case.pick), lambda _: case.new_row.presence is Presence.SEEN
 
 
 def mark_king(case: Case) -> Checked:
     return do(fruitlets.mark_king, case.pick), lambda _: "king" in case.new_row.marks
 
 
-def strike(case: Case) -> Checked:
+def remove(case: Case) -> Checked:
     def check(message: str) -> bool:
         is_gone = case.row.before is not None or case.listed.find(case.row.number) is None
         return is_gone and case.listed.numbers.keys().isdisjoint(case.row.refs)
 
-    return do(fruitlets.strike, case.pick), check
+    return do(checks.remove, case.pick), check
 
 
 def match(case: Case) -> Checked:
@@ -166,16 +183,6 @@ def add_by_hand(case: Case) -> Checked:
         return is_one_more and added is not None and added.diameter_mm == case.size_mm
 
     return do(fruitlets.add_by_hand, new, case.size_mm), check
-
-
-def answer_lookalike(case: Case) -> Checked:
-    is_same = case.other.number % 2 == 0
-
-    def check(message: str) -> bool:
-        lost = len(case.old_list.fruitlets) - len(case.listed.fruitlets)
-        return lost == is_same and (is_same or case.new_row.may_be is None)
-
-    return do(fruitlets.answer_lookalike, case.pick, is_same), check
 
 
 def enter_size(case: Case) -> Checked:
@@ -225,8 +232,8 @@ def fill_sheet(case: Case) -> Checked:
 COMMANDS = {
     each.__name__: each
     for each in (
-        *(skip, retake, start_again, correct_tag, switch_target, point, finish, confirm_cluster),
-        *(mark_fallen, mark_still_there, mark_king, strike, match, add_by_hand, enter_size),
-        *(answer_lookalike, enter_count, enter_caliper, finish_calipers, fill_sheet),
+        *(skip, retake, start_again, correct_tag, include, point, finish, confirm, confirm_away),
+        *(call_bare, reopen, mark_hidden, mark_king, remove, match, add_by_hand, enter_size),
+        *(enter_count, enter_caliper, finish_calipers, fill_sheet),
     )
 }

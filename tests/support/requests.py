@@ -6,9 +6,12 @@ from datetime import date
 from typing import Any
 
 from fieldcam.commands import CommandOutcome
-from fieldcam.commands.fruitlets import Pick, add_by_hand
+from fieldcam.commands.checks import ShownList, add_hidden, confirm_list
+from fieldcam.commands.fruitlets import Pick, add_by_hand, record_statement
 from fieldcam.commands.visit import OpenVisit
+from fieldcam.journal.events import Missing
 from fieldcam.session.interface import Walk
+from fieldcam.types import Answer
 
 Command = Callable[..., str | CommandOutcome]
 
@@ -57,15 +60,44 @@ def on(
     return do(lambda visit: command(visit, pick(visit, number, tag_id, day), *arguments))
 
 
-def one_more(diameter_mm: float | None = None) -> Request:
-    """Request that a fruitlet be added by hand to the current scan."""
+def on_list(
+    command: Command, *arguments: object, tag_id: int | None = None, day: date | None = None
+) -> Request:
+    """Request a command about a list as it is when the command runs, by default the current one."""
 
-    def add(visit: OpenVisit) -> CommandOutcome:
+    def run(visit: OpenVisit) -> str | CommandOutcome:
+        scan = visit.require_tag() if tag_id is None else tag_id, day or visit.now.day
+        return command(visit, ShownList(*scan, visit.now.season.load_list(*scan)), *arguments)
+
+    return do(run)
+
+
+CONFIRM = on_list(confirm_list, True)
+"""The current list is confirmed at the tree."""
+
+
+def one_more(diameter_mm: float | None = None) -> Request:
+    """Request that the current scan get one more fruitlet, which is hidden or sized by hand."""
+
+    def add(visit: OpenVisit) -> str:
         now, tag_id = visit.now, visit.require_tag()
         new = Pick.of_new(now.season, tag_id, now.day, now.load_list(tag_id))
+        assert diameter_mm is not None
         return add_by_hand(visit, new, diameter_mm)
 
-    return do(add)
+    return on_list(add_hidden) if diameter_mm is None else do(add)
+
+
+def answer_as_0_8(visit: OpenVisit, pick: Pick, answer: Answer) -> str:
+    """Store an answer about one fruitlet as version 0.8.0 did, because journals still hold them."""
+    record_statement(visit, pick, Missing, answer=answer, is_present=answer is Answer.HIDDEN)
+    return "Answered."
+
+
+def keep_hidden(visit: OpenVisit, pick: Pick) -> CommandOutcome:
+    """Say that a missing fruitlet is hidden."""
+    listed = visit.now.season.load_list(pick.tag_id, pick.day)
+    return add_hidden(visit, ShownList(pick.tag_id, pick.day, listed), pick.number)
 
 
 def apply(visit: OpenVisit, request: Request, confirmed: bool = False) -> str:

@@ -14,25 +14,30 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from support.crews import describe
 from support.factories.clusters import made_view, ring
-from support.requests import Request, apply, do, on, one_more
+from support.requests import CONFIRM, Request, apply, do, keep_hidden, on, on_list, one_more
 from support.sync import Laptop
 from support.walks.grown import DAYS, grown_field
 from support.walks.stored import StoredWalk
 
 from fieldcam.commands.caliper_sheet import build_caliper_record
 from fieldcam.commands.calipers import enter_caliper, finish_calipers, open_cluster
-from fieldcam.commands.captures import (
+from fieldcam.commands.captures import correct_tag, retake, write_note
+from fieldcam.commands.checks import (
+    Outline,
+    ShownList,
     add_outline,
-    correct_tag,
-    retake,
-    switch_target,
-    write_note,
+    answer_link,
+    call_bare,
+    confirm_list,
+    include,
+    remove,
+    reopen,
 )
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import enter_size, mark_king, mark_missing, match, strike
+from fieldcam.commands.fruitlets import enter_size, mark_king, match
 from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.commands.scans import finish_scan
-from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.undo import redo, undo_in_cluster, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import load_clusters
 from fieldcam.dataset.teamwork import resolve_conflict
@@ -98,6 +103,13 @@ def plan_route(crew: Crew, n: int) -> None:
     crew.setup.plan_route(PlannedRoute(tuple(stops), ()))
 
 
+def include_gray_ring(visit: OpenVisit, index: int) -> str:
+    shown = ShownList(11, visit.now.day, visit.now.load_list(11))
+    if not (unlisted := shown.listed.unlisted):
+        raise CommandRefusedError("There is no gray ring.")
+    return include(visit, shown, unlisted[index % len(unlisted)][0])
+
+
 COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "finish_calipers": lambda n: [
         do(open_cluster, 21),
@@ -109,11 +121,16 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "finish_scan": lambda n: [do(finish_scan)],
     "retake": lambda n: [do(retake)],
     "correct_tag": lambda n: [do(correct_tag, 11 + n)],
-    "switch_target": lambda n: [do(switch_target)],
+    "include": lambda n: [do(include_gray_ring, n)],
+    "confirm_list": lambda n: [on_list(confirm_list, bool(n % 2))],
+    "call_bare": lambda n: [on_list(call_bare)],
+    "answer_link": lambda n: [CONFIRM, on_list(answer_link, bool(n % 2))],
+    "reopen": lambda n: [CONFIRM, on_list(reopen)],
+    "redo": lambda n: [do(undo_last), do(redo)],
     "write_note": lambda n: [do(write_note, "hail")],
-    "mark_missing": lambda n: [on(None, mark_missing, [*Answer][n % 2])],
+    "add_hidden": lambda n: [on(None, keep_hidden) if n % 2 else one_more()],
     "mark_king": lambda n: [on(n + 1, mark_king)],
-    "strike": lambda n: [on(n + 1, strike)],
+    "remove": lambda n: [on(n + 1, remove)],
     "add_by_hand": lambda n: [do(go_to, 11), one_more(9.0 + n)],
     "match": lambda n: [on(1, match, n)],
     "enter_size": lambda n: [on(1, enter_size, n + 1, 9.0 + n)],
@@ -122,12 +139,12 @@ COMMANDS: dict[str, Callable[[int], Sequence[Request]]] = {
     "step": lambda n: [do(step, 1)],
     "go_to_next_tree": lambda n: [do(go_to_next_tree)],
     "undo_last": lambda n: [do(undo_last)],
-    "undo_fruitlets": lambda n: [do(undo_fruitlets, 11)],
+    "undo_in_cluster": lambda n: [do(undo_in_cluster, 11)],
 }
 OTHER_ACTIONS: dict[str, Callable[[Crew, int], object]] = {
     "shoot": take_photo,
     "outline": lambda crew, n: add_outline(
-        crew.visit, [*crew.visit.now.season.captures][-1], MISSED[n % 2], is_span=False
+        crew.visit, Outline([*crew.visit.now.season.captures][-1], MISSED[n % 2], None)
     ),
     "plan_route": plan_route,
     "set_trees": lambda crew, n: crew.setup.set_trees(len(crew.visit.now.season.trees) + n),

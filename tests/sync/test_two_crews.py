@@ -19,8 +19,8 @@ from support.walks.stored import StoredWalk
 
 from fieldcam.commands.blocks import import_route
 from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import strike
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.reprocess import activate_results, list_candidates, reprocess_captures
@@ -47,7 +47,7 @@ CORRECTIONS: dict[str, Callable[[OpenVisit, str], object]] = {
         Missing(visit.id, 11, number=9, answer=Answer.FALLEN)
     ),
     "added": lambda visit, _: apply(visit, one_more()),
-    "excluded": lambda visit, _: apply(visit, on(2, strike)),
+    "excluded": lambda visit, _: apply(visit, on(2, remove)),
     "spray": lambda visit, block: visit.store.append(Sprayed(block, DAYS[0], "NAA")),
     "target 80": lambda visit, block: visit.store.append(SettingChanged(block, TARGET, 80.0)),
     "target 90": lambda visit, block: visit.store.append(SettingChanged(block, TARGET, 90.0)),

@@ -7,7 +7,8 @@ from pathlib import Path
 import numpy as np
 
 from fieldcam.calibration.rig import format_rectified_calibration
-from fieldcam.commands.fruitlets import enter_size, mark_king, strike
+from fieldcam.commands.checks import remove
+from fieldcam.commands.fruitlets import enter_size, mark_king
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import to_pixel
 from fieldcam.commands.visit import OpenVisit
@@ -71,14 +72,14 @@ class Photographed:
 
 
 def corrected_field(folder: Path) -> Path:
-    """Store tag 11 with a strike, a king, sizes and a note, and tag 12 with a switched target."""
+    """Store tag 11 with a remove, a king, sizes and a note, and tag 12 with a switched target."""
     field = Photographed(folder)
     with field.store as store:
         capture, other = field.take(11), field.take(12)
         visit = OpenVisit(store, field.visit)
         for request in (
             do(go_to, 11),
-            on(1, strike),
+            on(1, remove),
             on(2, mark_king),
             one_more(7.5),
             on(2, enter_size, 5, 9.2),

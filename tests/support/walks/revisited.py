@@ -43,7 +43,7 @@ class Revisited:
     def state(self) -> WalkState:
         visit = OpenVisit(self.made.store, self.visit)
         visit.move_to(TAG)
-        return replace(visit.build_state(), free_bytes=72_000_000_000)
+        return replace(visit.build_state(), is_at_tree=True, free_bytes=72_000_000_000)
 
 
 @contextmanager
