@@ -97,6 +97,8 @@ class CaptureMachine:
         """Whether the current scan has an outcome, and needs and awaits no view."""
         self._has_just_finished = False
         """Whether it has become complete since the operator came to its cluster."""
+        self.is_at_cluster = False
+        """Whether the camera has pointed at the current cluster since it became the current one."""
 
         # The camera and its photos.
         self._camera = CameraState.OPENING
@@ -307,6 +309,8 @@ class CaptureMachine:
         if tag_id != self._retaking:
             self._retaking = None
         if tag_id != self._tag_id:
+            if self._tag_id is not None:  # Otherwise, a photo has just revealed its tag.
+                self.is_at_cluster = False
             self._has_just_finished = False
             self._failures = 0
             if self._orbit is not None and self._orbit.tag_id != tag_id:
@@ -346,6 +350,8 @@ class CaptureMachine:
                 self._end_pass()
             return
         self._failures = 0
+        if photo.tag_id == self._tag_id:
+            self.is_at_cluster = True
         if not photo.is_followed and photo.tag_id == self._tag_id:
             self._has_tried = True
         is_of_circled_cluster = False
@@ -520,6 +526,7 @@ class CaptureMachine:
     def _begin_stay(self, tag_id: int) -> None:
         """Forget the earlier attempts at a cluster that the camera comes to, if it is still due."""
         self._has_tried = False
+        self.is_at_cluster = True
         if self._route.get_state(tag_id).is_due:
             self._passes_by_tag[tag_id] = 0
             self._failures = 0
@@ -530,7 +537,8 @@ class CaptureMachine:
         stop = self._route.find_stop(tag_id)
         state = self._route.get_state(tag_id)
         # A cluster that was bare on an earlier day needs no scan, but may have one.
-        may_have_fruit = state is ScanState.BARE and stop is not None and stop.counted is None
+        is_stated_today = stop is None or stop.counted is not None or stop.is_confirmed
+        may_have_fruit = state is ScanState.BARE and not is_stated_today
         if not (state.is_due or may_have_fruit) or tag_id in self._analyzing:
             return False
         if self._orbit is None or self._orbit.tag_id != tag_id:

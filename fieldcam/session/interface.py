@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Concatenate, ParamSpec, Protocol
 
 from fieldcam.commands import CommandOutcome
+from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.types import EntryId
 from fieldcam.types.results import PointPx, SpanPx
@@ -37,13 +38,19 @@ class Walk(Protocol):
                 walk only guides the aim, and the operator presses the shutter.
         """
 
-    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
-        """Measure a fruit that the operator points at in a photo, and add it to its cluster.
+    def measure_at(
+        self, capture: EntryId, at_px: PointPx | SpanPx, pick: Pick | None = None
+    ) -> None:
+        """Measure a fruit in a photo by hand.
+
+        If the network sizes the fruit at a point, that joins the list. In every other case, the
+        answer is `Measured`, and nothing is stored.
 
         Args:
             capture: The ID of an analyzed capture, of any visit.
-            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of two opposite edges, in
-                the rectified left image.
+            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of a circle's diameter,
+                in the rectified left image.
+            pick: The listed fruitlet that it is, if that is known.
         """
 
     def restart_analysis(self) -> None:

@@ -6,11 +6,13 @@ from enum import Enum, auto
 
 from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.capturing.machine import PassEnded, PassStarted
+from fieldcam.commands.checks import Outline
 from fieldcam.commands.errors import Alternative, DateChange
 from fieldcam.commands.state import WalkState
 from fieldcam.errors import FieldcamError
-from fieldcam.types import ImageU8, SavedCapture
+from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
+from fieldcam.types.results import PointPx, SpanPx
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,6 +132,18 @@ class Refused:
 
 
 @dataclass(frozen=True, slots=True)
+class Measured:
+    """A measurement by hand that is not on a list: a circle's, or a point's that has failed."""
+
+    capture: EntryId
+    at_px: PointPx | SpanPx
+    outline: Outline | None
+    """The fruit in the circle, or None if it has no size."""
+    problem: str = ""
+    """Why it has none, if that is known."""
+
+
+@dataclass(frozen=True, slots=True)
 class ConfirmationRequested:
     """A command runs only if the operator confirms it."""
 
@@ -173,6 +187,7 @@ Message = (
     | PassEnded
     | Done
     | Refused
+    | Measured
     | ConfirmationRequested
     | DateConfirmationRequested
     | Previewed

@@ -17,8 +17,9 @@ from fieldcam.capturing.analysis import (
     record_analysis,
 )
 from fieldcam.capturing.calibration import CameraCalibration
-from fieldcam.commands.captures import add_outline
+from fieldcam.commands.checks import Outline, add_outline
 from fieldcam.commands.errors import CommandRefusedError
+from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.scans import store_final_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import (
@@ -29,7 +30,7 @@ from fieldcam.errors import (
 )
 from fieldcam.journal import events
 from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.session.messages import CorruptionFound, Done, Listener, ProviderFailed, Refused
+from fieldcam.session.messages import CorruptionFound, Done, Listener, Measured, ProviderFailed
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
@@ -190,8 +191,8 @@ class AnalysisQueue:
             self.notify(CorruptionFound(message))
         self.reanalyze(captures)
 
-    def measure_at(self, key: EntryId, at_px: PointPx | SpanPx) -> None:
-        """Have the worker measure the fruit at a point or span, which is then added to the capture.
+    def measure_at(self, key: EntryId, at_px: PointPx | SpanPx, pick: Pick | None) -> None:
+        """Have the worker measure the fruit at a point or span, as in `Walk.measure_at`.
 
         Raises:
             CommandRefusedError: If the capture has no result.
@@ -202,35 +203,33 @@ class AnalysisQueue:
         saved = season.locate_files(capture)
         result = season.load_view(capture).result
         calibrated = None if self.calibration is None else self.calibration.attach_to(saved)
-        is_span = len(at_px) == 4  # A span is x1, y1, x2, y2, and a point is x, y.
         future = self.analysis.measure_at(calibrated or saved, result, at_px)
         future.add_done_callback(
-            lambda done: self.post(partial(self._handle_measurement, saved, is_span, done))
+            lambda done: self.post(partial(self._handle_measurement, saved, at_px, pick, done))
         )
 
     def _handle_measurement(
-        self, saved: SavedCapture, is_span: bool, done: Future[EncodedResult]
+        self,
+        saved: SavedCapture,
+        at_px: PointPx | SpanPx,
+        pick: Pick | None,
+        done: Future[EncodedResult],
     ) -> None:
-        """Store the fruitlet that the worker measured, or report why there is none.
-
-        `saved` is the capture as it was when the operator pointed at it, and `is_span` says whether
-        they marked two edges instead of one point.
-        """
+        """List the fruit that the network has sized at a point, or else report the measurement."""
+        is_circle = len(at_px) == 4  # A span is x1, y1, x2, y2, and a point is x, y.
         try:
-            fruitlets = done.result().decoded.fruitlets
+            sized = [fruit for fruit in done.result().decoded.fruitlets if fruit.diameter_mm]
         except FieldcamError as error:
-            self.notify(Refused(str(error)))
+            self.notify(Measured(saved.key, at_px, None, error.message))
             return
-        key = saved.key
-        if self.visit.now.season.captures[key].correction_name != saved.correction:
-            self.notify(Refused("The photo's calibration has just changed. Point at it again."))
+        outline = Outline(saved.key, sized[0], saved.correction, is_circle) if sized else None
+        if outline is None or is_circle:
+            self.notify(Measured(saved.key, at_px, outline))
             return
-        detection = fruitlets[0] if fruitlets else None
         try:
-            message = self.visit.store.transact(add_outline, self.visit, key, detection, is_span)
-            self.notify(Done(message))
+            self.notify(Done(self.visit.store.transact(add_outline, self.visit, outline, pick)))
         except CommandRefusedError as refusal:
-            self.notify(Refused(refusal.message, refusal.alternative))
+            self.notify(Measured(saved.key, at_px, None, refusal.message))
 
     def submit_pending(self, again: bool) -> None:
         """Submit the block's captures that an earlier run of the app or worker left unanalyzed.

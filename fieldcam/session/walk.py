@@ -38,12 +38,8 @@ from fieldcam.commands.errors import (
     DateChange,
     DateChangedError,
 )
-from fieldcam.commands.navigation import (
-    check_photo_is_due,
-    follow_aim,
-    move_to_subject,
-    plan_shot,
-)
+from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands.navigation import check_photo_is_due, follow_aim, move_to_subject, plan_shot
 from fieldcam.commands.scans import end_pass
 from fieldcam.commands.visit import OpenVisit, VisitReader
 from fieldcam.errors import FieldcamError
@@ -202,15 +198,11 @@ class LiveWalk:
         if not is_on:
             self._submit(self._previews.wake)
 
-    def measure_at(self, capture: EntryId, at_px: PointPx | SpanPx) -> None:
-        """Measure a fruit that the operator points at in a photo, and add it to its cluster.
-
-        Args:
-            capture: The ID of an analyzed capture, of any visit.
-            at_px: The x, y of a point on the fruit, or the x1, y1, x2, y2 of two opposite edges, in
-                the rectified left image.
-        """
-        self._submit(partial(self._results.measure_at, capture, at_px))
+    def measure_at(
+        self, capture: EntryId, at_px: PointPx | SpanPx, pick: Pick | None = None
+    ) -> None:
+        """Measure a fruit in a photo by hand, as in `Walk.measure_at`."""
+        self._submit(partial(self._results.measure_at, capture, at_px, pick))
 
     def restart_analysis(self) -> None:
         """Restart a stopped worker and analyze the pending captures."""
@@ -368,7 +360,9 @@ class LiveWalk:
         if preview is None:
             self._machine.on_preview(None)
             return
+        was_at_cluster = self._machine.is_at_cluster
         cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
+        self._is_stale |= self._machine.is_at_cluster != was_at_cluster
         if cue is not None:
             is_behind = len(self._results.in_progress) > MAX_WAITING_VIEWS
             self._previews.show(messages.Previewed(preview.left, cue), is_behind)
@@ -462,6 +456,7 @@ class LiveWalk:
         published = replace(
             state,
             fruitlets=machine.advice.apply(fruitlet_list),
+            is_at_tree=machine.is_at_cluster,
             camera=machine.camera,
             camera_error=self._camera_error,
             camera_notes=self._camera_notes,

@@ -518,6 +518,17 @@ def test_press_is_dropped_if_the_camera_is_lost_and_previews_resume(operator: Op
     assert len(operator.photos) == ARC_VIEWS
 
 
+def test_operator_is_at_a_cluster_only_once_the_camera_has_pointed_at_it(
+    operator: Operator,
+) -> None:
+    answers = [operator.machine.is_at_cluster]
+    operator.scan()
+    answers.append(operator.machine.is_at_cluster)
+    operator.tag_id = NEXT  # As if it had been chosen on the Route screen.
+    operator.obey()
+    assert [*answers, operator.machine.is_at_cluster] == [False, True, False]
+
+
 def test_pass_ends_when_the_frames_stop(operator: Operator) -> None:
     operator.play(operator.hand.hold(1))
     for _ in range(20):

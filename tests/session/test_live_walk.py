@@ -6,14 +6,14 @@ from time import monotonic
 
 import pytest
 from support.factories.results import encoded
-from support.requests import RESTART, SHOOT, Request, do, on
+from support.requests import CONFIRM, RESTART, SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
-from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
+from fieldcam.commands.captures import correct_tag, retake, write_note
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import Alternative
-from fieldcam.commands.fruitlets import strike
 from fieldcam.commands.navigation import go_to, skip_cluster, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import Stage, WalkState
@@ -237,8 +237,8 @@ def test_a_walk_resumes_where_it_stopped(walk: WalkHarness) -> None:
 def test_only_a_listed_fruitlet_can_be_removed(walk: WalkHarness) -> None:
     walk.start()
     walk.shoot(make_walk_result(11, 3))
-    walk.after(on(1, strike), Done)
-    _, state = walk.after(on(9, strike), Refused)
+    walk.after(on(1, remove), Done)
+    _, state = walk.after(on(9, remove), Refused)
     assert state.shown is not None and len(state.shown.numbers) == 2
 
 
@@ -311,8 +311,8 @@ def test_capture_adds_a_view_unless_the_last_was_rejected(walk: WalkHarness) -> 
 DECISIONS: dict[str, tuple[Request, str]] = {
     "finish": (do(finish_scan), "the decision"),
     "retake": (do(retake), "the retake"),
-    "strike": (on(1, strike), "the strike"),
-    "target": (do(switch_target), "the target choice"),
+    "remove": (on(1, remove), "removing the fruitlet"),
+    "confirm": (CONFIRM, "the confirmation"),
     "note": (do(write_note, "a leaf"), "the note"),
     "skip": (do(skip_cluster), "the skip"),
 }

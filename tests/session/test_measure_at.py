@@ -11,15 +11,15 @@ from support.sync import Laptop, Office, give_each_folder_its_disk
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY, NEAR_TAG
 
-from fieldcam.commands.captures import switch_target
+from fieldcam.commands.checks import add_outline
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_fruitlets, undo_last
+from fieldcam.commands.undo import undo_in_cluster, undo_last
 from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
 from fieldcam.io.coco import _annotations
 from fieldcam.journal.events import Outlined
-from fieldcam.session.messages import Done, Refused
+from fieldcam.session.messages import Done, Measured
 from fieldcam.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
 
@@ -41,7 +41,7 @@ def shoot(walk: WalkHarness) -> EntryId:
 
 
 def point(
-    walk: WalkHarness, capture: EntryId, found: Detection | None, outcome: type[Done | Refused]
+    walk: WalkHarness, capture: EntryId, found: Detection | None, outcome: type[Done | Measured]
 ) -> WalkState:
     walk.analysis.outcomes.append(make_analysis_result([] if found is None else [found]))
     return walk.after(ask("measure_at", capture, SPOT), outcome)[1]
@@ -79,13 +79,6 @@ def test_pointed_fruitlet_is_tracked_and_exported_with_its_mask(walk: WalkHarnes
     assert list(_annotations(reviewed))[-1]["area"] == POINTED.mask.area_px
 
 
-def test_pointed_fruitlet_stays_when_the_target_changes(walk: WalkHarness) -> None:
-    capture = shoot(walk)
-    point(walk, capture, POINTED, Done)
-    walk.after(do(switch_target), Done)
-    assert get_sizes(walk.store, capture) == (8.25,)
-
-
 @pytest.mark.parametrize(
     ("x_px", "sizes_mm"),
     [(131.0, (8.25, 9, 11)), (138.0, (8.25, 9, 11)), (300.0, (8.25, 9, 10, 11))],
@@ -97,36 +90,26 @@ def test_span_replaces_the_outline_at_its_center_and_can_be_undone(
     capture = shoot(walk)
     spanned = made_fruitlet(0, (x_px, 100.0), 8.25, cluster=None, flags=(Flag.MANUAL,), sd_mm=0.3)
     walk.analysis.outcomes.append(make_analysis_result([spanned]))
-    walk.after(ask("measure_at", capture, (x_px - 9, 100, x_px + 9, 100)), Done)
+    measured, _ = walk.after(ask("measure_at", capture, (x_px - 9, 100, x_px + 9, 100)), Measured)
+    assert get_sizes(walk.store, capture) == (9, 10, 11)
+    walk.after(do(add_outline, measured.outline), Done)
     assert get_sizes(walk.store, capture) == sizes_mm
-    walk.after(do(undo_fruitlets, 11), Done)
+    walk.after(do(undo_in_cluster, 11), Done)
     assert get_sizes(walk.store, capture) == (9, 10, 11)
 
 
-def test_uncertain_outline_is_counted_without_a_size(walk: WalkHarness) -> None:
-    capture = shoot(walk)
-    unsized = replace(POINTED, diameter_mm=None, sd_mm=None, flags=(Flag.UNCERTAIN, Flag.MANUAL))
-    shown = point(walk, capture, unsized, Done).shown
-    assert shown is not None and len(shown.numbers) == 4
-    point(walk, capture, unsized, Refused)
-    shown = point(walk, capture, POINTED, Done).shown
-    assert shown is not None and len(shown.numbers) == 4
-    assert get_sizes(walk.store, capture) == (8.25, 9, 10, 11)
-
-
-@pytest.mark.parametrize("found", [None, replace(POINTED, center_px=(131.0, 101.0))])
-def test_nothing_is_added_for_foliage_or_a_measured_fruitlet(
+@pytest.mark.parametrize("found", [None, replace(POINTED, diameter_mm=None, sd_mm=None)])
+def test_nothing_is_added_unless_the_network_gives_a_size(
     walk: WalkHarness, found: Detection | None
 ) -> None:
     capture = shoot(walk)
-    point(walk, capture, found, Refused)
-    assert get_sizes(walk.store, capture) == (9, 10, 11)
+    assert point(walk, capture, found, Measured).fruitlets.present == 3
 
 
-def test_worker_error_is_a_refusal(walk: WalkHarness) -> None:
+def test_worker_error_offers_a_circle(walk: WalkHarness) -> None:
     capture = shoot(walk)
     walk.analysis.outcomes.append(InputError("No depth."))
-    assert walk.after(ask("measure_at", capture, SPOT), Refused)[1].failed == 0
+    assert walk.after(ask("measure_at", capture, SPOT), Measured)[1].failed == 0
 
 
 @pytest.mark.parametrize("is_detected", [False, True])

@@ -7,21 +7,21 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from support.requests import SHOOT, Request, do, on
+from support.requests import CONFIRM, SHOOT, Request, do, keep_hidden, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.capturing.analysis import VerdictReady
-from fieldcam.commands.captures import correct_tag, retake, switch_target
+from fieldcam.commands.captures import correct_tag, retake
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import DateChange
-from fieldcam.commands.fruitlets import mark_missing, strike
 from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
 from fieldcam.journal.events import BlockCreated
 from fieldcam.session.messages import Changed, DateConfirmationRequested, Done, Refused, Saved
-from fieldcam.types import Answer, RawPair, ScanState
+from fieldcam.types import RawPair, ScanState
 from fieldcam.types.state import CameraState
 
 BUSY = "A photo is being taken. Wait until it is saved."
@@ -98,10 +98,9 @@ def test_presses_do_not_queue(walk: WalkHarness) -> None:
 DECISIONS: dict[str, Request] = {
     "finish": do(finish_scan),
     "retake": do(retake),
-    "fallen": on(None, mark_missing, Answer.FALLEN),
-    "hidden": on(None, mark_missing, Answer.HIDDEN),
-    "target": do(switch_target),
-    "strike": on(1, strike),
+    "confirm": CONFIRM,
+    "hidden": on(None, keep_hidden),
+    "remove": on(1, remove),
     "tag": do(correct_tag, 12),
 }
 

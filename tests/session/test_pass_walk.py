@@ -10,8 +10,9 @@ import pytest
 from support.commands import COMMANDS, Case
 from support.factories.clusters import Pose, made_view, ring
 from support.factories.results import encoded
+from support.gestures import LOOPS
 from support.outcomes import Rows, read_counted, read_list
-from support.requests import SHOOT, STOP_PREVIEW, Request, ask, do, on
+from support.requests import CONFIRM, SHOOT, STOP_PREVIEW, Request, ask, do, keep_hidden, on
 from support.walks.grown import photograph
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, Revisited
@@ -21,22 +22,15 @@ from support.walks.stored import FIRST_DAY, list_actions
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import (
-    Pick,
-    mark_missing,
-    match,
-)
+from fieldcam.commands.fruitlets import Pick, match
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import BlockCreated, Moved
 from fieldcam.session import messages
-from fieldcam.types import Action, Answer, ScanState
-from fieldcam.types.scans import (
-    MAX_TURN_DEG,
-    NextStep,
-)
+from fieldcam.types import Action, ScanState
+from fieldcam.types.scans import MAX_TURN_DEG, NextStep
 
 TAGS, NEW = (11, 12, 21), 99
 
@@ -114,7 +108,7 @@ def test_short_pass_counts_only_if_a_person_keeps_it(second: SteppedWalk) -> Non
 
 @pytest.mark.integration
 @pytest.mark.parametrize(("degrees", "views"), [(80, ARC_VIEWS + 1), (60, ARC_VIEWS)])
-def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
+def test_missing_fruitlet_gets_one_more_look_and_then_a_check(
     second: SteppedWalk, degrees: float, views: int
 ) -> None:
     second.scan(11, degrees)
@@ -125,8 +119,25 @@ def test_missing_fruitlet_gets_one_more_look_and_then_a_question(
         second.play(second.hand.swing(-25, 1), second.hand.hold(1))
         second.analyze_all(hidden=GONE)
     assert (second.state.fruitlets.next_step, len(list_captures(second))) == ("confirm", views)
-    second.send(on(None, mark_missing, Answer.FALLEN))
+    second.send(CONFIRM)
     assert second.state.scan_state is ScanState.MEASURED
+
+
+@pytest.mark.integration
+def test_loop_gets_one_more_look_only_for_a_hidden_fruitlet(second: SteppedWalk) -> None:
+    hand = second.hand
+    hand.yaw_deg, hand.rise_deg = LOOPS["oval"][0]
+    second.play(hand.walk_to(11), hand.hold(1), hand.trace(LOOPS["oval"], 7), hand.stay())
+    second.analyze_all(hidden=GONE)
+    views = len(list_captures(second))
+    assert second.state.fruitlets.next_step is NextStep.CONFIRM
+    (missing,) = second.state.fruitlets.missing
+    second.send(on(missing.number, keep_hidden))
+    assert second.state.fruitlets.next_step.is_move
+    second.send(SHOOT)
+    second.expose()
+    second.analyze_all(hidden=GONE)
+    assert (second.state.fruitlets.next_step, len(list_captures(second))) == ("confirm", views + 1)
 
 
 def test_one_usable_view_of_a_pass_does_not_complete_a_first_visit(harness: WalkHarness) -> None:

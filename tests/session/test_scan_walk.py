@@ -9,14 +9,25 @@ import pytest
 from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
 from support.factories.cues import tag
 from support.factories.results import encoded, make_analysis_result
-from support.requests import SHOOT, START_PREVIEW, Request, ask, do, on, one_more
+from support.requests import (
+    CONFIRM,
+    SHOOT,
+    START_PREVIEW,
+    Request,
+    ask,
+    do,
+    keep_hidden,
+    on,
+    on_list,
+    one_more,
+)
 from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import retake, write_note
-from fieldcam.commands.fruitlets import mark_missing
+from fieldcam.commands.checks import confirm_list
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
@@ -37,7 +48,6 @@ from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (
     Action,
     AnalysisResult,
-    Answer,
     Flag,
     Presence,
     Reason,
@@ -46,7 +56,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.scans import MAX_VIEWS, MOVES, FruitletList, NextStep
+from fieldcam.types.scans import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
 
 pytestmark = pytest.mark.integration
 ALL, NUMBER = later(ring()), 3
@@ -133,36 +143,32 @@ def test_later_visit_stops_once_each_fruitlet_is_sized(second: WalkHarness) -> N
     second.after(second.after(SHOOT, ConfirmationRequested)[0].confirm, Saved)
 
 
-@pytest.mark.parametrize(
-    ("answer", "presence"), [(Answer.FALLEN, Presence.FALLEN), (Answer.HIDDEN, Presence.SEEN)]
-)
-def test_last_views_end_in_a_question_about_one_fruitlet(
-    second: WalkHarness, answer: Answer, presence: Presence
-) -> None:
-    angles_deg = (0, 20, -20, 40, -40, 10, -10, 30, -30, 50)
+@pytest.mark.parametrize("presence", [Presence.FALLEN, Presence.SEEN])
+def test_last_views_end_in_a_check(second: WalkHarness, presence: Presence) -> None:
+    angles_deg = (0, 20, -20, 40, -40, 10, -10, 30, -30)
     *before, state = (second.shoot(view(without(ALL), each)) for each in angles_deg)
     assert all(each.fruitlets.next_step in MOVES for each in before)
-    assert (len(state.fruitlets.used), state.fruitlets.next_step) == (MAX_VIEWS, NextStep.CONFIRM)
+    assert (len(state.fruitlets.used), state.fruitlets.next_step) == (PASS_VIEWS, NextStep.CONFIRM)
     assert list_unsettled(state) == [NUMBER] and f" {NUMBER} " in build_band(state, None).sentence
-    _, state = second.after(on(None, mark_missing, answer), Done)
+    if presence is Presence.SEEN:
+        assert second.after(on(NUMBER, keep_hidden), Done)[1].fruitlets.next_step in MOVES
+    _, state = second.after(CONFIRM, Done)
     assert (state.tag_id, state.fruitlets.next_step) == (TAG, NextStep.DONE)
-    assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
-    assert list_actions(second.made.season, second.now.day) == [Action.ACCEPT] * MAX_VIEWS
-    second.after(on(NUMBER, mark_missing, answer), Done)
+    assert second.after(do(undo_last), Done)[1].fruitlets.needs_check
+    assert list_actions(second.made.season, second.now.day) == [Action.ACCEPT] * PASS_VIEWS
+    second.after(CONFIRM, Done)
     assert list_finished(second)[NUMBER] is presence
 
 
 def test_sized_or_unknown_fruitlet_cannot_be_marked_missing(second: WalkHarness) -> None:
     before = second.shoot(view(without(ALL))).fruitlets
     for number in (1, 9):
-        for answer in Answer:
-            assert second.after(on(number, mark_missing, answer), Refused)[1].fruitlets == before
+        assert second.after(on(number, keep_hidden), Refused)[1].fruitlets == before
 
 
 def test_cluster_that_lost_all_fruitlets_can_be_finished(second: WalkHarness) -> None:
     second.shoot(flawed(view([]), ReasonCode.NO_FRUITLETS))
-    for _ in range(6):
-        _, state = second.after(on(None, mark_missing, Answer.FALLEN), Done)
+    _, state = second.after(CONFIRM, Done)
     assert (state.fruitlets.next_step, state.fruitlets.on_tree) == (NextStep.DONE, 0)
     assert build_band(state, None).headline == "✓ BARE"
     _, state = second.after(do(finish_scan), Done)
@@ -187,7 +193,7 @@ def test_one_more_fruitlet_keeps_the_scan_going_until_a_view_finds_it(first: Wal
     _, state = first.after(one_more(), Done)
     assert state.fruitlets.next_step in MOVES and list_unsettled(state) == [6]
     listed = first.shoot(view(ring(), 50)).fruitlets
-    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
+    assert (listed.next_step, listed.on_tree) == (NextStep.CONFIRM, 6)
     assert (listed.fruitlets[-1].number, listed.fruitlets[-1].diameter_mm) == (6, 8.0)
 
 
@@ -234,7 +240,7 @@ def test_pointing_at_a_missing_fruitlet_gives_it_back_its_number(second: WalkHar
     found = replace(view(ALL).fruitlets[GONE], cluster=None, flags=(Flag.MANUAL,))
     second.analysis.outcomes.append(make_analysis_result([found]))
     listed = second.after(ask("measure_at", state.shown.id, found.center_px), Done)[1].fruitlets
-    assert (listed.next_step, listed.on_tree) == (NextStep.DONE, 6)
+    assert (listed.next_step, listed.on_tree) == (NextStep.CONFIRM, 6)
     assert listed.fruitlets[NUMBER - 1].rate_mm_per_day == pytest.approx(GROWN / DAYS)
     assert list_unsettled(second.after(do(undo_last), Done)[1]) == [NUMBER]
 
@@ -247,7 +253,7 @@ def test_scan_of_an_earlier_visit_can_be_answered_and_finished(tmp_path: Path) -
         cluster.photograph(cluster.visit, without(ALL), Pose(leaf_mm={"from": 8, "to": 40}))
         day = FIRST_DAY + timedelta(DAYS)
         walk.start()
-        walk.after(on(NUMBER, mark_missing, Answer.FALLEN, day=day), Done)
+        walk.after(on_list(confirm_list, True, day=day), Done)
         _, state = walk.after(do(finish_scan, (TAG, day)), Done)
         assert (state.tag_id, state.fruitlets.count_before) == (TAG, 5)
         walk.previews.tags = (tag(TAG),)
