@@ -50,6 +50,7 @@ STATE_LABELS = {
 }
 AMBIGUITY_NOTES = {
     Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster, so the scan is not used.",
+    Ambiguity.UNLIKE_LATER_VISIT: "A later list is of another cluster, so the scan is not used.",
     Ambiguity.UNLIKE_LAST_VISIT: "The fruitlets do not fit the last visit's, so the scan is not"
     " used.",
     Ambiguity.MIXED_VIEWS: "A view shows the tag beside other fruitlets.",
@@ -202,6 +203,9 @@ def _import(request: ImportRequest, as_json: bool) -> None:
     }
     lines = [*(withdrawal.label for withdrawal in report.withdrawals), *report.format_files()]
     lines += _format_scans(report.scans)
+    if unchecked := sorted({scan.tag_id for scan in report.scans if scan.listed.needs_check}):
+        tags = ", ".join(map(str, unchecked))
+        lines += ["", f"To check (run `fieldcam`, and press C on the Route screen): tag {tags}"]
     if report.retakes:
         lines += ["", "Film again:", *(f"  {retake.label}" for retake in report.retakes)]
     emit_either(as_json, document, [*lines, "", notice])
@@ -257,7 +261,7 @@ def _list_notes(scan: ImportedScan) -> list[str]:
         for row in listed.unsettled
     ]
     if listed.ambiguity is not None:
-        notes.append(f"{AMBIGUITY_NOTES[listed.ambiguity]} Check it on the Cluster screen.")
+        notes.append(AMBIGUITY_NOTES[listed.ambiguity])
     return notes
 
 
@@ -272,6 +276,7 @@ def _describe_scan(scan: ImportedScan) -> dict[str, object]:
         "tag": scan.tag_id,
         "state": scan.state.value,
         "outcome": scan.listed.outcome.value,
+        "needs_check": scan.listed.needs_check,
         "views": scan.views,
         "usable_views": len(scan.listed.used),
         "fruitlets": fruitlets,

@@ -7,7 +7,6 @@ from functools import cache
 from statistics import median
 
 from fieldcam.commands.state import DisplayedCapture
-from fieldcam.report.photos import get_outline
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
@@ -76,13 +75,6 @@ class VisitComparison:
             visit for pair in self.pairs for visit in (pair.before, pair.now) if visit is not None
         ]
 
-    def find_photo(self, number: int | None) -> DisplayedCapture | None:
-        """Return the photo of this visit that shows a fruitlet best, or None if none shows it."""
-        for pair in self.pairs:
-            if pair.now.row.number == number and pair.now.row.refs and pair.now.view:
-                return pair.now.view.photo
-        return None
-
 
 def rank_view(detection: Detection) -> tuple[bool, float]:
     """Return a key that is greatest for a fruitlet's best view.
@@ -115,11 +107,12 @@ def load_comparison(
         view = _choose_view(row, load_photo)
         # The last view is not what showed that a fruitlet fell, and a leaf there would mislead.
         is_sought = row.presence is not Presence.FALLEN and row.diameter_mm is None
-        if view is None and is_sought and row.expected is not None and fruitlet_list.used:
-            photo = load_photo(fruitlet_list.used[-1])
+        if view is None and is_sought and row.expected:
+            capture, outline = row.expected[-1]
+            photo = load_photo(capture)
             if photo is not None and photo.result is not None:
-                px_per_mm = _measure_scale(photo.result, photo.target)
-                view = FruitletView(photo.files, row.expected, px_per_mm, photo)
+                px_per_mm = measure_scale(photo.result, photo.target)
+                view = FruitletView(photo.files, outline, px_per_mm, photo)
         before = _find_last_seen(row.number, earlier, load_photo)
         pairs.append(FruitletPair(before, FruitletVisit(day, row, view)))
     return VisitComparison(tag_id, day, fruitlet_list, tuple(pairs))
@@ -137,8 +130,8 @@ def find_best_views(
         view, best = max(
             (shown[ref] for ref in row.refs), key=lambda candidate: rank_view(candidate[1])
         )
-        px_per_mm = _measure_scale(view.result, view.target if best.range_mm is None else [best])
-        seen = FruitletView(views[view], get_outline(best), px_per_mm)
+        px_per_mm = measure_scale(view.result, view.target if best.range_mm is None else [best])
+        seen = FruitletView(views[view], best.get_outline(), px_per_mm)
         pairs.append(FruitletPair(None, FruitletVisit(day, row, seen)))
     return VisitComparison(tag_id, day, fruitlet_list, tuple(pairs))
 
@@ -175,11 +168,11 @@ def _choose_view(row: ListedFruitlet, load_photo: _PhotoLoader) -> FruitletView 
         return None
     photo, best = max(candidates, key=lambda candidate: rank_view(candidate[1]))
     assert photo.result is not None
-    px_per_mm = _measure_scale(photo.result, photo.target if best.range_mm is None else [best])
-    return FruitletView(photo.files, get_outline(best), px_per_mm, photo)
+    px_per_mm = measure_scale(photo.result, photo.target if best.range_mm is None else [best])
+    return FruitletView(photo.files, best.get_outline(), px_per_mm, photo)
 
 
-def _measure_scale(result: AnalysisResult, detections: Sequence[Detection]) -> float:
+def measure_scale(result: AnalysisResult, detections: Sequence[Detection]) -> float:
     """Return the pixels per mm at some detections, or else at the tag or in the working range."""
     camera = result.calibration
     tag = result.tag

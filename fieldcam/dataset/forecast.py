@@ -12,7 +12,6 @@ from fieldcam._util.paths import get_documents_folder
 from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, compute_growth_report
-from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
 from fieldcam.journal.lists import ClusterLists, select_scans
 from fieldcam.journal.season import Scan, Season
@@ -20,14 +19,7 @@ from fieldcam.report.summary import ForecastSummary, summarize_forecast
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
-from fieldcam.types import (
-    BlockRecord,
-    ClusterCount,
-    EntryId,
-    Position,
-    ScanState,
-    TreeLocation,
-)
+from fieldcam.types import BlockRecord, ClusterCount, EntryId, Position, ScanState, TreeLocation
 from fieldcam.types.videos import PHONE_NOTICE
 
 MAX_SPREAD_M = 30.0
@@ -70,7 +62,7 @@ def forecast_block(
     tree_settings = list(map(season.get_settings, season.trees)) or [season.get_settings()]
     plan = CropPlan.from_trees(tree_settings, season.get_settings())
     report = compute_growth_report(record, between, plan, season.sprays, today, assumptions)
-    questions = _check_questions(
+    questions = _warn_of_unchecked(
         clusters, report.forecast.start.first, report.forecast.end.days[-1]
     )
     problems = *check_records(season, clusters), *questions, *report.problems
@@ -148,13 +140,8 @@ def _is_unfinished(scan: Scan, clusters: Mapping[int, ClusterLists]) -> bool:
     lists = clusters[scan.tag_id]
     fruitlet_list = lists.all_by_day[scan.day]
     return not (
-        _has_outcome_near(lists, scan.day) or fruitlet_list.is_empty or fruitlet_list.ambiguity
+        lists.has_outcome_near(scan.day) or fruitlet_list.is_empty or fruitlet_list.ambiguity
     )
-
-
-def _has_outcome_near(lists: ClusterLists, day: date) -> bool:
-    """Return whether a cluster is measured or bare on any day of the same visit."""
-    return any(abs((known_on - day).days) < MIN_DAYS for known_on in lists.by_day)
 
 
 def _collect_counts(season: StoredSeason) -> dict[tuple[int, date], ClusterCount]:
@@ -191,22 +178,16 @@ def check_records(
     yield from warn_of(WarningCode.MIXED_CALIBRATIONS, mixed)
 
 
-def _check_questions(
+def _warn_of_unchecked(
     clusters: Mapping[int, ClusterLists], start: date, end: date
 ) -> Iterator[ForecastWarning]:
-    """Yield a warning about the clusters with an unanswered question or an ambiguous scan."""
-    unanswered_tags = []
-    for tag_id, lists in clusters.items():
-        earlier = [fruitlet_list for day, fruitlet_list in lists.by_day.items() if day <= end]
-        ambiguous_days = [
-            day for day, fruitlet_list in lists.all_by_day.items() if fruitlet_list.ambiguity
-        ]
-        is_ambiguous = any(
-            day >= start and not _has_outcome_near(lists, day) for day in ambiguous_days
-        )
-        if is_ambiguous or (earlier and earlier[-1].has_question):
-            unanswered_tags.append(tag_id)
-    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, unanswered_tags)
+    """Yield a warning about the clusters whose lists of the interval need a check."""
+    tags = [
+        tag_id
+        for tag_id, lists in clusters.items()
+        if any(start <= day <= end for day in lists.unchecked)
+    ]
+    yield from warn_of(WarningCode.UNANSWERED_QUESTIONS, tags)
 
 
 def _iter_notes(season: StoredSeason) -> Iterator[str]:

@@ -3,7 +3,6 @@
 Sizes and counts are those of the fruitlet lists, so the screens show the data behind the forecast.
 """
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date
@@ -43,8 +42,8 @@ class BlockDay:
     unanalyzed: int
     """The number of captures without a result."""
     times: VisitTimes
-    questions: frozenset[int] = frozenset()
-    """The tags of the scans that have a question for a person."""
+    unchecked: frozenset[int] = frozenset()
+    """The tags whose lists need a check."""
     tallies: Mapping[int, tuple[int, int]] = field(default_factory=dict)
     """For the tag of each measured scan, its fruitlets with a size and those on the tree."""
     is_adequate: Mapping[int, bool] = field(default_factory=dict)
@@ -92,10 +91,10 @@ def load_block_days(season: StoredSeason) -> tuple[BlockDay, ...]:
             skipped=sum(scan.is_skipped for scan in visit.scans),
             unanalyzed=sum(capture.result is None for capture in visit.captures),
             times=visit.compute_times(),
-            questions=frozenset(
+            unchecked=frozenset(
                 scan.tag_id
                 for scan in visit.scans
-                if season.load_list(scan.tag_id, day).has_question
+                if day in season.load_lists(scan.tag_id).unchecked
             ),
             tallies={tag: (k.count(Presence.SIZED), k.on_tree) for tag, k in lists.items()},
             is_adequate=check_size_coverage(season, day),
@@ -237,16 +236,11 @@ def _iter_paired_sizes_mm(season: StoredSeason) -> Iterator[tuple[float, float]]
 
 
 def find_fullest_photo(season: Season, lists: Sequence[FruitletList]) -> Capture | None:
-    """Return the view that shows the most fruitlets, in the last of these lists that has views."""
-    fruitlet_list = next(
-        (fruitlet_list for fruitlet_list in reversed(lists) if fruitlet_list.used), FruitletList()
-    )
-    shown = Counter(ref.view for row in fruitlet_list.fruitlets for ref in row.refs)
-    return (
-        season.captures[max(fruitlet_list.used, key=shown.__getitem__)]
-        if fruitlet_list.used
-        else None
-    )
+    """Return the best view of the last of these lists that has views."""
+    for fruitlet_list in reversed(lists):
+        if fruitlet_list.best_view is not None:
+            return season.captures[fruitlet_list.best_view]
+    return None
 
 
 def load_last_photo(season: StoredSeason, tag_id: int, day: date) -> DisplayedCapture | None:

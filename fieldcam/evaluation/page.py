@@ -24,7 +24,7 @@ from fieldcam.report.page import (
     section,
     table,
 )
-from fieldcam.report.photos import Ring, draw_photo, get_outline
+from fieldcam.report.photos import Ring, draw_photo
 from fieldcam.report.strip import GOOD_FILL
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, Region
@@ -68,7 +68,7 @@ def render_worst_clusters(
         for view in scan.views:
             for detection in view.fruitlets:
                 if (number := numbers.get(DetectionRef(view.id, detection.id))) is not None:
-                    ring = Ring(get_outline(detection), str(number), GOOD_FILL)
+                    ring = Ring(detection.get_outline(), str(number), GOOD_FILL)
                     rings.setdefault(view.id, []).append(ring)
         captures = season.get_scan(scan.tag_id, scan.day).captures
         best = max(captures, key=lambda capture: len(rings.get(capture.id, ())))

@@ -142,9 +142,11 @@ def _count_corrections(scan: Scan) -> int:
     count = 0
     for event in commands.values():
         match event:
-            case events.Struck() | events.Outlined() | events.TargetChosen() | events.Added():
+            case events.Included() | events.Struck() | events.Outlined() | events.Added():
                 count += 1
-            case events.ClusterConfirmed() | events.Counted(fruitlets=0):
+            case events.TargetChosen() | events.ClusterConfirmed() | events.ListConfirmed():
+                count += 1
+            case events.Counted(fruitlets=0):
                 count += 1
             case events.Numbered(is_confirmed=True):
                 count += 1

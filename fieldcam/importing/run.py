@@ -19,11 +19,7 @@ from fieldcam._util.text import normalize_name
 from fieldcam.calibration.history import find_current_calibration
 from fieldcam.capturing import analysis
 from fieldcam.capturing.analysis import AnalysisService
-from fieldcam.commands.blocks import (
-    check_tag_size_change,
-    find_measured_tag_size_mm,
-    find_season,
-)
+from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, find_season
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import load_comparison
 from fieldcam.dataset.history import check_size_coverage
@@ -71,11 +67,7 @@ from fieldcam.importing.withdrawal import (
     withdraw,
     withdraw_bare_answers,
 )
-from fieldcam.io.capture_folders import (
-    CaptureFile,
-    CaptureFolder,
-    recording_day,
-)
+from fieldcam.io.capture_folders import CaptureFile, CaptureFolder, recording_day
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Capture, Season, group_by_pass
@@ -108,7 +100,7 @@ NOT_FILMED = Reason(
     ReasonCode.NO_TAG, "No video shows it. Film it, with all of its tag in the picture."
 )
 AMBIGUOUS = Reason(
-    ReasonCode.WRONG_TAG, "It may be another cluster. Confirm it on the route, or check the tag."
+    ReasonCode.WRONG_TAG, "It may be another cluster. Check its list in the app, and the tag."
 )
 UNSIZED = Reason(
     ReasonCode.UNSIZED, "Most fruitlets have no size. Hold leaves aside and the card still."

@@ -60,8 +60,8 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
         "Keep or retake them.",
     ),
     Code.UNANSWERED_QUESTIONS: (
-        "Tag {items} has an open question about a fruitlet or the right cluster.",
-        "Look at its photos, and answer it.",
+        "Tag {items} has a list that needs a check.",
+        "Correct it on its picture, and confirm it.",
     ),
     Code.EMPTY_SCANS: (
         "Tag {items} showed no fruit, or perhaps another cluster's.",
@@ -69,7 +69,7 @@ _MESSAGES: Mapping[Code, tuple[str, str]] = {
     ),
     Code.COUNTS_DIFFER: (
         "By the counts, the lists are off by about {fruitlets}.",
-        "Add missed fruitlets and strike false ones.",
+        "Add missed fruitlets and remove false ones.",
     ),
     Code.BARE_TREE: (
         "Tree {items} lost every fruitlet, unlike the others, and was left out as not measured.",

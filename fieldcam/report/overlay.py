@@ -27,7 +27,6 @@ from fieldcam.report.photos import (
     Ring,
     draw_labels,
     draw_rings,
-    get_outline,
     list_extremes,
     place_labels,
 )
@@ -76,7 +75,7 @@ class CloseUp:
     @classmethod
     def cut(cls, left: ImageU8, fruitlet: Detection) -> "CloseUp":
         """Copy a fruitlet's surroundings from the rectified (H, W, 3) or (H, W) left image."""
-        outline = get_outline(fruitlet)
+        outline = fruitlet.get_outline()
         x, y = outline.center_px
         reach_px = CLOSE_UP_WIDTHS * outline.major_px / 2
         x0, y0 = max(round(x - reach_px), 0), max(round(y - reach_px), 0)
@@ -171,7 +170,7 @@ def _make_ring(fruitlet: Detection, result: AnalysisResult, is_numbered: bool) -
     )
     number = f"{fruitlet.id}: " if is_numbered and fruitlet.in_target else ""
     return Ring(
-        get_outline(fruitlet),
+        fruitlet.get_outline(),
         number + _label(fruitlet),
         _fruitlet_color(fruitlet, result),
         is_dashed=fruitlet.diameter_mm is None,

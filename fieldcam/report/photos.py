@@ -18,7 +18,7 @@ import numpy as np
 from PIL import Image
 
 from fieldcam.report.canvas import Canvas, Color, Point, Size, measure_pill_px
-from fieldcam.types import Detection, DetectionRef, Ellipse, Floats, ImageU8, Region
+from fieldcam.types import DetectionRef, Ellipse, Floats, ImageU8, Region
 from fieldcam.types.images import as_rgb
 
 CHOSEN = "#ffffff"
@@ -39,7 +39,10 @@ class Ring:
     text: str
     color: Color
     target: DetectionRef | Point | None = None
-    """What a click on a screen means: the fruitlet to select, or the point to measure."""
+    """What a click on a screen means: the fruitlet to select, or the point to tap.
+
+    With None, the click is passed on with its own point.
+    """
     is_dashed: bool = False
     """Whether the fruitlet has no size, or is only expected there."""
     is_chosen: bool = False
@@ -80,6 +83,13 @@ class Crop:
         scale = float(max(*((high - low) * margin / size), MIN_PX / min(size)))
         x0, y0 = (low + high) / 2 - scale * np.array(size) / 2
         return cls(float(x0), float(y0), scale)
+
+    @classmethod
+    def centered(cls, window: tuple[Point, float], size: Size) -> Crop:
+        """Return the crop that shows a square, given by its center and side, in such a picture."""
+        (x, y), side_px = window
+        scale = side_px / min(size)
+        return cls(x + 0.5 - scale * size[0] / 2, y + 0.5 - scale * size[1] / 2, scale)
 
     def to_picture(self, point_px: Point) -> Point:
         """Convert image coordinates to picture coordinates."""
@@ -177,13 +187,6 @@ def draw_photo(
     return canvas.to_array()
 
 
-def get_outline(fruitlet: Detection) -> Ellipse:
-    """Return a fruitlet's fitted outline, or a circle in its box if it has none."""
-    x0, y0, x1, y1 = fruitlet.box_px
-    side_px = max(x1 - x0, y1 - y0)
-    return fruitlet.outline or Ellipse(fruitlet.center_px, side_px, side_px, 0.0)
-
-
 def list_extremes(rings: Iterable[Ring]) -> list[Point]:
     """Return two opposite corners of the square around each ring, in image pixels."""
     corners = []
@@ -219,7 +222,7 @@ def place_labels(
     avoid: Iterable[Patch] = (),
     distances_px: Sequence[float] = (0.0,),
 ) -> list[Placed]:
-    """Put a label beside each ring that is in the picture, where it covers least.
+    """Put a label beside each ring that has one and is in the picture, where it covers least.
 
     Args:
         rings: The rings. Earlier ones get the better positions.
@@ -237,7 +240,7 @@ def place_labels(
     covered = [*fruits, *avoid]
     placed = []
     for ring, fruit in zip(rings, fruits, strict=True):
-        if not (0 <= fruit.x < size[0] and 0 <= fruit.y < size[1]):
+        if not (ring.text and 0 <= fruit.x < size[0] and 0 <= fruit.y < size[1]):
             continue
         height_px = label_px * MINOR_SCALE if ring.is_minor else label_px
         stretch = (measure_pill_px(ring.text, round(height_px)) - round(height_px)) / 2
@@ -246,6 +249,14 @@ def place_labels(
         covered.append(label)
         placed.append(Placed(ring, fruit, label))
     return placed
+
+
+def find_placed(placed: Sequence[Placed], point: Point, slack_px: float) -> Ring | None:
+    """Return the ring whose fruit or label is at a picture pixel, give or take some, or None."""
+    nearest = min(placed, key=lambda placement: placement.measure_miss(point), default=None)
+    if nearest is None or nearest.measure_miss(point) > slack_px:
+        return None
+    return nearest.ring
 
 
 def _place_beside(

@@ -9,7 +9,7 @@ from support.requests import apply, do, on, one_more
 from support.scans import add_views, finish
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, small_store
 
-from fieldcam.commands.fruitlets import strike
+from fieldcam.commands.checks import remove
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
@@ -131,7 +131,7 @@ def load_tag(walk: StoredWalk, tag_id: int) -> ClusterHistory:
 
 def test_struck_fruitlet_has_no_size_and_an_added_one_may_have_one(walk: StoredWalk) -> None:
     walk.accept(walk.visit(), 11, 3)
-    for request in (do(go_to, 11), on(3, strike), one_more(9.5), one_more()):
+    for request in (do(go_to, 11), on(3, remove), one_more(9.5), one_more()):
         apply(OpenVisit(walk.store, walk.visit()), request)
     (day,) = load_block_days(walk.season)
     assert (day.sizes_mm, load_tag(walk, 11).fruitlets.on_tree) == ((9.5, 10.0, 11.0), 4)

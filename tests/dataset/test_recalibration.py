@@ -20,8 +20,8 @@ from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_
 
 from fieldcam._version import __version__
 from fieldcam.calibration.rectification import load_calibrated_camera
-from fieldcam.commands.captures import add_outline
-from fieldcam.commands.fruitlets import Pick, enter_size, mark_king, strike
+from fieldcam.commands.checks import Outline, add_outline, remove
+from fieldcam.commands.fruitlets import Pick, enter_size, mark_king
 from fieldcam.commands.scans import locate_detection, store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import check_records
@@ -140,7 +140,9 @@ class Farm:
 
     def outline(self, calibration: Path, visit: OpenVisit | None = None) -> None:
         missed = replace(see(0, calibration).fruitlets[-1], flags=(Flag.MANUAL,))
-        add_outline(visit or self.visit, self.views[0], missed, is_span=False)
+        visit = visit or self.visit
+        correction = visit.now.season.captures[self.views[0]].correction_name
+        add_outline(visit, Outline(self.views[0], missed, correction))
 
     def run(self, *options: object) -> tuple[int, str, str]:
         where = "--data", self.store.folder.path, "--block", "North", "--date", FIRST_DAY
@@ -191,7 +193,7 @@ def test_statements_stay_with_their_fruit_and_undo_restores_all(
     farm.scan(has_calibration)
     farm.outline(farm.wrong)
     enter_size(farm.visit, pick(1), 7, 12.5)
-    strike(farm.visit, pick(2))
+    remove(farm.visit, pick(2))
     mark_king(farm.visit, pick(3))
     before = farm.list_sizes()
     assert before == scaled(3, 4, 5, by=SCALE) | {7: 12.5}
@@ -213,7 +215,7 @@ def test_statements_stay_with_their_fruit_and_undo_restores_all(
 def test_statements_after_a_correction_survive_another_and_both_undos(farm: Farm) -> None:
     farm.scan()
     farm.correct()
-    strike(farm.visit, pick(2))
+    remove(farm.visit, pick(2))
     farm.outline(farm.right)
     third = replace(TRUE, cx_px=TRUE.cx_px - 90, baseline_mm=TRUE.baseline_mm * 0.99)
     farm.correct("--calibration", write_rig(farm.right.with_name("third.yml"), TRUE, third))
@@ -225,7 +227,7 @@ def test_statements_after_a_correction_survive_another_and_both_undos(farm: Farm
 
 def test_numbers_stay_if_the_first_calibration_is_lost(farm: Farm) -> None:
     farm.scan(has_calibration=False)
-    strike(farm.visit, pick(2))
+    remove(farm.visit, pick(2))
     assert farm.correct()["unmatched"] == []
     assert farm.list_sizes() == scaled(1, 3, 4)
 
@@ -251,7 +253,7 @@ def test_correction_syncs_with_a_crew_that_did_not_know_of_it(farm: Farm, tmp_pa
         send_all(farm.store, crew)
         farm.correct()
         theirs = OpenVisit(crew, farm.visit.id)
-        strike(theirs, pick(2))
+        remove(theirs, pick(2))
         farm.outline(farm.wrong, theirs)
         crew.save_result(farm.views[1], encoded(detect(1, farm.wrong)), 2)
         send_all(crew, farm.store)

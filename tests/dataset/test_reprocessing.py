@@ -10,7 +10,8 @@ from support.walks.grown import DAYS, START
 from support.walks.reanalyzed import NEW, SMALLER_MM, Read, calibrated_field, smaller, threads
 from support.walks.stored import StoredWalk, list_events, small_store
 
-from fieldcam.commands.fruitlets import mark_king, strike
+from fieldcam.commands.checks import remove
+from fieldcam.commands.fruitlets import mark_king
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block, load_clusters
@@ -82,7 +83,7 @@ def test_earlier_results_can_be_reactivated(store: Store) -> None:
 
 def test_fruitlet_annotations_carry_over(store: Store) -> None:
     visit = OpenVisit(store, StoredWalk(store).visit())
-    for request in (do(go_to, 11), on(2, strike), on(3, mark_king), one_more(6.0)):
+    for request in (do(go_to, 11), on(2, remove), on(3, mark_king), one_more(6.0)):
         apply(visit, request)
     reprocess_all(store)
     for config in (NEW, None, NEW):

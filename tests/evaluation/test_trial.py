@@ -8,8 +8,9 @@ import pytest
 from support.requests import apply, do, on
 from support.trials import TAGS, Trial
 
+from fieldcam.commands.checks import remove
 from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import enter_size, strike
+from fieldcam.commands.fruitlets import enter_size
 from fieldcam.errors import InputError
 from fieldcam.evaluation.comparison import compare_block, sum_counts
 from fieldcam.io.output import Json
@@ -208,7 +209,7 @@ def test_empty_scan_is_a_failure_unless_the_cluster_is_bare(
 def test_struck_rows_still_count_against_the_camera(trial: Trial) -> None:
     trial.scan(0)
     for tag in TAGS:
-        apply(trial.open(0), on(5, strike, tag_id=tag))
+        apply(trial.open(0), on(5, remove, tag_id=tag))
     result = trial.evaluate(row for row in trial.list_rows(0) if row[2] < 5)
     assert result["counts"]["extra"] == result["corrections_left_out"] == 12
     assert {"extra_fruit", "corrections_left_out", "no_forecast"} == set(result["warnings"])

@@ -1,11 +1,14 @@
 """An import replaces only what it stores, and the journal keeps a person's answers."""
 
+import json
+import re
 import shutil
 from pathlib import Path
 
 import pytest
 from seasons.equipment import OrchardPhone, Scene
 from seasons.orchard import OTHER_CLUSTER, Fruit
+from support.cli import run
 from support.factories.clusters import RING
 from support.fake_clips import FIRST, SECOND
 
@@ -82,6 +85,18 @@ def test_good_clip_supersedes_an_unknown_scan_until_it_is_withdrawn(
     assert phone.run().scans[-1].listed.outcome is ScanOutcome.MEASURED
     withdraw_import(phone.request(good))
     assert phone.run(bad).scans == before.scans
+
+
+def test_summary_says_which_lists_need_a_check(
+    phone: OrchardPhone, capsys: pytest.CaptureFixture[str]
+) -> None:
+    clip = film(phone, "2.mov", OTHER_CLUSTER)
+    options = "--phone", "--block", "North", "--data", phone.data
+    _, out, _ = run(capsys, "import", clip.parent, *options, "--json")
+    clusters = json.loads(out)["clusters"]
+    assert [cluster["needs_check"] for cluster in clusters] == [False, False, True]
+    _, out, _ = run(capsys, "import", clip.parent, *options)
+    assert re.search(r"^To check.*: tag 8$", out, re.MULTILINE)
 
 
 def test_option_calls_only_an_empty_scan_bare(phone: OrchardPhone) -> None:

@@ -119,7 +119,7 @@ def test_another_cluster_on_a_later_visit_goes_in_with_a_question(phone: Phone) 
     phone.film("1.mov", FIRST, Loop())
     phone.film("2.mov", SECOND, ELSEWHERE)
     later = phone.run().scans[-1].listed
-    assert later.has_question and not any(each.rate_mm_per_day for each in later.fruitlets)
+    assert later.needs_check and not any(each.rate_mm_per_day for each in later.fruitlets)
 
 
 @pytest.mark.parametrize("day", [None, date(2016, 3, 1), date(2026, 11, 26)])

@@ -1,0 +1,63 @@
+"""The photos on which a list is checked, and the lists of a block that need a check."""
+
+from dataclasses import dataclass
+from datetime import date
+
+from fieldcam.commands.checks import ShownList
+from fieldcam.commands.state import DisplayedCapture
+from fieldcam.dataset.best_views import VisitComparison, load_comparison
+from fieldcam.dataset.history import load_last_photo
+from fieldcam.store.seasons import StoredSeason
+from fieldcam.types.scans import FruitletList
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class ListPhotos:
+    """A scan's list with its usable views, and the pictures that compare it with the last visit."""
+
+    shown: ShownList
+    photos: tuple[DisplayedCapture, ...]
+    """In the order in which they were taken. There is at least one, and each has a result."""
+    earlier: DisplayedCapture | None
+    """The best view of the last visit that has one."""
+    comparison: VisitComparison
+
+
+def load_list_photos(
+    season: StoredSeason, tag_id: int, day: date, listed: FruitletList
+) -> ListPhotos | None:
+    """Load the photos of `listed`, which is a cluster's list on a day, or return None without any.
+
+    This reads results but no images. It may track the cluster, so the UI thread must not call it.
+    """
+    loaded = (DisplayedCapture.load(season, season.captures[key]) for key in listed.used)
+    photos = tuple(photo.with_list(listed) for photo in loaded if photo.result is not None)
+    if not photos or listed.is_interrupted:
+        return None
+    earlier = load_last_photo(season, tag_id, day)
+    comparison = load_comparison(season, tag_id, day, listed)
+    return ListPhotos(ShownList(tag_id, day, listed), photos, earlier, comparison)
+
+
+def load_next_check(
+    season: StoredSeason, scan: tuple[int, date] | None
+) -> tuple[ListPhotos | None, list[tuple[int, date]]]:
+    """Return the photos of a tag on a day, and `list_unchecked`, whose first is the default."""
+    unchecked = list_unchecked(season)
+    if (scan := scan or next(iter(unchecked), None)) is None:
+        return None, unchecked
+    return load_list_photos(season, *scan, season.load_list(*scan)), unchecked
+
+
+def list_unchecked(season: StoredSeason) -> list[tuple[int, date]]:
+    """Return the tag and the day of each list that needs a check.
+
+    Those that the forecast leaves out come first, because the advice may wait for them. The others
+    follow by visit, newest first, and along the route.
+    """
+    ranks = {}
+    for position, tag_id in enumerate(dict.fromkeys((*season.route, *season.clusters))):
+        lists = season.load_lists(tag_id)
+        for day in lists.unchecked:
+            ranks[tag_id, day] = day in lists.by_day, -day.toordinal(), position
+    return sorted(ranks, key=ranks.__getitem__)
