@@ -8,12 +8,14 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 import pytest
+from support.checking import open_check
 from support.cli import run
 from support.phones import BLOCK, PhoneSeason, encode, list_true_sizes_mm, read_loop
 from support.recordings import read_frames
 from support.sync import Laptop, content, give_each_folder_its_disk
 
 from fieldcam.commands.blocks import import_route
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.demo.block import DAYS
 from fieldcam.errors import ExitCode
@@ -24,7 +26,8 @@ from fieldcam.store.folder import NO_CAMERA_NAME
 from fieldcam.store.store import open_store
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
-from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Setting
+from fieldcam.tui.list_check import Control
+from fieldcam.types import TAG_SIZE_MM, DataKind, PlannedRoute, PlannedStop, Presence, Setting
 
 pytestmark = pytest.mark.integration
 Capture = pytest.CaptureFixture[str]
@@ -82,6 +85,22 @@ def test_rate_between_a_phone_and_calipers_gets_a_warning(
         store.append(Calipered(visit, 8, number=1, diameter_mm=14.0, overrides=True))
         problems = forecast_block(store.choose_season(BLOCK)).report.problems
     assert WarningCode.MIXED_INSTRUMENTS in [each.code for each in problems]
+
+
+def test_tapped_fruit_is_listed_without_a_size(phone_season: PhoneSeason, tmp_path: Path) -> None:
+    with open_store(phone_season.copy(tmp_path)) as store:
+        (block,) = store.load_catalog().blocks
+        season = store.load_season(block.id)
+        visit = OpenVisit(store, store.ensure_visit(block.id, DAYS[0]))
+        check = open_check(visit, min(season.clusters), is_at_tree=False)
+        before = check.listed
+        check.select(1)
+        assert check.labels == ["Remove"]
+        check.press(Control.BACK)
+        check.tap((40.0, 40.0))
+        *others, added = check.listed.fruitlets
+        assert (added.presence, len(added.refs)) == (Presence.SEEN, 1)
+        assert [row.sighting for row in others] == [row.sighting for row in before.fruitlets]
 
 
 def test_correcting_the_tags_size_rescales_the_diameters(

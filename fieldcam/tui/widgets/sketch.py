@@ -6,15 +6,16 @@ rings and labels are those of `fieldcam.report.photos`, and its image is the rec
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from math import dist
+from statistics import median
 from typing import Protocol
 
 import numpy as np
 from PIL import Image
 
 from fieldcam.commands.state import DisplayedCapture, WalkState
+from fieldcam.dataset.best_views import measure_scale
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
 from fieldcam.report.canvas import Canvas, Point, Size, measure_pill_px
@@ -24,13 +25,13 @@ from fieldcam.report.photos import (
     Ring,
     draw_labels,
     draw_rings,
-    get_outline,
     list_extremes,
     place_labels,
 )
 from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.types import (
+    Detection,
     DetectionRef,
     Ellipse,
     ImageU8,
@@ -46,8 +47,11 @@ from fieldcam.types.scans import FruitletList
 RESTORE_HINT = "Restore it from a backup of the data folder. The measured sizes are kept."
 LIVE_FIELD_MM = 210.0
 """The width that the live preview shows in the middle of the working range."""
-MAX_GAP_MM = 60.0
-"""A fruitlet that is farther than this from all members of a cluster is on another spur."""
+Window = tuple[Point, float]
+"""The center and the side of a square part of a photo, in image pixels."""
+CHECK_FIELD_MM = 100.0
+"""A check's picture shows at least this much, so that it includes a fruit that has no ring."""
+CHECK_MARGIN = 1.25
 TYPICAL_MM = 8.0
 BADGE_ROUNDNESS = 0.22
 SAME_VIEW_DEG = 8.0
@@ -62,19 +66,14 @@ class Marks:
     tag: TagPose | None = None
     badge: tuple[str, Tone] | None = None
     """A symbol and a word, in letters that can be read at arm's length."""
-    has_crosshair: bool = False
-    line_from: Point | None = None
-    """The start of a line to the crosshair."""
+    crosshair_px: Point | None = None
     is_rough: bool = False
     """Whether the rings are good enough only for a diagram."""
 
     def draw_pointer(self, canvas: Canvas, crop: Crop, line_px: float) -> None:
-        """Draw the crosshair and the line to it, if there are any."""
-        middle = np.array(canvas.size) // 2 + 0.5
-        if self.line_from is not None:
-            start = np.array(crop.to_picture(self.line_from))
-            canvas.draw_lines([[start, middle]], FILLS[Tone.ASK], line_px)
-        if self.has_crosshair:
+        """Draw the crosshair, if there is one."""
+        if self.crosshair_px is not None:
+            middle = np.array(crop.to_picture(self.crosshair_px))
             ways = np.array([(1, 0), (0, 1), (-1, 0), (0, -1)])
             arms = [[middle + 2 * line_px * way, middle + 8 * line_px * way] for way in ways]
             canvas.draw_lines(arms, FILLS[Tone.BUSY], line_px)
@@ -112,30 +111,19 @@ class PhotoSketch:
 
     shown: DisplayedCapture
     marks: Marks
-    window: tuple[Point, float] | None = None
-    """The center and height of the part to show, in image pixels. None shows all rings."""
+    window: Window | None = None
+    """The part that must be visible. None shows all rings."""
 
     @property
     def key(self) -> object:
         """A value that changes whenever the sketch must be redrawn."""
         return self.shown.files, self.shown.result is None, self.marks, self.window
 
-    def widen(self, field_mm: float) -> PhotoSketch:
-        """Return a sketch whose square shows all rings, and at least this much of the scene."""
-        if self.shown.result is None or not self.marks.rings:
-            return self
-        camera = self.shown.result.calibration
-        field_px = field_mm * camera.px_per_mm(camera.working_range.interpolate_mm(0.5))
-        crop = Crop.around(list_extremes(self.marks.rings), (1, 1))
-        return replace(self, window=(crop.to_image(0.5, 0.5), max(crop.scale, field_px)))
-
     def render(self, size: Size) -> tuple[ImageU8, Crop]:
         """Render the crop, or the whole raw image if there is nothing to crop to."""
         whole = load_raw_image(self.shown.files)
         if self.window is not None:
-            x, y = self.window[0]
-            scale = self.window[1] / size[1]
-            crop = Crop(x - scale * (size[0] // 2 + 0.5), y - scale * (size[1] // 2 + 0.5), scale)
+            crop = Crop.centered(self.window, size)
         elif self.marks.rings:
             crop = Crop.around(list_extremes(self.marks.rings), size)
         else:
@@ -213,18 +201,78 @@ def mark_photo(shown: DisplayedCapture, tone: Tone, chosen: int | None = None) -
             ref = DetectionRef(shown.id, fruitlet.id)
             is_unsized = fruitlet.diameter_mm is None
             yield Ring(
-                get_outline(fruitlet), str(number), FILLS[tone], ref, is_unsized, number == chosen
+                fruitlet.get_outline(), str(number), FILLS[tone], ref, is_unsized, number == chosen
             )
 
 
 def mark_expected(shown: DisplayedCapture, listed: FruitletList) -> Iterator[Ring]:
-    """Yield a ring where the scan's last photo should show each fruitlet that has no size."""
-    if shown.id in listed.used[-1:]:
-        for row in listed.unsettled:
-            if (outline := row.expected) is not None:
-                yield Ring(
-                    outline, f"{row.number}?", FILLS[Tone.ASK], outline.center_px, is_dashed=True
-                )
+    """Yield a ring where a photo should show each fruitlet that the scan has not found."""
+    for row in listed.unsettled:
+        outline = dict(row.expected).get(shown.id)
+        if outline is not None and not row.refs:
+            yield Ring(outline, f"{row.number}?", FILLS[Tone.ASK], is_dashed=True, is_minor=True)
+
+
+def mark_list(
+    shown: DisplayedCapture, listed: FruitletList, chosen: int | DetectionRef | None = None
+) -> Iterator[Ring]:
+    """Yield the rings of a check, each of which stands for a tap on its center.
+
+    A listed fruitlet has a numbered ring, which is thin if only other views show it. Other fruit
+    has a gray one. `chosen` is a number, or the detection of a gray ring.
+    """
+    detections = {DetectionRef(shown.id, fruitlet.id): fruitlet for fruitlet in shown.target}
+    for row in listed.fruitlets:
+        seen = [detections[ref].get_outline() for ref in row.refs if ref in detections]
+        outline = seen[0] if seen else dict(row.expected).get(shown.id)
+        if row.refs and outline is not None:
+            yield Ring(
+                outline,
+                str(row.number),
+                FILLS[Tone.ASK if row.diameter_mm is None else Tone.GOOD],
+                outline.center_px,
+                is_dashed=row.diameter_mm is None,
+                is_chosen=row.number == chosen,
+                is_minor=not seen,
+            )
+    if listed.is_confirmed:
+        return
+    for fruitlet in list_unlisted(shown, listed):
+        outline = fruitlet.get_outline()
+        is_chosen = DetectionRef(shown.id, fruitlet.id) == chosen
+        yield Ring(outline, "+", FILLS[Tone.PLAIN], outline.center_px, not is_chosen, is_chosen)
+    yield from mark_expected(shown, listed)
+
+
+def list_unlisted(shown: DisplayedCapture, listed: FruitletList) -> list[Detection]:
+    """Return a photo's detections of the fruit that is near the cluster, and not on its list."""
+    ids = {ref.detection for refs in listed.unlisted for ref in refs if ref.view == shown.id}
+    fruitlets = shown.result.fruitlets if shown.result else ()
+    return sorted(
+        (fruitlet for fruitlet in fruitlets if fruitlet.id in ids),
+        key=lambda fruitlet: fruitlet.center_px,
+    )
+
+
+def frame_cluster(shown: DisplayedCapture, rings: Sequence[Ring]) -> Window:
+    """Return the square of an analyzed photo that has some rings, its tag and room around them."""
+    assert shown.result is not None
+    camera = shown.result.calibration
+    points = list_extremes(rings)
+    if shown.result.tag is not None:  # The tag tells which spur is meant.
+        points.append(shown.result.tag.center_px)
+    if not rings:
+        points.append((camera.width_px / 2, camera.height_px / 2))
+    crop = Crop.around(points, (1, 1), CHECK_MARGIN)
+    return crop.to_image(0.5, 0.5), max(crop.scale, estimate_width_px(shown, CHECK_FIELD_MM))
+
+
+def estimate_width_px(shown: DisplayedCapture, width_mm: float | None = None) -> float:
+    """Return how wide a length at an analyzed photo's cluster appears, by default a fruitlet."""
+    assert shown.result is not None
+    sizes_mm = [fruitlet.diameter_mm for fruitlet in shown.target if fruitlet.diameter_mm]
+    width_mm = width_mm or median(sizes_mm or [TYPICAL_MM])
+    return width_mm * measure_scale(shown.result, shown.target)
 
 
 def mark_live(frame: Previewed, state: WalkState) -> Marks:
@@ -286,34 +334,3 @@ def to_preview_rgb(image: ImageU8, pixel_format: PixelFormat) -> ImageU8:
     even = image[:rows, :columns]
     red, green, _, blue = BAYER_CELLS[pixel_format]
     return np.stack([even[r::2, c::2] for r, c in (red, green, blue)], axis=2)
-
-
-def list_weak_detections(shown: DisplayedCapture) -> list[Point]:
-    """Return the centers of possible members of the target cluster, nearest to it first.
-
-    Only detections that have a size are listed, so pointing at one always measures it.
-    """
-    if (result := shown.result) is None:
-        return []
-    ids = {seen.id for seen in shown.target}
-    center = get_cluster_center(shown)
-    members_mm = [fruitlet.centroid_mm for fruitlet in shown.target if fruitlet.centroid_mm]
-    spots = (
-        fruitlet.center_px
-        for fruitlet in result.fruitlets
-        if fruitlet.id not in ids
-        and fruitlet.diameter_mm is not None
-        and fruitlet.centroid_mm is not None
-        and min((dist(fruitlet.centroid_mm, at) for at in members_mm), default=0) < MAX_GAP_MM
-    )
-    return sorted(spots, key=lambda spot: dist(spot, center))
-
-
-def get_cluster_center(shown: DisplayedCapture) -> Point:
-    """Return the center of an analyzed capture's target cluster, or else of its tag or image."""
-    assert shown.result is not None
-    if centers := [fruitlet.center_px for fruitlet in shown.target]:
-        x, y = np.mean(centers, axis=0)
-        return float(x), float(y)
-    width, height = shown.result.calibration.size_px
-    return (width / 2, height / 2) if shown.result.tag is None else shown.result.tag.center_px
