@@ -143,8 +143,14 @@ _ALIASES = {
     **{"esc": "escape", "pgup": "pageup", "pgdn": "pagedown", "return": "enter"},
 }
 """Key aliases. For example, terminals send Enter for Ctrl+M."""
-_RENAMED_COMMANDS = {"accept": "finish", "block": "route", "two_days": "cluster"}
-"""The current names of commands that a `keys.toml` written for version 0.3.0 may use."""
+_RENAMED_COMMANDS = {
+    "accept": "finish",
+    "block": "route",
+    "two_days": "cluster",
+    "strike": "remove",
+    "zoom": "measure",
+}
+"""The current names of commands that a `keys.toml` written for an older version may use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +225,7 @@ def _resolve_command(name: str, bindings: Sequence[Binding]) -> str:
     found = _to_command_id(name)
     if (found := _RENAMED_COMMANDS.get(found, found)) in known:
         return found
-    near = get_close_matches(found, known, 1)
+    near = get_close_matches(found, known, 1, cutoff=0.7)
     hint = f"Did you mean {near[0]}?" if near else f"The commands are {', '.join(known)}."
     raise InputError(f"There is no command {name!r}.", hint)
 

@@ -4,10 +4,9 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from fieldcam.commands.state import DisplayedCapture, WalkState
-from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.session.messages import Previewed
 from fieldcam.tui.appearance import Tone
-from fieldcam.tui.text.walk import Band, build_band, has_question
+from fieldcam.tui.text.walk import Band, build_band
 from fieldcam.tui.widgets.sketch import (
     LiveSketch,
     PhotoSketch,
@@ -16,7 +15,6 @@ from fieldcam.tui.widgets.sketch import (
     sketch_photo,
 )
 from fieldcam.types.aiming import Cue, DirectionMap, Guide, RangeGauge
-from fieldcam.types.scans import ListedFruitlet
 
 
 @dataclass(frozen=True, eq=False)
@@ -31,8 +29,6 @@ class WalkView:
     is_paused: bool = False
     last: DisplayedCapture | None = None
     """The photo of the cluster's last visit."""
-    comparison: VisitComparison | None = None
-    """The best views of the current scan, if they are loaded."""
 
     @property
     def cue(self) -> Cue | None:
@@ -50,22 +46,19 @@ class WalkView:
         return self.cue is not None and self.cue.guide is not Guide.NOTHING and not self.is_paused
 
     @property
-    def needs_comparison(self) -> bool:
-        """Whether the scan is ready to be checked against the last visit."""
-        return self.band.is_result and not self.state.fruitlets.is_empty
+    def can_check(self) -> bool:
+        """Whether the current scan has a list to check, and awaits no view or result."""
+        state = self.state
+        if state.tag_id is None or not state.fruitlets.used or state.fruitlets.is_interrupted:
+            return False
+        is_circling = self.cue is not None and self.cue.guide is Guide.CIRCLE
+        return not (is_circling or state.season.get_scan(state.tag_id, state.day).is_analyzing)
 
     @property
-    def strip(self) -> VisitComparison | None:
-        """The best views, if they should take the place of the live picture."""
-        return self.comparison if self.needs_comparison and not self.is_aiming else None
-
-    @property
-    def asked(self) -> ListedFruitlet | None:
-        """The fruitlet that the open question is about, if it is about one."""
-        fruitlets = self.state.fruitlets
-        if not has_question(self.state) or fruitlets.ambiguity or fruitlets.is_empty:
-            return None
-        return fruitlets.lookalike or fruitlets.unsettled[0]
+    def is_check_due(self) -> bool:
+        """Whether the check takes the place of the live picture by itself."""
+        is_result = self.band.is_result and not self.is_aiming
+        return self.can_check and (is_result or self.is_paused)
 
     @property
     def gauge(self) -> RangeGauge | None:
@@ -87,15 +80,9 @@ class WalkView:
         is_busy = self.frame.cue.guide is Guide.CIRCLE or self.state.waiting > 0
         return LiveSketch(self.frame, mark_live(self.frame, self.state), is_busy)
 
-    def choose_photo(self, number: int | None) -> DisplayedCapture | None:
-        """Return today's last photo or, if that lacks the numbered fruitlet, one that shows it."""
-        shown = self.state.shown
-        if self.comparison is None or (shown and number in shown.numbers.values()):
-            return shown
-        return self.comparison.find_photo(number) or shown
-
-    def sketch_photo(self, number: int | None = None) -> PhotoSketch | None:
-        """Return the photo of `choose_photo` with its rings, and with that fruitlet selected."""
-        if (shown := self.choose_photo(number)) is None:
+    @property
+    def photo(self) -> PhotoSketch | None:
+        """The current cluster's last photo with its rings."""
+        if (shown := self.state.shown) is None:
             return None
-        return sketch_photo(shown, Tone.GOOD, number, mark_expected(shown, self.state.fruitlets))
+        return sketch_photo(shown, Tone.GOOD, None, mark_expected(shown, self.state.fruitlets))

@@ -27,7 +27,6 @@ from fieldcam.session.setup import WalkSetup
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Appearance
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE
-from fieldcam.tui.screens import walk_screen
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.widgets import basic
 from fieldcam.tui.widgets.pictures import Drawn, Picture
@@ -40,10 +39,9 @@ ABOUT_TO_DRAW_S = 2 / 60
 MAX_FRAMES = 30
 MENU_KEYS = {
     **{"v": "cluster", "i": "device", "s": "sound", "e": "setup"},
-    **dict(zip("dkwtc", ("theme", "skip", "next_tree", "tag", "target"), strict=True)),
-    **{"x": "strike", "n": "note", "a": "automatic"},
-    **{"left": "previous_tag", "right": "next_tag"},
-    **{"up": "previous_fruitlet", "down": "next_fruitlet"},
+    **dict(zip("dkwt", ("theme", "skip", "next_tree", "tag"), strict=True)),
+    **{"n": "note", "a": "automatic", "comma": "previous_tag", "full_stop": "next_tag"},
+    **{"f6": "deny", "f7": "add", "f8": "close_ups"},
 }
 """The keys that the driver's `keys.toml` gives to the menu's commands, to keep tests short."""
 _render_update = Compositor.render_update
@@ -100,7 +98,6 @@ async def settled(pilot: Pilot[Any]) -> None:
 _cache_style_sheets()
 for module in (textual.app, textual.pilot):
     vars(module)["wait_for_idle"] = wait_until_idle
-walk_screen.HEARING_S = 0.0
 basic.read_machine_status = lambda: (datetime(2026, 5, 23, 14, 32), ())
 
 

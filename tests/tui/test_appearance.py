@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 from rich.segment import Segment
 from rich.style import Style
-from support.factories.states import AIM, live_frame, verdict
+from support.factories.states import AIM, live_frame, verdict, with_step
 from support.screens import SMALL, AppDriver, drive
 from textual.color import Color
 from textual.renderables.digits import DIGITS3X3_BOLD
@@ -35,6 +35,7 @@ from fieldcam.tui.contrast import Readable, compute_contrast
 from fieldcam.tui.terminal import CONSOLE_TABLE, PROBE, Graphics, KeyDecoder, to_ascii
 from fieldcam.tui.widgets.histogram import EIGHTHS
 from fieldcam.types import PixelFormat, Status
+from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.integration
 
@@ -145,12 +146,10 @@ def test_photo_gives_way_to_the_reason_why_there_is_none(tmp_path: Path, style: 
 
     async def script(driven: AppDriver) -> None:
         for name, reason in reasons.items():
-            await driven.send(
-                replace(state, shown=replace(shown, files=replace(files, left=tmp_path / name)))
-            )
-            # The scan is done, so its photo is beside the strip.
-            assert (driven.get_drawn("#side").pixels is None) is bool(reason)
-            assert reason in driven.read("#side")
+            moved = replace(shown, files=replace(files, left=tmp_path / name))
+            await driven.send(with_step(replace(state, shown=moved), NextStep.LEFT))
+            assert (driven.get_drawn("#main").pixels is None) is bool(reason)
+            assert reason in driven.read("#main")
             assert "5 of 5" in driven.text
         await driven.send(state)
         await driven.send(AIM)

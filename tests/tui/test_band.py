@@ -49,9 +49,9 @@ def test_each_step_of_a_scan(tmp_path: Path) -> None:
         (with_step(asking, NextStep.RIGHT), (Tone.ASK, "▶ MOVE RIGHT", Tune.RIGHT)),
         (with_step(asking, NextStep.UP), (Tone.ASK, "▲ MOVE UP", Tune.UP)),
         (with_step(asking, NextStep.DOWN), (Tone.ASK, "▼ MOVE DOWN", Tune.DOWN)),
-        (asking, (Tone.ASK, "? CONFIRM", Tune.QUESTION)),
-        (with_step(done, NextStep.CONFIRM), (Tone.ASK, "? CONFIRM", Tune.QUESTION)),
-        (bare, (Tone.ASK, "? NO FRUIT", Tune.QUESTION)),
+        (asking, (Tone.ASK, "? CHECK", Tune.QUESTION)),
+        (with_step(done, NextStep.CONFIRM), (Tone.ASK, "? CHECK", Tune.QUESTION)),
+        (bare, (Tone.ASK, "? CHECK", Tune.QUESTION)),
         (done, (Tone.GOOD, "✓ DONE", Tune.DONE)),
     ]
     assert [look(state) for state, _ in expected] == [each for _, each in expected]

@@ -24,12 +24,12 @@ def test_key_bindings_are_loaded_from_the_file(tmp_path: Path) -> None:
     assert read_keys(tmp_path / "keys.toml", WALK_BINDINGS) == CustomKeys()
     found = read(
         tmp_path,
-        'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "n"\n',
+        'finish = "F5"\n"Next tree" = ["pgdn", "?"]\nhelp = "f1"\nnote = "r"\nretake = "j"\n',
     )
     assert found.problems == (
         "keys.toml: next_tree keeps its default key because PgDn is used for Photo.",
     )
-    assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "n"}
+    assert found.keymap == {"finish": "f5", "help": "f1", "note": "r", "retake": "j"}
 
 
 @pytest.mark.parametrize(
@@ -125,15 +125,13 @@ def test_help_footer_and_buttons_show_custom_keys(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_messages_name_custom_keys(tmp_path: Path) -> None:
-    found = read(tmp_path, 'one_more = "f2"\nfallen = "f3"\n')
+def test_buttons_name_custom_keys(tmp_path: Path) -> None:
+    found = read(tmp_path, 'hidden = "f2"\nconfirm = "f3"\n')
 
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        assert driven.read("#answers") == "F3 Fallen H Still there"
-        await driven.send(verdict(tmp_path, Status.ACCEPT))
-        await driven.press("h")
-        assert "press F2." in driven.text
+        assert "F3 These 4" in driven.read("CheckPanel")
+        assert "F2 One is hidden" in driven.read("CheckPanel")
 
     drive(SMALL, script, own_keymap=found.keymap)
 

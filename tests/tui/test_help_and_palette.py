@@ -13,6 +13,7 @@ from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.undo import undo_last
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.base import FullScreen
+from fieldcam.tui.screens.check_screen import CHECK_BINDINGS
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.types import Status
@@ -36,8 +37,10 @@ def test_the_palette_has_every_command_of_the_screen(tmp_path: Path) -> None:
         screen = driven.app.screen
         commands = {each.title: each for each in driven.app.get_system_commands(screen)}
         assert set(PLAIN) <= set(commands)
-        own = {binding.tooltip for binding in vars(type(screen))["BINDINGS"] if binding.tooltip}
-        assert own - {"Measure with calipers", "Menu: all other commands"} <= set(commands)
+        bindings = set(vars(type(screen))["BINDINGS"]) - set(CHECK_BINDINGS)
+        own = {binding.tooltip for binding in bindings if binding.tooltip}
+        elsewhere = {"Measure with calipers", "Menu: all other commands", "Check the list"}
+        assert (own - elsewhere) | {"Confirm the list", "One is hidden"} <= set(commands)
         for name in PLAIN[:3]:
             commands[name].callback()
             await driven.settle()

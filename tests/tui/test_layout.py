@@ -41,7 +41,7 @@ SCREENS = {
     "g": "Growth",
     "i": "Device",
     "m": "Calipers",
-    "z": "Photo",
+    "o c": "Check",
 }
 
 

@@ -124,7 +124,7 @@ def test_keys_act_directly_after_a_capture(store: Store, state: WalkState) -> No
 @pytest.mark.parametrize(
     ("text", "keys"),
     [
-        ('cluster = "f"\nfallen = "f3"', "f f"),
+        ('cluster = "k"', "k k"),
         ('route = "u"\nundo = "f3"', "u U"),
         ('retake = "o"\nroute = "f3"', "f3 o o"),
         ('capture = "o"\nroute = "f3"', "f3 o o"),

@@ -15,7 +15,6 @@ from fieldcam.session.messages import ConfirmationRequested
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.walk import WalkQuestion
 from fieldcam.tui.keys import list_key_commands
-from fieldcam.tui.screens import walk_screen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
 from fieldcam.types import Status
@@ -41,18 +40,6 @@ def test_one_press_does_one_thing(key: str, times_s: tuple[float, ...], presses:
         await driven.settle()
 
     assert drive(SMALL, script).walk.asked == [SHOOT] * presses
-
-
-def test_button_before_a_question_is_heard_does_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(walk_screen, "HEARING_S", 3600.0)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        await driven.press("pageup", "pagedown")
-
-    assert not drive(SMALL, script).walk.asked
 
 
 @pytest.mark.parametrize("key", ["pagedown", "enter", None])

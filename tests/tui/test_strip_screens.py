@@ -9,7 +9,6 @@ import pytest
 from support.factories.clusters import later, ring
 from support.factories.results import made_fruitlet
 from support.factories.states import live_frame, with_step
-from support.requests import ask
 from support.screens import LARGE, SMALL, AppDriver, drive
 from support.walks.revisited import LEAF, TAG, TURNED, Revisited, revisited, without
 
@@ -24,10 +23,9 @@ from fieldcam.tui.widgets.basic import KeyFooter
 from fieldcam.tui.widgets.pictures import Picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch
-from fieldcam.tui.widgets.strip import StripSketch
 from fieldcam.types import Answer, ImageU8, Region, SavedCapture
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import Ambiguity, NextStep
+from fieldcam.types.scans import NextStep
 
 pytestmark = pytest.mark.integration
 PIXELS = Appearance(ImageStyle.KITTY)
@@ -79,8 +77,8 @@ def test_each_fruitlet_is_shown_from_a_view_that_has_it(cluster: Revisited) -> N
     full = cluster.photograph(cluster.visit, later(ring()), TURNED)
     cluster.photograph(cluster.visit, without(later(ring())), replace(LEAF, orbit_deg=30), 2)
     comparison = compare(cluster.state)
-    photo = comparison.find_photo(MISSING)
-    assert photo is not None and photo.id == full
+    view = comparison.pairs[MISSING - 1].now.view
+    assert view is not None and view.files.key == full
     for pair in comparison.pairs:
         assert pair.before and pair.before.view and pair.before.view.files.key == cluster.first
     for each in comparison.visits:
@@ -104,7 +102,6 @@ def test_missing_fruitlet_is_shown_as_it_was(
     comparison = compare(cluster.state)
     assert list_notes(comparison, MISSING) == ["", str(answer)]
     assert (comparison.pairs[MISSING - 1].now.view is not None) is has_place
-    assert comparison.find_photo(MISSING) is None
 
 
 def test_caliper_visit_is_drawn_to_scale_and_hides_no_older_photo(cluster: Revisited) -> None:
@@ -130,60 +127,19 @@ def test_lost_photo_spoils_only_its_own_tiles(cluster: Revisited, done: WalkStat
 
 
 @pytest.mark.parametrize("size", [SMALL, LARGE])
-def test_strip_stays_from_done_until_the_next_aim(done: WalkState, size: tuple[int, int]) -> None:
+def test_strip_is_one_step_from_the_check(done: WalkState, size: tuple[int, int]) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(with_step(done, NextStep.LEFT), live_frame(Guide.NOTHING, TAG))
-        assert isinstance(get_sketch(driven, "#main"), LiveSketch)
-        for guide in (Guide.CIRCLE, Guide.OTHER_TAG):
-            await driven.send(done, live_frame(Guide.NOTHING, TAG))
-            assert list(driven.get_drawn("#main").cards) == NUMBERS
-            assert len(driven.get_drawn("#side").placed) == len(NUMBERS)
-            await driven.send(live_frame(guide))
-            assert isinstance(get_sketch(driven, "#main"), LiveSketch)
-            assert driven.app.screen.query_one(FruitletTable) in driven.visible
-        await driven.send(live_frame(Guide.NOTHING, TAG))
-        for kind in (LiveSketch, StripSketch):
-            await driven.press("escape")
-            assert isinstance(get_sketch(driven, "#main"), kind)
-        at_night = driven.get_drawn("#main").pixels
+        await driven.send(done)
+        await driven.press("f8")
+        assert list(driven.get_drawn("#check-picture").cards) == NUMBERS
+        at_night = driven.get_drawn("#check-picture").pixels
         await driven.press("d")
-        assert driven.get_drawn("#main").pixels not in (None, at_night)
+        assert driven.get_drawn("#check-picture").pixels not in (None, at_night)
+        await driven.click_card("#check-picture", 2)
+        assert isinstance(get_sketch(driven, "#check-picture"), PhotoSketch)
+        assert driven.read("#headline") == "? NUMBER 2"
 
     drive(size, script, PIXELS)
-
-
-@pytest.mark.parametrize("size", [SMALL, LARGE])
-def test_question_keeps_the_clicks_and_the_zoom(asking: WalkState, size: tuple[int, int]) -> None:
-    async def script(driven: AppDriver) -> None:
-        ambiguous = replace(asking.fruitlets, ambiguity=Ambiguity.UNLIKE_LAST_VISIT)
-        for state, framed in ((replace(asking, fruitlets=ambiguous), None), (asking, MISSING)):
-            await driven.send(state)
-            strip = get_sketch(driven, "#main")
-            assert isinstance(strip, StripSketch) and strip.chosen == framed
-        await driven.click_ring("#side", f"{MISSING}?")
-        await driven.click_card("#main", 2)
-        assert driven.app.screen.query_one(FruitletTable).picked_number == 2
-        assert isinstance(get_sketch(driven, "#main"), PhotoSketch)
-        await driven.press("escape", "z")
-        assert driven.title == "Photo"
-
-    (missing,) = asking.fruitlets.unsettled
-    assert asking.shown is not None and missing.expected is not None
-    expected = ask("measure_at", asking.shown.id, missing.expected.center_px)
-    assert drive(size, script, PIXELS).walk.asked == [expected]
-
-
-def test_card_opens_a_photo_that_shows_its_fruitlet(cluster: Revisited) -> None:
-    full = cluster.photograph(cluster.visit, later(ring()), TURNED)
-    cluster.photograph(cluster.visit, without(later(ring())), replace(LEAF, orbit_deg=30), 2)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(with_step(cluster.state, NextStep.DONE))
-        await driven.click_card("#main", MISSING)
-        await driven.click("#main", (1, 1))
-
-    (request,) = drive(LARGE, script, PIXELS).walk.asked
-    assert (request.method, request.arguments[0]) == ("measure_at", full)
 
 
 def test_route_and_cluster_screens_show_the_strip(done: WalkState) -> None:
@@ -215,8 +171,8 @@ def test_table_and_diagram_stay_without_pixels(
 
     async def script(driven: AppDriver) -> None:
         await driven.send(done)
-        assert len(driven.get_drawn("#main").placed) == len(NUMBERS)
-        assert driven.app.screen.query_one(FruitletTable) in driven.visible
+        assert len(driven.get_drawn("#check-picture").placed) == len(NUMBERS)
+        assert driven.app.screen.query_one("#checked") in driven.visible
 
     drive(SMALL, script, look)
 

@@ -5,11 +5,12 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import cast
 
 import pytest
 from support.factories.clusters import later, ring
 from support.factories.states import AIM, in_folder, live_frame, shown_with, verdict, with_step
-from support.requests import SHOOT, apply, ask, by_number, do
+from support.requests import SHOOT, apply, by_number, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
 from support.walks.stored import START
@@ -17,13 +18,12 @@ from textual.widgets import Input
 
 from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.machine import PassEnded
-from fieldcam.commands.captures import correct_tag, retake, switch_target, write_note
-from fieldcam.commands.counts import enter_count
+from fieldcam.commands.captures import correct_tag, retake, write_note
+from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError
-from fieldcam.commands.fruitlets import add_by_hand, mark_missing, strike
 from fieldcam.commands.navigation import go_to_next_tree, skip_cluster, step
-from fieldcam.commands.scans import confirm_cluster, finish_scan, store_final_numbers
-from fieldcam.commands.undo import undo_last
+from fieldcam.commands.scans import finish_scan, store_final_numbers
+from fieldcam.commands.undo import redo, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CameraUnpluggedError, StorageFullError
 from fieldcam.session.messages import (
@@ -39,22 +39,20 @@ from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.keys import join_shutter_keys
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.sound import Tune
-from fieldcam.tui.text.walk import format_tally
+from fieldcam.tui.text.check import format_tally
 from fieldcam.tui.widgets.basic import BigButton, PlainText
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.types import (
-    Answer,
     DataKind,
     Exposure,
     PixelFormat,
-    Presence,
     ReasonCode,
     SavedCapture,
     Status,
     Verdict,
 )
 from fieldcam.types.aiming import Guide
-from fieldcam.types.scans import Ambiguity, NextStep
+from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
 pytestmark = pytest.mark.integration
@@ -73,18 +71,15 @@ def test_top_bar_names_only_what_is_unusual() -> None:
 
 KEYS = {
     "space": SHOOT,
-    "enter y": do(finish_scan),
+    "enter": do(finish_scan),
     "r": do(retake),
     "backspace": do(retake),
-    "plus": do(add_by_hand, 6),
-    "f": do(mark_missing, 5, Answer.FALLEN),
-    "h": do(mark_missing, 5, Answer.HIDDEN),
-    "c": do(switch_target),
-    "down x": do(strike, 1),
+    "ctrl+y": do(redo),
+    "down x": do(remove, 1),
     "k enter": do(skip_cluster, ""),
     "u": do(undo_last),
-    "left": do(step, -1),
-    "right": do(step, 1),
+    "comma": do(step, -1),
+    "full_stop": do(step, 1),
     "w": do(go_to_next_tree),
 }
 
@@ -107,16 +102,16 @@ def test_arrow_keys_select_the_fruitlet_to_mark(tmp_path: Path) -> None:
         )
 
     asked = drive(SMALL, script).walk.asked
-    assert by_number(asked) == [do(strike, 2), do(strike, 1), do(strike, 5)]
+    assert by_number(asked) == [do(remove, 2), do(remove, 1), do(remove, 5)]
 
 
-@pytest.mark.parametrize("key", ["f", "h", "plus"])
+@pytest.mark.parametrize("key", ["y", "h"])
 def test_bounced_key_counts_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str) -> None:
     now_s = [100.0]
-    monkeypatch.setattr("fieldcam.tui.screens.walk_screen.monotonic", lambda: now_s[0])
+    monkeypatch.setattr("fieldcam.tui.screens.check_screen.monotonic", lambda: now_s[0])
 
     async def script(driven: AppDriver) -> None:
-        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
+        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
         for pause_s, count in ((0.0, 1), (0.1, 1), (2.0, 2)):
             now_s[0] += pause_s
             await driven.press(key)
@@ -139,7 +134,7 @@ def test_note_and_tag_can_be_typed(tmp_path: Path) -> None:
 def test_corrections_need_a_photo() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
-        await driven.press("t", "enter", "r", "plus", "c", "x", "z")
+        await driven.press("t", "enter", "r", "h", "c", "x", "z", "y")
         assert driven.title == "Walk"
 
     assert not drive(SMALL, script).walk.asked
@@ -301,34 +296,6 @@ def test_each_cue_sounds_once_unless_muted(tmp_path: Path) -> None:
     assert drive(SMALL, script).sound.played == [Tune.CLOSER, Tune.PHOTO, Tune.LEFT, Tune.DONE]
 
 
-@pytest.mark.workflow
-def test_question_is_answered_by_buttons_or_a_remote(tmp_path: Path) -> None:
-    asking = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
-    *sized, last = verdict(tmp_path, Status.ACCEPT).fruitlets.fruitlets
-    rows = (*sized, replace(last, presence=Presence.SEEN, diameter_mm=None))
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(asking)
-        check_golden("walk-question-80x24", driven.text)
-        await driven.click("#do-fallen")
-        await driven.click("#do-hidden")
-        await driven.press("pageup", "pagedown", "lower_volume", "raise_volume", "space")
-        await driven.send(replace(asking, fruitlets=replace(asking.fruitlets, fruitlets=rows)))
-        assert driven.read("#do-fallen") == "F Not a fruitlet"
-        await driven.press("pageup")
-        await driven.send(AIM)
-        assert not driven.app.screen.query_one("#answers").display
-        await driven.press("pageup", "pagedown", "lower_volume", "raise_volume")
-
-    answers = [do(mark_missing, 5, Answer.FALLEN), do(mark_missing, 5, Answer.HIDDEN)] * 3
-    assert by_number(drive(SMALL, script).walk.asked) == [
-        *answers,
-        SHOOT,
-        do(strike, 5),
-        *[SHOOT] * 4,
-    ]
-
-
 def test_live_preview_runs_only_while_the_screen_is_on_top() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM)
@@ -358,15 +325,9 @@ def test_switches_are_remembered() -> None:
 
 
 @pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
-def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) -> None:
+def test_live_picture_has_rings_and_the_last_visit(tmp_path: Path, style: ImageStyle) -> None:
     async def script(driven: AppDriver) -> None:
-        table = driven.app.screen.query_one(FruitletTable)
-        await driven.send(state)
-        for picture, text, number in (("#main", "2", 2), ("#side", "3", 3), ("#side", "3", None)):
-            await driven.click_ring(picture, text)
-            assert table.picked_number == number
-        await driven.click_ring("#main", "3?")
-        await driven.send(live_frame(Guide.MOVE, TAG))
+        await driven.send(state, live_frame(Guide.MOVE, TAG))
         if style is ImageStyle.BLOCKS:
             check_golden("walk-live-120x36", driven.text)
         else:  # On video, rings would be misplaced at any angle but that of the last photo.
@@ -375,21 +336,20 @@ def test_every_kind_of_ring_can_be_clicked(tmp_path: Path, style: ImageStyle) ->
             frame = live_frame(Guide.MOVE, TAG)
             seen = replace(frame.cue.seen, tags=(state.shown.result.tag,))
             await driven.send(replace(frame, cue=replace(frame.cue, seen=seen)))
-        for text, number in (("1", 1), ("3?", 3)):
-            await driven.click_ring("#main", text)
-            assert table.picked_number == number
-        await driven.click(table, (3, 2))
-        assert table.picked_number == 1
+        assert "3?" in [placed.ring.text for placed in driven.get_drawn("#main").placed]
         await driven.send(replace(AIM, season=state.season, tag_id=21))
         assert "Last visit" not in driven.text
 
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
         state = cluster.state
-        (missing,) = state.fruitlets.unsettled
-        assert state.shown is not None and missing.expected is not None
-        asked = drive(LARGE, script, Appearance(style)).walk.asked
-    assert asked == [ask("measure_at", state.shown.id, missing.expected.center_px)]
+        drive(LARGE, script, Appearance(style))
+
+
+def get_table(driven: AppDriver) -> FruitletTable:
+    return next(
+        table for table in driven.app.screen.query(FruitletTable) if table in driven.visible
+    )
 
 
 @pytest.mark.parametrize("seed", [1, 2])
@@ -403,7 +363,7 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
             cluster.photograph(cluster.visit, rng.sample(list(later(ring())), 4), pose)
             store_final_numbers(view, view.now.tag_id)
         elif step == "click":
-            await driven.click("#fruitlets", (3, rng.randint(2, 7)))
+            await driven.click(get_table(driven), (3, rng.randint(2, 7)))
         else:
             await driven.press(*step.split())
         while driven.walk.asked:
@@ -411,12 +371,15 @@ def test_count_in_the_band_agrees_with_the_rows(tmp_path: Path, seed: int) -> No
                 apply(view, driven.walk.asked.pop(0), confirmed=True)
 
     async def script(driven: AppDriver) -> None:
-        steps = ["view", "view", "click", "f", "h", "down x", "plus", "r", "u", "u"] * 2
+        steps = ["view", "view", "click", "c y", "c h", "c down x", "c l", "r", "u", "u"] * 2
         for each in ("view", *rng.sample(steps, len(steps))):
             await take_step(driven, each)
             await driven.send(state := view.build_state())
+            while cast(WalkScreen, driven.app.screen).check.is_busy:
+                await driven.press("escape")
             rows = re.findall(
-                r"\d+ (\d+\.\d|\N{EN DASH} fallen|\N{EN DASH})", driven.read("#fruitlets")
+                r"\d+ (\d+\.\d|\N{EN DASH} fallen|\N{EN DASH})",
+                driven.read(f"#{get_table(driven).id}"),
             )
             sized, on_tree = sum("." in e for e in rows), sum("fallen" not in e for e in rows)
             assert len(rows) == len(state.fruitlets.fruitlets)
@@ -456,22 +419,6 @@ def test_full_count_is_provisional_until_the_scan_is_done(tmp_path: Path) -> Non
     assert format_tally(replace(listed, next_step=NextStep.DONE)) == "6 of 6"
 
 
-@pytest.mark.parametrize("ambiguity", Ambiguity)
-def test_question_about_the_cluster_is_asked_before_any_fruitlet(
-    tmp_path: Path, ambiguity: Ambiguity
-) -> None:
-    state = verdict(tmp_path, Status.ACCEPT, fruitlets=4)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(replace(state, fruitlets=replace(state.fruitlets, ambiguity=ambiguity)))
-        assert "the right ones?" in driven.read("#sentence")
-        assert driven.read("#answers") == "F Another cluster H The right ones"
-        await driven.press("f", "h")
-
-    asked = drive(SMALL, script).walk.asked
-    assert asked == [do(switch_target), do(confirm_cluster, 12, state.day)]
-
-
 def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
     async def script(driven: AppDriver) -> None:
         await driven.send(AIM, Done("Undone: the skip on tag 11."), replace(AIM, tag_id=11))
@@ -480,14 +427,3 @@ def test_message_of_a_command_that_moves_stays_until_the_next_move() -> None:
         assert driven.read("#message") == ""
 
     drive(SMALL, script)
-
-
-def test_empty_scan_is_answered_as_bare_or_scanned_again(tmp_path: Path) -> None:
-    state = verdict(tmp_path, Status.ACCEPT, fruitlets=0)
-
-    async def script(driven: AppDriver) -> None:
-        await driven.send(state)
-        assert driven.read("#answers") == "F Bare H It has fruit"
-        await driven.press("f", "h")
-
-    assert drive(SMALL, script).walk.asked == [do(enter_count, 12, state.day, 0), do(retake)]

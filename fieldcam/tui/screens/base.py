@@ -42,6 +42,8 @@ class FullScreen(Screen[None]):
     """The screen's description on its help page."""
     DATA_ACTIONS: ClassVar[frozenset[str]] = frozenset()
     """Names of the actions that change data without a question of their own."""
+    notice = Notice("")
+    """The message in the status line."""
 
     def is_data_action(self, action: str) -> bool:
         """Return whether a binding's action, such as "match(2)", changes data at once."""
@@ -70,6 +72,7 @@ class FullScreen(Screen[None]):
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message if the screen has a line for it."""
+        self.notice = notice
         if (line := self.query_one_optional("#message", PlainText)) is not None:
             line.update(notice.text)
             line.set_class(notice.bad, "-bad")
@@ -156,23 +159,19 @@ class RoutePage(Page):
     """How to record that all fruitlets fell."""
     follows_camera: ClassVar[bool] = False
     """Whether the walk moves on by itself, so that a command must name the scan that was shown."""
-    notice = Notice("")
-    """The message in the status line."""
     _has_new_message = False
     """Whether a command's message has come since the last state, and so belongs to the next."""
 
     def show_notice(self, notice: Notice) -> None:
         """Show a status message."""
         super().show_notice(notice)
-        self.notice = notice
         self._has_new_message = not notice.bad
 
     def show(self, state: WalkState) -> None:
         """Remember a new walk state, and show the place on the route in the top bar."""
         has_moved = self.state is not None and self.state.tag_id != state.tag_id
         if has_moved and not self._has_new_message:
-            self.notice = Notice("")
-            super().show_notice(self.notice)
+            super().show_notice(Notice(""))
         self._has_new_message = False
         self.state = state
         bar = self.query_one(TopBar)

@@ -98,7 +98,6 @@ def _format_alternative(alternative: Alternative) -> str:
     return {
         Alternative.SET_TAG_OR_RETAKE: f"{set_tag}, or {retake[0].lower()}{retake[1:]}",
         Alternative.RETAKE_OR_SET_TAG: f"{retake}, or {set_tag[0].lower()}{set_tag[1:]}",
-        Alternative.MARK_EDGES: "While zoomed in, press E to mark its edges",
         Alternative.ASSIGN_TREES: ("Choose Route in Setup to import a CSV file"),
     }[alternative]
 

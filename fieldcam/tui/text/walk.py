@@ -8,21 +8,12 @@ from fieldcam.commands.visit import format_tags, format_unfinished
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
-from fieldcam.types import Presence, ScanState, Status
+from fieldcam.tui.text.check import format_reason, format_tally, name_unsettled
+from fieldcam.types import Answer, Presence, ScanState, Status
 from fieldcam.types.aiming import Cue, Guide
-from fieldcam.types.scans import (
-    FIRST_VISIT_VIEWS,
-    Ambiguity,
-    FruitletList,
-    NextStep,
-)
+from fieldcam.types.scans import FIRST_VISIT_VIEWS, FruitletList, NextStep
 from fieldcam.types.state import AnalysisState, CameraState
 
-AMBIGUITIES = {
-    Ambiguity.WHICH_CLUSTER: "The tag may belong to another cluster.",
-    Ambiguity.UNLIKE_LAST_VISIT: "This cluster looks unlike the last visit's.",
-    Ambiguity.MIXED_VIEWS: "A photo shows this tag on another cluster.",
-}
 ARROWS = {NextStep.LEFT: "◀", NextStep.RIGHT: "▶", NextStep.UP: "▲", NextStep.DOWN: "▼"}
 
 
@@ -43,7 +34,6 @@ class Band:
 
 
 NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has started on the laptop.")
-PHOTO_CAPTION = "Last photo. Tap a missed fruitlet to measure it."
 
 
 def build_band(
@@ -72,9 +62,10 @@ def build_covered_band(state: WalkState, cover: str) -> Band:
     return Band(Tone.PLAIN, "○ PAUSED", f"The walk waits while the laptop shows {cover}.")
 
 
-def format_strike_question(number: int) -> str:
-    """Ask whether to strike a row of the list."""
-    return f"Strike number {number}? Do that if it is not a fruitlet of this cluster."
+def build_check_band(listed: FruitletList) -> Band:
+    """Return the band for a list that a person should check."""
+    sentence = format_reason(listed)
+    return Band(Tone.ASK, "? CHECK", sentence, "", Tune.QUESTION, "check", is_result=True)
 
 
 def format_resume_hint() -> str:
@@ -110,15 +101,13 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
     shown = state.shown
     if state.tag_id is None and shown is None:
         return _ask_for_new_tag(state, cue) if state.learning else build_end_band(state)
-    if has_question(state):
-        text = format_question(listed)
-        headline = "? NO FRUIT" if listed.is_empty else "? CONFIRM"
-        return Band(Tone.ASK, headline, text, "", Tune.QUESTION, text, is_result=True)
+    if listed.is_empty and listed.needs_check and state.scan_state is not ScanState.WAITING:
+        return build_check_band(listed)
     if state.scan_state is ScanState.SKIPPED:
         return Band(Tone.PLAIN, "○ SKIPPED", f"Press Space to scan it. {_format_next(state)}")
     if state.scan_state is ScanState.BARE:
         sentence = f"This cluster has no fruit. {_format_next(state)}"
-        return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare")
+        return Band(Tone.GOOD, "✓ BARE", sentence, "✓ BARE", Tune.DONE, "bare", bool(listed.used))
     if listed.is_interrupted:
         sentence = (
             f"Circle tag {state.tag_id} again, or press {get_key_label('Enter')} to keep"
@@ -129,49 +118,15 @@ def _describe_scan(state: WalkState, cue: Cue | None) -> Band:
     if state.scan_state.is_due and any(view.has_unseen_warning for view in views):
         sentence = f"An imported photo has a warning. Press {get_key_label('Enter')} to keep it."
         return Band(Tone.ASK, "? CONFIRM", sentence)
+    if listed.is_confirmed and not listed.needs_check and state.scan_state.is_due:
+        sentence = f"Its fruit is not in these photos. Circle tag {state.tag_id} again."
+        return Band(Tone.ASK, "○ TO DO", sentence, is_result=True)
     is_by_hand = state.scan_state is ScanState.MEASURED and not listed.used
     if is_by_hand or listed.next_step is NextStep.DONE:
         return _announce_done(state)
-    if listed.next_step is NextStep.CONFIRM and listed.fruitlets:
-        sentence = (
-            f"Too few angles were usable. Is {listed.on_tree} the whole count? Walk on if it is,"
-            f" or press {get_key_label('+')}."
-        )
-        speech = "check the count"
-        return Band(Tone.ASK, "? CONFIRM", sentence, "", Tune.QUESTION, speech, is_result=True)
+    if listed.next_step is NextStep.CONFIRM:
+        return build_check_band(listed)
     return _ask_for_view(state, cue)
-
-
-def has_question(state: WalkState) -> bool:
-    """Return whether the scan asks about its cluster or a fruitlet."""
-    listed = state.fruitlets
-    if listed.is_empty:
-        return state.scan_state is not ScanState.WAITING
-    is_in_doubt = bool(listed.ambiguity or listed.lookalike or listed.unsettled)
-    return listed.next_step is NextStep.CONFIRM and is_in_doubt
-
-
-def format_question(listed: FruitletList) -> str:
-    """Ask about the cluster, or else about the first fruitlet that needs an answer."""
-    if listed.ambiguity is not None:
-        return f"{AMBIGUITIES[listed.ambiguity]} Are the numbered fruitlets the right ones?"
-    if listed.is_empty:
-        return "No fruitlet was found. Is the cluster bare?"
-    if (by_hand := listed.lookalike) is not None:
-        return f"Is number {by_hand.number}, sized by hand, the same fruit as {by_hand.may_be}?"
-    asked = listed.unsettled[0]
-    if asked.refs:
-        return f"Number {asked.number} has no size. Is it a fruitlet?"
-    return f"Is number {asked.number} still on the tree?"
-
-
-def format_tally(listed: FruitletList, has_dots: bool = False) -> str:
-    """Format how many of the fruitlets on the tree have a size, once a view counts."""
-    sized = listed.count(Presence.SIZED)
-    dots = f"{'● ' * sized}{'○ ' * (listed.on_tree - sized)} " if has_dots else ""
-    if 0 < sized == listed.on_tree and listed.next_step.is_move:
-        return f"{dots}{sized} of {sized} so far"  # Otherwise, the scan would look finished.
-    return f"{dots}{sized} of {listed.on_tree}" if listed.used else ""
 
 
 def format_views(listed: FruitletList, is_live: bool = False) -> str:
@@ -274,8 +229,6 @@ def _announce_done(state: WalkState) -> Band:
     sized = listed.count(Presence.SIZED)
     tally = format_tally(listed)
     parts = [_format_next(state)]
-    if listed.unsettled and listed.used:
-        parts.insert(0, f"{_name_unsettled(listed)} no size.")
     if result is not None and result.verdict.status is Status.CONFIRM:
         parts += [reason.text for reason in result.verdict.reasons]
     tone = Tone.GOOD if len(parts) == 1 else Tone.ASK
@@ -283,12 +236,19 @@ def _announce_done(state: WalkState) -> Band:
     headline = "✓ ALL DONE" if state.route.is_complete and state.route.planned else "✓ DONE"
     if not listed.used:
         return Band(tone, headline, " ".join(parts))
+    if listed.is_confirmed:
+        parts.insert(0, "Confirmed.")
     speech = f"{sized}, done"
-    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
-    if stop is not None and stop.is_to_count and stop.counted is None:
+    if is_count_due(state):
         parts.insert(0, f"Count its fruitlets, and press {get_key_label('#')}.")
         speech += ", count it"
     return Band(tone, headline, " ".join(parts), badge, Tune.DONE, speech, is_result=True)
+
+
+def is_count_due(state: WalkState) -> bool:
+    """Return whether the current cluster is marked for a count by eye, and has none yet."""
+    stop = None if state.tag_id is None else state.route.find_stop(state.tag_id)
+    return stop is not None and stop.is_to_count and stop.counted is None
 
 
 def _format_next(state: WalkState) -> str:
@@ -322,8 +282,10 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
         arrow = ARROWS[listed.next_step]
         circle = f"Circle the cluster by {listed.turn_deg}°"
         reason = f"{circle} to check for hidden fruit."
-        if listed.unsettled:
-            reason = f"{_name_unsettled(listed)} no size yet. {circle}."
+        if any(row.answer is Answer.HIDDEN and not row.diameter_mm for row in listed.fruitlets):
+            reason = f"{circle} to find the hidden one."
+        elif listed.unsettled:
+            reason = f"{name_unsettled(listed)} no size yet. {circle}."
         elif uncertain := [row.number for row in listed.fruitlets if row.is_uncertain]:
             reason = f"{circle} to confirm number {uncertain[0]}."
         if cue is not None and cue.guide is Guide.FIND_TAG:
@@ -342,21 +304,3 @@ def _ask_for_view(state: WalkState, cue: Cue | None) -> Band:
     flaws = (*(reason.text for reason in shown.result.verdict.reasons[:1]), *state.warnings)
     sentence = " ".join(flaws) or "The photo repeats an earlier one, or shows another cluster."
     return Band(Tone.BAD, "✗ RETAKE", sentence + press, "✗ AGAIN", Tune.TROUBLE, "again")
-
-
-def _name_unsettled(listed: FruitletList) -> str:
-    """Begin a sentence about the unsettled fruitlets, as in "Numbers 3 and 5 have"."""
-    *others, last = (str(row.number) for row in listed.unsettled)
-    return f"Numbers {', '.join(others)} and {last} have" if others else f"Number {last} has"
-
-
-def get_answer_labels(listed: FruitletList) -> tuple[str, str]:
-    """Return what the keys for fallen and hidden mean in answer to a list's question."""
-    if listed.ambiguity is not None:
-        return "Another cluster", "The right ones"
-    if listed.is_empty:
-        return "Bare", "It has fruit"
-    if listed.lookalike is not None:
-        return "The same", "Another one"
-    is_seen = any(row.refs for row in listed.unsettled[:1])
-    return ("Not a fruitlet", "It is one") if is_seen else ("Fallen", "Still there")

@@ -27,6 +27,7 @@ from fieldcam.report.photos import (
     Patch,
     Placed,
     draw_rings,
+    find_placed,
     list_extremes,
     place_labels,
 )
@@ -94,7 +95,7 @@ class Picture(Widget):
 
     @dataclass
     class Pointed(Message):
-        """The message that a point of a photo was clicked, in order to measure the fruit there."""
+        """The message that a point of a photo was clicked."""
 
         capture: EntryId
         point_px: Point
@@ -157,12 +158,10 @@ class Picture(Widget):
             if area.contains(point):
                 self.post_message(self.CardPicked(number))
                 return
-        nearest = min(self._drawn.placed, key=lambda label: label.measure_miss(point), default=None)
-        target: DetectionRef | Point | None = None
         # Clicks are known only to the cell.
-        if nearest is not None and nearest.measure_miss(point) <= self.cell_px[1] / 2:
-            target = nearest.ring.target
-        elif self._drawn.crop is not None:
+        ring = find_placed(self._drawn.placed, point, self.cell_px[1] / 2)
+        target = None if ring is None else ring.target
+        if target is None and self._drawn.crop is not None:
             target = self._drawn.crop.to_image(*point)
         if isinstance(target, DetectionRef):
             self.post_message(self.Picked(self, target))

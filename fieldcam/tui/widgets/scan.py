@@ -18,16 +18,11 @@ from textual.widget import Widget
 from fieldcam.dataset.strips import format_remark
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.tui.appearance import Appearance, Tone
-from fieldcam.tui.text.walk import Band, format_picture_hint, format_views, has_question
+from fieldcam.tui.text.walk import Band, format_picture_hint, format_views
 from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.basic import Cell, PlainText, Table, resolve_style, set_titles, titled
 from fieldcam.tui.widgets.pictures import create_picture
-from fieldcam.tui.widgets.sketch import (
-    LiveSketch,
-    PhotoSketch,
-    sketch_photo,
-)
-from fieldcam.tui.widgets.strip import StripSketch
+from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, sketch_photo
 from fieldcam.types import Presence, SizeSource
 from fieldcam.types.aiming import DirectionMap, RangeGauge
 from fieldcam.types.scans import FruitletList, ListedFruitlet
@@ -57,12 +52,9 @@ class FruitletTable(Table):
         """Display a list. With `notes` by number, it also shows each fruitlet's last size."""
         if listed is self._listed and notes is None:  # Each live frame repeats the list.
             return
-        added = listed.numbers.keys() - self._listed.numbers.keys()
         picked = self.picked
         if listed.used != self._listed.used:
             self._picked = None
-        elif len(added) == 1:  # It was just pointed at, so its outline should be checked.
-            self._picked = listed.numbers[added.pop()]
         elif picked is not None and picked.refs:  # A match may have changed its number.
             self._picked = listed.numbers.get(picked.refs[0])
         self._listed = listed
@@ -97,6 +89,8 @@ def _format_row(row: ListedFruitlet, listed: FruitletList) -> list[Cell]:
         sd = "" if row.sd_mm is None else f"±{max(row.sd_mm, 0.1):.1f}"
         if row.source is SizeSource.CALIPERS:
             sd = "hand"
+        elif row.is_circled:
+            sd = "circle"
         size: list[Cell] = [
             (number, "bold"),
             (f"{row.diameter_mm:.1f}", "bold"),
@@ -187,7 +181,7 @@ def format_range(gauge: RangeGauge | None) -> Content:
 
 
 class ScanPanel(Horizontal):
-    """The live preview, today's photo or the strip, beside the fruitlet list and a photo."""
+    """The live preview or today's photo beside the fruitlet list and a photo."""
 
     def __init__(self, appearance: Appearance) -> None:
         super().__init__()
@@ -209,50 +203,26 @@ class ScanPanel(Horizontal):
                 yield self._side
             yield titled(self._map, "Directions")
 
-    @property
-    def can_show_strip(self) -> bool:
-        """Whether the terminal can show a strip."""
-        return self._main.can_show_strip
-
-    def show(self, view: WalkView, wants_live: bool, is_watched: bool) -> None:
-        """Display a scan.
-
-        Args:
-            view: The walk. Its strip is shown until the operator selects a fruitlet.
-            wants_live: Whether the operator has put the strip away.
-            is_watched: Whether the viewfinder is open, so that it needs no hint.
-        """
+    def show(self, view: WalkView, is_watched: bool) -> None:
+        """Display a scan. If the viewfinder `is_watched`, it needs no hint."""
         state = view.state
         band = view.band
+        photo = view.photo
         self.table.show(state.fruitlets)
-        chosen = self.table.picked_number
-        photo = view.sketch_photo(chosen)
-        later = "Or walk on, and answer later" if has_question(state) else ""
         set_titles(self.table, "Fruitlets", format_views(state.fruitlets, view.frame is not None))
         self._show_map(view.directions)
-        if view.strip is not None and self.can_show_strip and chosen is None and not wants_live:
-            strip = StripSketch(view.strip, view.asked.number if view.asked else None, photo)
-            self.add_class("-strip")
-            self._main.draw(strip)
-            set_titles(self._main_panel, strip.title, later or strip.units)
-            self._side.draw(photo and _add_badge(photo, band))
-            set_titles(self._side_panel, "Last photo")
-            return
-
-        self.remove_class("-strip")
-        is_checking = photo and (chosen is not None or has_question(state)) and not view.is_aiming
         main: PhotoSketch | LiveSketch | None = photo and _add_badge(photo, band)
         title = "Photo"
-        if view.live is not None and not is_checking:
+        if view.live is not None:
             main = _add_badge(view.live, band)
             title = "Live"
         self._main.draw(main, "Waiting for the camera.")
-        has_picture = self.can_show_strip or is_watched
+        has_picture = self._main.can_show_strip or is_watched
         picture_hint = "" if has_picture else format_picture_hint(self.screen.has_class("-wide"))
-        set_titles(self._main_panel, title, later or picture_hint)
+        set_titles(self._main_panel, title, picture_hint)
         self.query_one("#range", PlainText).update(format_range(view.gauge))
         if view.last is not None:
-            self._side.draw(sketch_photo(view.last, Tone.BUSY, chosen))
+            self._side.draw(sketch_photo(view.last, Tone.BUSY))
             set_titles(self._side_panel, f"Last visit, {format_day(view.last.capture.day)}")
         elif photo is None or photo.shown.result is not None:
             is_free = title == "Live"
