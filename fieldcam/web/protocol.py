@@ -4,7 +4,7 @@ For each update, the server sends any new live frame as a JPEG, and then the `Pa
 The page answers with an `Acknowledgment`. Its only other message is a `Tap`.
 
 A token is a random name for one command about one scan, question or photo. The app issues it, and
-accepts it once. An empty token means that a tap does nothing.
+accepts it once, unless its command stores nothing. An empty token means that a tap does nothing.
 """
 
 from collections.abc import Callable, Mapping
@@ -39,8 +39,26 @@ class PagePicture:
 
 
 @dataclass(frozen=True, slots=True)
+class PageCircle:
+    """A circle that the operator can drag and resize, in fractions of its picture's side."""
+
+    x: float
+    y: float
+    radius: float
+    token: str
+
+
+@dataclass(frozen=True, slots=True)
+class PageSteps:
+    """Two buttons that can be tapped again at once, and the text between them."""
+
+    buttons: tuple[PageButton, ...]
+    caption: str
+
+
+@dataclass(frozen=True, slots=True)
 class PageRow:
-    """One fruitlet, with its close-ups once the scan needs no more views."""
+    """One fruitlet, with its close-ups if the operator has asked for them."""
 
     number: int
     size: str
@@ -67,8 +85,10 @@ class PageContent:
     """Whether the last frame is current."""
     gauge: RangeGauge | None = None
     directions: DirectionMap | None = None
-    photo: PagePicture | None = None
-    """The last photo, if it takes the place of the live picture."""
+    photos: tuple[PagePicture, ...] = ()
+    """The one or two photos that take the place of the live picture."""
+    circle: PageCircle | None = None
+    steps: PageSteps | None = None
     rows: tuple[PageRow, ...] = ()
     choices: tuple[PageButton, ...] = ()
     """The answers to a prompt that has more than two."""
@@ -92,8 +112,10 @@ class Acknowledgment(msgspec.Struct, frozen=True, tag="ack"):
 
 
 class Tap(msgspec.Struct, frozen=True, tag="tap"):
-    """The operator tapped a button, a row or a photo."""
+    """The operator tapped a button, a row or a photo, or has let go of the circle."""
 
     token: str
     at: tuple[_Fraction, _Fraction] | None = None
     """The x and y in a photo, as fractions of its width and height."""
+    radius: _Fraction | None = None
+    """The circle's radius, whose center is `at`."""

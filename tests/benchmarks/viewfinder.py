@@ -74,8 +74,8 @@ async def watch_page(link: str) -> Log:
                 totals = {"frames": page.frames, "bytes": page.received_bytes}
                 updates.append({"at_s": monotonic(), "headline": content.headline, **totals})
                 close_ups = [picture for row in content.rows for picture in row.pictures]
-                for picture in content.photo, *close_ups:
-                    if picture is not None and picture.name not in loads:
+                for picture in *content.photos, *close_ups:
+                    if picture.name not in loads:
                         loads[picture.name] = asyncio.create_task(load(picture.name))
     return updates
 

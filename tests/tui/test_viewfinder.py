@@ -1,7 +1,7 @@
 """The app's side of the viewfinder: its menu, the page's content, and what each tap does."""
 
 import socket
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
@@ -9,25 +9,29 @@ from unittest.mock import patch
 import cv2
 import numpy as np
 import pytest
-from support.factories.states import AIM, CAPTURE, live_frame, shown_with, verdict
-from support.requests import SHOOT, by_number, do
+from support.factories.clusters import later, ring
+from support.factories.states import AIM, CAPTURE, live_frame, shown_with, verdict, with_season
+from support.requests import SHOOT, apply, by_number, do
 from support.screens import SMALL, AppDriver, drive, until
 from support.viewfinder import pair_client, wait_until
+from support.walks.revisited import TAG, TURNED, revisited
 
 from fieldcam.commands.captures import retake
+from fieldcam.commands.checks import confirm_list, remove
 from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import mark_missing, strike
+from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.navigation import skip_cluster
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.subject import TOO_LATE, CommandSubject
-from fieldcam.commands.undo import undo_last
+from fieldcam.commands.undo import redo, undo_in_cluster
+from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.session.messages import CorruptionFound, StorageFailed
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.viewfinder.link_dialog import QrSketch
-from fieldcam.tui.viewfinder.presenter import PagePresenter, name_buttons
-from fieldcam.types import Answer, Status
+from fieldcam.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
+from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
@@ -35,15 +39,14 @@ from fieldcam.web.protocol import PageContent, Tap
 
 pytestmark = pytest.mark.integration
 TAPS = {
-    ("Photo",): SHOOT,
-    ("Finish", "Yes"): do(finish_scan),
+    ("More", "Photo"): SHOOT,
+    ("More", "Finish"): do(finish_scan),
     ("Retake",): do(retake),
-    ("Undo",): do(undo_last),
-    ("Fallen",): do(mark_missing, 5, Answer.FALLEN),
-    ("Still there",): do(mark_missing, 5, Answer.HIDDEN),
-    ("Count", "Back", "Count", "4"): do(enter_count, 12, AIM.day, 4),
-    ("Skip", "Wasps"): do(skip_cluster, "Wasps"),
-    ("row 2", "Strike"): do(strike, 2),
+    ("Undo",): do(undo_in_cluster, 12),
+    ("More", "Redo"): do(redo, 12),
+    ("More", "Count", "Back", "More", "Count", "4"): do(enter_count, 12, AIM.day, 4),
+    ("More", "Skip", "Wasps"): do(skip_cluster, "Wasps"),
+    ("row 2", "Remove"): do(remove, 2),
 }
 
 
@@ -53,7 +56,7 @@ class Phone:
     def __init__(self, driven: AppDriver) -> None:
         assert isinstance(driven.app.screen, WalkScreen)
         self._driven = driven
-        self.presenter = PagePresenter(driven.app.screen, driven.app.action_pause)
+        self.presenter = WalkPresenter(driven.app.screen, driven.app.action_pause)
 
     @property
     def content(self) -> PageContent:
@@ -85,7 +88,7 @@ def test_taps_send_the_commands_of_the_keys(tmp_path: Path) -> None:
 
     walk = drive(SMALL, script).walk
     assert by_number(walk.asked) == list(TAPS.values())
-    assert walk.subjects == [CommandSubject(12, CAPTURE)] * (len(TAPS) - 1)
+    assert walk.subjects == [CommandSubject(12, CAPTURE)] * 4
 
 
 def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:
@@ -97,40 +100,63 @@ def test_late_taps_do_nothing_at_the_next_cluster(tmp_path: Path) -> None:
             await driven.send(asking)
             await phone.tap(*opening)
             token = phone.tokens[last]
-            await driven.send(replace(asking, tag_id=21))
+            await driven.send(replace(AIM, tag_id=21))
             await phone.send(Tap(token))
             assert phone.content.message == TOO_LATE
 
     assert not drive(SMALL, script).walk.asked
 
 
-def test_answer_counts_once_and_only_for_the_fruitlet_in_question(tmp_path: Path) -> None:
+def test_confirmation_counts_once_and_only_for_the_list_that_was_shown(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
-        await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
-        await driven.press("up")  # The laptop selects number 5.
-        tokens = phone.tokens
-        for _ in range(2):
-            await phone.send(Tap(tokens["Fallen"]))
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=4))
-        await phone.send(Tap(tokens["Still there"]))
+        token = phone.tokens["These 4; number 5 fell"]
+        for _ in range(2):
+            await phone.send(Tap(token))
+        token = phone.tokens["These 4; number 5 fell"]
+        changed = verdict(tmp_path, Status.ACCEPT, fruitlets=3)
+        await driven.send(with_season(changed))
+        await phone.send(Tap(token))
 
-    assert by_number(drive(SMALL, script).walk.asked) == [do(mark_missing, 4, Answer.FALLEN)]
+    (request,) = drive(SMALL, script).walk.asked
+    assert request.arguments[0] is confirm_list
 
 
-def test_tap_in_the_photo_measures_that_point(tmp_path: Path) -> None:
+def test_stray_touches_change_no_finished_scan(tmp_path: Path) -> None:
+    """Any button that a finished scan shows is touched again and again, at the same place."""
+
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        await driven.send(replace(cluster.state, fruitlets=cluster.state.fruitlets.conclude()))
+        for label in ("Undo", "Retake", "More"):
+            for _ in range(4):
+                await phone.tap(label if label in phone.tokens else "Back")
+        for request in driven.walk.asked:
+            with suppress(CommandRefusedError):
+                apply(visit, request)
+
+    with revisited(tmp_path) as cluster:
+        cluster.photograph(cluster.visit, later(ring()), TURNED)
+        visit = OpenVisit(cluster.made.store, cluster.visit)
+        before = visit.now.season.load_lists(TAG)
+        drive(SMALL, script)
+        assert visit.now.season.load_lists(TAG) == before
+
+
+def test_tap_on_a_label_selects_its_fruitlet(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
         await driven.send(verdict(tmp_path, Status.ACCEPT, fruitlets=3))
         update = phone.presenter.build_update()
-        assert update.content.photo is not None
+        assert len(update.content.photos) == 1
         with patch("fieldcam.tui.widgets.sketch.draw_labels") as draw_labels:
-            side_px = len(update.pictures[update.content.photo.name]())
-        ring = draw_labels.call_args.args[1][2].fruit
-        await phone.send(Tap(update.content.photo.token, (ring.x / side_px, ring.y / side_px)))
+            side_px = len(update.pictures[update.content.photos[0].name]())
+        ring = draw_labels.call_args.args[1][2].label
+        await phone.send(Tap(update.content.photos[0].token, (ring.x / side_px, ring.y / side_px)))
+        assert phone.content.headline == "? NUMBER 3"
 
-    (request,) = drive(SMALL, script).walk.asked
-    assert request.arguments == (CAPTURE, pytest.approx((160, 100)))
+    assert not drive(SMALL, script).walk.asked
 
 
 def test_pause_stops_the_preview_until_either_side_resumes() -> None:
@@ -154,7 +180,7 @@ def test_pause_stops_the_preview_until_either_side_resumes() -> None:
 def test_pause_moves_no_button_under_the_finger(tmp_path: Path) -> None:
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
-        for state in AIM, verdict(tmp_path, Status.ACCEPT):
+        for state in AIM, verdict(tmp_path, Status.RETAKE, ReasonCode.BLURRED):
             await driven.send(state)
             position = list(phone.tokens).index("Pause")
             await phone.tap("Pause")
@@ -168,8 +194,8 @@ def test_discarded_photo_is_not_offered_and_a_prompt_hides_no_error(tmp_path: Pa
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
         await driven.send(replace(AIM, shown=shown_with(tmp_path, is_discarded=True)))
-        assert phone.content.photo is None
-        await phone.tap("Count")
+        assert not phone.content.photos
+        await phone.tap("More", "Count")
         await driven.send(CorruptionFound("A photo is corrupted."))
         assert phone.content.choices and phone.content.message == "A photo is corrupted."
 

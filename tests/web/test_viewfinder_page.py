@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import Future
 from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from pathlib import Path
@@ -10,34 +11,43 @@ from unittest.mock import patch
 import numpy as np
 import pytest
 from playwright.async_api import Page
-from support.factories.clusters import Pose, later, made_view, ring
+from support.factories.clusters import CAMERA, Pose, Sphere, later, made_view, ring
 from support.factories.cues import make_preview
+from support.factories.results import encoded
 from support.viewfinder import LANDSCAPE, LAPTOP, PORTRAIT, open_chromium, wait_until
 from support.walks.live import WalkHarness, open_walk_harness
-from support.walks.revisited import DAYS, TAG, Revisited, without
+from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
+from textual._context import active_app
 
 from fieldcam.errors import StorageFullError
+from fieldcam.report.photos import Crop
 from fieldcam.session.messages import Listener
 from fieldcam.session.walk import LiveWalk
 from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.app import FieldcamApp
+from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
-from fieldcam.types import Presence
+from fieldcam.types import AnalysisResult, Detection, Flag, Presence
+from fieldcam.types.serialization import EncodedResult
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.server import ViewfinderServer
 
 pytestmark = pytest.mark.browser
+ANGLES_DEG = (0, 20, -20, 40, -40, 10, -10, 30, -30)
+NEIGHBOR = Sphere(9, np.array([-48.0, -38.0, 10.0]), 7.0)
 READ_PIXEL = "canvas => canvas.getContext('2d').getImageData(9, 9, 1, 1).data[0]"
 
 
 @pytest.fixture
 def walk(tmp_path: Path) -> Iterator[WalkHarness]:
-    """A second visit whose scan has ended in a question about one fruitlet."""
+    """A second visit whose scan lacks one fruitlet, and has a neighbor in view."""
     with open_walk_harness(tmp_path, DAYS) as walk:
         Revisited(walk.made, "", walk.visit).photograph(walk.made.visit(), ring(), Pose())
         walk.start()
-        for angle_deg in (0, 20, -20, 40, -40, 10, -10, 30, -30, 50):
-            result = made_view("", without(later(ring())), Pose(orbit_deg=angle_deg)).result
+        for angle_deg in ANGLES_DEG:
+            result = made_view(
+                "", [*without(later(ring())), NEIGHBOR], Pose(orbit_deg=angle_deg)
+            ).result
             assert result.tag is not None
             walk.shoot(replace(result, tag=replace(result.tag, id=TAG), window=None))
         walk.live.close()
@@ -73,7 +83,7 @@ async def run_app(walk: WalkHarness, pair_with: Page | None = None) -> AsyncIter
 
 
 async def tap(page: Page, label: str) -> None:
-    await page.get_by_role("button", name=label, exact=True).click()
+    await page.get_by_role("button", name=label, exact=True).tap()
 
 
 async def wait_for_band(page: Page, text: str) -> None:
@@ -83,32 +93,104 @@ async def wait_for_band(page: Page, text: str) -> None:
 
 async def check_layout(page: Page) -> None:
     """Check that the band and all buttons are in view, and that the main ones suit gloves."""
-    for width, height in LAPTOP, LANDSCAPE, PORTRAIT:
+    for width, height in LAPTOP, LANDSCAPE, (640, 280), PORTRAIT:
         await page.set_viewport_size({"width": width, "height": height})
         boxes = await page.locator("#band, footer button").evaluate_all(
             "all => all.map(element => element.getBoundingClientRect().toJSON())"
         )
         assert all(box["right"] <= width and box["bottom"] <= height for box in boxes)
-        assert all(box["height"] >= 64 and box["width"] >= 150 for box in boxes[-2:])
+        assert boxes[-1]["width"] >= 150 and boxes[-1]["height"] >= (64 if height > 300 else 44)
 
 
-def test_operator_answers_retakes_and_undoes(walk: WalkHarness) -> None:
+async def tap_photo(page: Page, walk: WalkHarness, sphere: Sphere) -> Detection:
+    """Touch a fruit in the check's picture, and return it as that view would detect it."""
+    image = page.locator("#photos .tappable:not([aria-disabled])")
+    await image.wait_for()
+    screen = active_app.get().screen
+    assert isinstance(screen, WalkScreen) and screen.check_view is not None
+    sketch = screen.check_view.sketch
+    angle_deg = ANGLES_DEG[walk.now.load_list(TAG).used.index(sketch.shown.id)]
+    (fruit,) = made_view("", [sphere], Pose(orbit_deg=angle_deg)).result.fruitlets
+    box = await image.bounding_box()
+    assert box is not None and sketch.window is not None
+    x, y = Crop.centered(sketch.window, (1, 1)).to_picture(fruit.center_px)
+    await page.touchscreen.tap(box["x"] + x * box["width"], box["y"] + y * box["height"])
+    return replace(fruit, cluster=None, flags=(Flag.MANUAL,))
+
+
+def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness) -> None:
+    missed = later(ring())[GONE]
+    spans_px = []
+
+    def measure(
+        saved: object, result: AnalysisResult, at_px: tuple[float, ...]
+    ) -> Future[EncodedResult]:
+        """The network finds nothing, and a circle's size follows its width."""
+        found = []
+        if len(at_px) == 4:
+            spans_px.append(at_px)
+            size_mm = round((at_px[2] - at_px[0]) / CAMERA.px_per_mm(440), 1)
+            found = [replace(outlines[0], diameter_mm=size_mm)]
+        future = Future[EncodedResult]()
+        future.set_result(encoded(replace(result, fruitlets=tuple(found))))
+        return future
+
     async def use() -> None:
         async with open_chromium() as page, run_app(walk, page):
-            await wait_for_band(page, "Is number 3 still on the tree?")
-            await page.locator("#photo .tappable").wait_for()
+            await wait_for_band(page, "CHECK")
             await check_layout(page)
-            await tap(page, "Fallen")
-            await wait_for_band(page, "DONE")
-            assert walk.now.load_list(TAG).count(Presence.FALLEN) == 1
-            await page.locator(".card img").nth(11).wait_for()
+            await tap_photo(page, walk, NEIGHBOR)
+            await page.get_by_text("Added number").wait_for()
+            assert walk.now.load_list(TAG).present == 6
+            await tap_photo(page, walk, NEIGHBOR)
+            await page.locator(".card img").nth(1).wait_for()
             await check_layout(page)
+            await tap(page, "Remove")
+            await page.get_by_text("Removed number").wait_for()
+            with patch.object(walk.analysis, "measure_at", measure):
+                outlines.append(await tap_photo(page, walk, missed))
+                await page.get_by_role("button", name="Use").wait_for()
+                await check_layout(page)
+                await drag(page, "#circle i", 12, -12)
+                await drag(page, "#circle", 10, 0)
+                await wait_until(lambda: len(spans_px) == 3)
+                first, wider, moved = spans_px
+                assert wider[2] - wider[0] > first[2] - first[0] and moved[0] > wider[0]
+                size_mm = round((moved[2] - moved[0]) / CAMERA.px_per_mm(440), 1)
+                await tap(page, f"Use {size_mm} mm")
+            await tap(page, "These 6")
+            await wait_for_band(page, "Confirmed")
+            listed = walk.now.load_list(TAG)
+            assert [row.diameter_mm for row in listed.fruitlets if row.is_circled] == [size_mm]
+            assert listed.is_confirmed and listed.count(Presence.SIZED) == 6
+
+    outlines: list[Detection] = []
+    asyncio.run(use())
+
+
+async def drag(page: Page, selector: str, right_px: float, down_px: float) -> None:
+    """Move a finger from the center of an element."""
+    box = await page.locator(selector).first.bounding_box()
+    assert box is not None
+    x, y = box["x"] + box["width"] / 2, box["y"] + box["height"] / 2
+    session = await page.context.new_cdp_session(page)
+    for kind, points in (
+        ("touchStart", [{"x": x, "y": y}]),
+        ("touchMove", [{"x": x + 3 * right_px, "y": y + 3 * down_px}]),
+        ("touchMove", [{"x": x + right_px, "y": y + down_px}]),
+        ("touchEnd", []),
+    ):
+        await session.send("Input.dispatchTouchEvent", {"type": kind, "touchPoints": points})
+
+
+def test_retake_asks_first_and_can_be_undone(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as page, run_app(walk, page):
             await tap(page, "Retake")
-            await page.locator("#message", has_text="Retake").wait_for()
-            assert len(walk.now.load_list(TAG).used) == 9
-            await page.locator("#photo img").wait_for(state="detached")
+            await tap(page, "Discard")
+            await wait_until(lambda: len(walk.now.load_list(TAG).used) == 8)
             await tap(page, "Undo")
-            await wait_until(lambda: len(walk.now.load_list(TAG).used) == 10)
+            await wait_until(lambda: len(walk.now.load_list(TAG).used) == 9)
 
     asyncio.run(use())
 
@@ -116,7 +198,7 @@ def test_operator_answers_retakes_and_undoes(walk: WalkHarness) -> None:
 def test_picture_is_live_and_an_unsaved_photo_is_reported(walk: WalkHarness) -> None:
     async def use() -> None:
         async with open_chromium() as page, run_app(walk, page):
-            for label in ("Skip", "Wasps"):
+            for label in ("More", "Skip", "Wasps"):
                 await tap(page, label)
             await wait_for_band(page, "Aim at tag 12")
             for gray in (150, 240):
@@ -138,14 +220,14 @@ def test_page_reconnects_after_the_app_restarts(walk: WalkHarness) -> None:
     async def use() -> None:
         async with open_chromium() as page:
             async with run_app(walk, page):
-                await wait_for_band(page, "CONFIRM")
+                await wait_for_band(page, "CHECK")
             await page.get_by_text("No connection").wait_for()
             async with run_app(walk):
-                await tap(page, "Still there")
+                await tap(page, "These 5")
                 await wait_for_band(page, "DONE")
 
     asyncio.run(use())
-    assert walk.now.load_list(TAG).count(Presence.SEEN) == 1
+    assert walk.now.load_list(TAG).is_confirmed
 
 
 def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None:
@@ -158,11 +240,12 @@ def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None
             await page.clock.install(time=0)
             await page.clock.pause_at(1000)
             async with run_app(walk, page):
-                await wait_for_band(page, "CONFIRM")
+                await wait_for_band(page, "CHECK")
+                await page.get_by_role("button", name="These 5").wait_for()
                 await page.clock.run_for(690)
-                await page.get_by_role("button", name="Fallen", exact=True).click(force=True)
+                await page.get_by_role("button", name="One is hidden").click(force=True)
                 await page.clock.run_for(20)
-                await page.get_by_role("button", name="Still there").click(force=True)
+                await page.get_by_role("button", name="These 5").click(force=True)
                 await wait_for_band(page, "DONE")
                 assert sum("tap" in str(message) for message in sent) == 1
                 with patch.object(ViewfinderServer, "publish") as publish:

@@ -16,9 +16,15 @@ from fieldcam._util.crash_log import log_internal_error
 from fieldcam.errors import FieldcamError, InputError
 from fieldcam.tui.dialogs.basic import ChoiceDialog, NoticeDialog
 from fieldcam.tui.keys import format_menu_hint
+from fieldcam.tui.screens.check_screen import CheckScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.link_dialog import LinkDialog
-from fieldcam.tui.viewfinder.presenter import PagePresenter, build_idle_update
+from fieldcam.tui.viewfinder.presenter import (
+    CheckPresenter,
+    PagePresenter,
+    WalkPresenter,
+    build_idle_update,
+)
 from fieldcam.web.addresses import DEFAULT_PORT, LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import Tap
@@ -102,7 +108,7 @@ class Viewfinder:
         self._server = ViewfinderServer(address, self._pairing, on_tap, listener)
 
     def refresh(self, tap: Tap | None = None) -> None:
-        """Handle any tap, and bring the page and the Walk screen's status line up to date."""
+        """Handle any tap, and bring the page and the screen's status line up to date."""
         if not self._app.is_running:  # The heartbeat outlives the widgets during shutdown.
             return
         server = self._server
@@ -119,11 +125,17 @@ class Viewfinder:
             self._failure = self._failure or f"The viewfinder had an {log_internal_error(error)}"
 
     def _find_presenter(self) -> PagePresenter | None:
-        """Return the presenter of the open Walk screen. Each walk has its own, with new tokens."""
-        for screen in self._app.screen_stack:
-            if isinstance(screen, WalkScreen) and screen.is_mounted and screen.children:
-                if self._presenter is None or self._presenter.screen is not screen:
-                    self._presenter = PagePresenter(screen, self._toggle_pause)
+        """Return the presenter of the Check or Walk screen. Each has its own, with new tokens."""
+        for screen in reversed(self._app.screen_stack):
+            if not (screen.is_mounted and screen.children):
+                continue
+            if self._presenter is not None and self._presenter.screen is screen:
+                return self._presenter
+            if isinstance(screen, CheckScreen):
+                self._presenter = CheckPresenter(screen)
+                return self._presenter
+            if isinstance(screen, WalkScreen):
+                self._presenter = WalkPresenter(screen, self._toggle_pause)
                 return self._presenter
         return None
 

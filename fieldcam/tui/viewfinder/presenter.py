@@ -1,4 +1,4 @@
-"""The Walk screen's view model as the content of a page, and taps as that screen's commands.
+"""The view models of a walk and a check as the content of a page, and taps as their commands.
 
 Each control gets a token for its meaning, which is its label and whatever it is about. The token
 lapses when it is used or no longer offered, so neither a late nor a repeated tap has any effect.
@@ -6,53 +6,67 @@ lapses when it is used or no longer offered, so neither a late nor a repeated ta
 
 import re
 import secrets
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Generic, TypeVar
 
 from textual.screen import Screen
 
-from fieldcam.commands import counts, fruitlets
-from fieldcam.commands.fruitlets import Pick
+from fieldcam.commands import counts
+from fieldcam.commands.state import WalkState
 from fieldcam.commands.subject import TOO_LATE, CommandSubject
+from fieldcam.commands.undo import redo, undo_in_cluster
 from fieldcam.dataset.best_views import VisitComparison
 from fieldcam.dataset.strips import draw_close_up, format_remark
 from fieldcam.report.canvas import Point
 from fieldcam.report.growth_warnings import format_day
-from fieldcam.report.photos import Crop
+from fieldcam.report.photos import Crop, Placed, find_placed
 from fieldcam.tui.appearance import FILLS, Tone
 from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.dialogs.presets import PresetList, load_presets
 from fieldcam.tui.dialogs.walk import WalkQuestion, format_count_question
 from fieldcam.tui.keys import get_key_label
+from fieldcam.tui.list_check import Action, CheckView, Control
 from fieldcam.tui.screens.base import FullScreen, format_place
+from fieldcam.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.text import walk as text
+from fieldcam.tui.text.check import format_tally
 from fieldcam.tui.text.notices import Notice
 from fieldcam.tui.text.walk import Band
 from fieldcam.tui.walk_view import WalkView
 from fieldcam.tui.widgets.sketch import LiveSketch, PhotoSketch, draw_sketch
-from fieldcam.types import Answer, ImageU8
-from fieldcam.types.scans import ListedFruitlet
+from fieldcam.types import ImageU8
+from fieldcam.types.scans import FruitletList, ListedFruitlet
 from fieldcam.web.protocol import (
     PageButton,
+    PageCircle,
     PageContent,
     PagePicture,
     PageRow,
+    PageSteps,
     PageUpdate,
     Renderer,
     Tap,
 )
 
-FRAME_PX, INSET_PX, PHOTO_PX, CLOSE_UP_PX = 400, 176, 720, 224
+FRAME_PX, PHOTO_PX, CLOSE_UP_PX = 400, 720, 224
 LINES_PER_PICTURE = 22
 """The height of a picture in lines of text, which sets the size of its rings and labels."""
-PHOTO_FIELD_MM = 110.0
-"""The page cannot zoom out, so its photo must include a missed fruitlet beyond the rings."""
+TAP_SLACK_PX = 6.0
+"""A tap this near a ring or its label means the ring, in the pixels of the picture."""
 MIN_COUNT_BUTTONS = 12
-BUTTONS_BY_KEY = {"Space": "Photo", "Enter": "Finish", "R": "Retake", "#": "Count", "P": "Resume"}
+BUTTONS_BY_KEY = {
+    "Space": "Photo",
+    "Enter": "Finish",
+    "R": "Retake",
+    "#": "Count",
+    "P": "Resume",
+    "Tab": "Next list",
+}
 _KEY_HINT = re.compile(r"(?<=[Pp]ress )([A-Z][\w+]*|[#+/])")
+MORE_BAND = Band(Tone.PLAIN, "○ MORE", "")
 _Value = TypeVar("_Value")
 _Action = Callable[[], object]
 
@@ -89,32 +103,49 @@ class _SketchRenderer:
     sketch: PhotoSketch | LiveSketch
     side_px: int
     crop: Crop | None = None
+    placed: Sequence[Placed] = ()
 
     def __call__(self) -> ImageU8:
         size = self.side_px, self.side_px
-        image, self.crop, _ = draw_sketch(self.sketch, size, self.side_px / LINES_PER_PICTURE)
+        line_px = self.side_px / LINES_PER_PICTURE
+        image, self.crop, self.placed = draw_sketch(self.sketch, size, line_px)
         return image
+
+    def locate(self, at: Point) -> Point | None:
+        """Return the image pixel that a tap means, or None if the picture was never drawn."""
+        if self.crop is None:
+            return None
+        point = at[0] * self.side_px, at[1] * self.side_px
+        ring = find_placed(self.placed, point, TAP_SLACK_PX)
+        if ring is not None and ring.target is not None:
+            return ring.outline.center_px
+        return self.crop.to_image(*point)
+
+
+@dataclass(frozen=True, slots=True)
+class _Command:
+    """What a token stands for."""
+
+    run: Callable[[Tap], object]
+    is_repeatable: bool = False
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class _Prompt:
     """A question that a tap opened. Unlike a dialog on the laptop, it does not stop the walk."""
 
-    subject: CommandSubject
-    question: str
+    subject: Hashable
+    band: Band
     main: Mapping[str, _Action] = field(default_factory=dict)
     choices: Mapping[str, _Action] = field(default_factory=dict)
-    pick: Pick | None = None
-    """The fruitlet that it is about."""
 
 
 class PagePresenter:
-    """The page of one Walk screen. Only the UI thread may use it."""
+    """The page of one screen that can show a check. Only the UI thread may use it."""
 
-    def __init__(self, screen: WalkScreen, toggle_pause: _Action) -> None:
+    def __init__(self, screen: CheckingPage) -> None:
         self.screen = screen
-        self._toggle_pause = toggle_pause
-        self._actions = _Registry[Callable[[Point | None], object]]()
+        self._commands = _Registry[_Command]()
         self._pictures = _Registry[Renderer]()
         self._prompt: _Prompt | None = None
 
@@ -126,179 +157,195 @@ class PagePresenter:
     def handle_tap(self, tap: Tap) -> None:
         """Run the command that a token stands for, or say that it came too late."""
         self.build_update()  # The walk may have changed since the last update.
-        action = self._actions.values.pop(tap.token, None)
-        if action is None:
+        command = self._commands.values.get(tap.token)
+        if command is None:
             self.screen.show_notice(Notice(TOO_LATE, bad=True))
-        else:
-            self._prompt = None
-            action(tap.at)
+            return
+        if not command.is_repeatable:
+            del self._commands.values[tap.token]
+        self._prompt = None
+        self.screen.show_notice(Notice(""))
+        command.run(tap)
 
     def build_update(self) -> PageUpdate:
         """Return what the page should show now, and withdraw all tokens that it lacks."""
-        self._actions.begin_update()
+        self._commands.begin_update()
         self._pictures.begin_update()
-        view = self.screen.view
-        if view is None:
+        state = self.screen.state
+        if state is None:
             return build_idle_update()
-        state = view.state
-        content = self._build_content(view)
-        place = format_place(state.route, state.tag_id).split("  ")
-        content = replace(
-            content,
-            place=" · ".join(
-                filter(None, ["DEMO" * state.simulated, *reversed(place), state.block])
-            ),
-            progress=text.format_progress(state),
-        )
-        frame = None
-        if content.is_live and view.live is not None:
-            side_px = FRAME_PX if content.photo is None else INSET_PX
-            name = self._pictures.add(view.live.key, _SketchRenderer(view.live, side_px))
-            frame = self._pictures.values[name]
-        return PageUpdate(content, self._pictures.values, frame)
-
-    def _build_content(self, view: WalkView) -> PageContent:
-        """Return the walk, or the question or other screen that is in front of it."""
         top = self.screen.app.screen
-        if self._prompt is not None and not _is_current(self._prompt, view):
+        if self._prompt is not None and self._prompt.subject != self._get_subject():
             self._prompt = None
         notice = self.screen.notice
-        message = name_buttons(notice.text)
         if top is self.screen and self._prompt is None:
-            return replace(self._show_walk(view), message=message, is_error=notice.bad)
+            content = self._show_screen()
+            content = replace(content, message=name_buttons(notice.text), is_error=notice.bad)
+        else:
+            content = self._show_cover(top, state)
+        place = " · ".join(filter(None, ["DEMO" * state.simulated, *self._name_place(state)]))
+        content = replace(content, place=place, progress=text.format_progress(state))
+        return PageUpdate(content, self._pictures.values, self._offer_frame(content))
+
+    def _show_screen(self) -> PageContent:
+        raise NotImplementedError
+
+    def _get_subject(self) -> Hashable:
+        """Return a value that changes when the screen goes on to another scan."""
+        raise NotImplementedError
+
+    def _name_place(self, state: WalkState) -> Sequence[str]:
+        """Return the parts of the page's title, the most specific one first."""
+        raise NotImplementedError
+
+    def _find_trouble(self) -> str:
+        """Return a problem that must be shown over a question, or an empty string."""
+        return self.screen.notice.text if self.screen.notice.bad else ""
+
+    def _offer_frame(self, content: PageContent) -> Renderer | None:
+        """Return the live picture, if the content has one."""
+        return None
+
+    def _show_cover(self, top: Screen[object], state: WalkState) -> PageContent:
+        """Return the question or the other screen that is in front of the screen."""
+        prompt = self._prompt
         if isinstance(top, WalkQuestion):
             answers = {"Yes": partial(top.dismiss, True), "No": partial(top.dismiss, False)}
             content = _show_band(text.build_question_band(top.question))
             content = replace(content, main_buttons=self._offer_all(answers, top))
-        elif top is self.screen and self._prompt is not None:
-            content = self._show_prompt(self._prompt, view)
+        elif top is self.screen and prompt is not None:
+            content = replace(
+                _show_band(prompt.band),
+                choices=self._offer_all(prompt.choices, prompt),
+                main_buttons=self._offer_all({**prompt.main, "Back": lambda: None}, prompt),
+            )
         else:
-            content = _show_band(_describe_other_screen(top, view))
-        if view.band.tone is Tone.BAD:
-            return replace(content, message=name_buttons(view.band.sentence), is_error=True)
-        return replace(content, message=message, is_error=True) if notice.bad else content
+            content = _show_band(_describe_other_screen(top, state))
+        trouble = self._find_trouble()
+        return replace(content, message=name_buttons(trouble), is_error=bool(trouble))
 
-    def _show_walk(self, view: WalkView) -> PageContent:
-        main, others = self._list_buttons(view)
-        # The photo waits for the close-ups, which would push it away from under a finger.
-        is_loading = view.needs_comparison and view.comparison is None
-        is_checking = view.is_paused or (view.band.is_result and not (view.is_aiming or is_loading))
-        photo = self._offer_photo(view) if is_checking or view.live is None else None
-        rows = [row for row in view.state.fruitlets.fruitlets if row.is_listed]
-        # A question leaves out the other fruitlets, so that the photo needs no scrolling.
-        if view.strip is not None and view.asked is not None:
-            numbers = view.asked.number, view.asked.may_be, view.asked.found_as
-            rows = [row for row in rows if row.number in numbers]
-        return replace(
-            _show_band(view.band),
-            tally=text.format_tally(view.state.fruitlets),
-            is_live=view.live is not None,
-            gauge=None if photo else view.gauge,
-            directions=None if photo else view.directions,
-            photo=photo,
-            rows=tuple(self._show_row(row, view, self._offer_strike(row, view)) for row in rows),
-            main_buttons=main,
+    def _show_check(
+        self,
+        view: CheckView,
+        band: Band,
+        buttons: Sequence[PageButton],
+        rare: Mapping[str, _Action],
+    ) -> PageContent:
+        """Return a check.
+
+        Args:
+            view: The check.
+            band: The band to show.
+            buttons: The screen's own buttons, which are shown while no step is open.
+            rare: Its other commands by label, which are behind the More button.
+        """
+        others = self._offer_actions(view.others, view)
+        if view.band is None:
+            menu = {
+                action.label: partial(self.screen.run_in_check, action.run)
+                for action in view.rare
+                if action.control is not Control.MEASURE  # A finger needs no crosshair.
+            }
+            more = partial(self._ask, MORE_BAND, {}, menu | dict(rare))
+            others += (*buttons, self._offer("More", more, view.subject))
+        content = replace(
+            _show_band(band),
+            tally=view.tally,
+            rows=self._show_rows(view),
+            main_buttons=self._offer_actions(view.main, view),
             other_buttons=others,
         )
+        if view.close_ups is not None:
+            return content
+        photos = [self._offer_photo(view.sketch, is_tappable=view.circle is None)]
+        if view.earlier is not None:
+            photos.insert(0, self._offer_photo(view.earlier, is_tappable=False))
+        steps = PageSteps(self._offer_actions(view.steps, view), view.caption)
+        return replace(content, photos=tuple(photos), circle=self._offer_circle(view), steps=steps)
 
-    def _show_prompt(self, prompt: _Prompt, view: WalkView) -> PageContent:
-        row = None if prompt.pick is None else view.state.fruitlets.find(prompt.pick.number)
-        return replace(
-            _show_band(text.build_question_band(prompt.question)),
-            rows=() if row is None else (self._show_row(row, view),),
-            choices=self._offer_all(prompt.choices, prompt),
-            main_buttons=self._offer_all({**prompt.main, "Back": lambda: None}, prompt),
-        )
+    def _list_undo(self, tag_id: int) -> dict[str, _Action]:
+        """Return Undo and Redo for the cluster that is shown."""
+        return {
+            "Undo": partial(self.screen.walk.do, undo_in_cluster, tag_id),
+            "Redo": partial(self.screen.walk.do, redo, tag_id),
+        }
 
-    def _list_buttons(
-        self, view: WalkView
-    ) -> tuple[tuple[PageButton, ...], tuple[PageButton, ...]]:
-        """Return the two buttons that the operator most likely needs, and all others."""
-        screen = self.screen
-        state = view.state
-        subject = CommandSubject.from_state(state)
-        has_photo = state.shown is not None
-        has_tag = state.tag_id is not None
-        pause = "Resume" if view.is_paused else "Pause"
-        buttons = (
-            self._offer("Photo", screen.action_shoot, state.tag_id),
-            self._offer(pause, self._toggle_pause, None),
-            self._offer("Retake", screen.action_retake, subject, has_photo),
-            # Any new entry may change what the last step is.
-            self._offer("Undo", screen.action_undo, (subject, len(state.season.entries))),
-            self._offer("Finish", screen.action_finish, subject, has_photo),
-            self._offer("Skip", partial(self._ask_to_skip, subject), subject, has_tag),
-            self._offer("Count", partial(self._ask_for_count, view), subject, has_tag),
-        )
-        if view.band.is_result and text.has_question(state):
-            fallen, hidden = text.get_answer_labels(state.fruitlets)
-            answers = {
-                fallen: partial(screen.answer, Answer.FALLEN),
-                hidden: partial(screen.answer, Answer.HIDDEN),
-            }
-            pick = None if view.asked is None else _to_pick(view.asked, view)
-            question = subject, text.format_question(state.fruitlets), pick
-            return self._offer_all(answers, question), buttons
-        if view.band.is_result:
-            return buttons[2:4], buttons[:2] + buttons[4:]
-        return buttons[:2], buttons[2:]
+    def _ask(self, band: Band, main: Mapping[str, _Action], choices: Mapping[str, _Action]) -> None:
+        self._prompt = _Prompt(self._get_subject(), band, main, choices)
 
-    def _offer(
-        self, label: str, action: _Action, about: Hashable, is_enabled: bool = True
-    ) -> PageButton:
-        """Return a button whose token lapses when `about` changes."""
-        if not is_enabled:
+    def _offer(self, label: str, action: _Action | None, about: Hashable) -> PageButton:
+        """Return a button whose token lapses when `about` changes. Without an action, it is off."""
+        if action is None:
             return PageButton(label, "")
-        return PageButton(label, self._actions.add((label, about), lambda at: action()))
+        return PageButton(
+            label, self._commands.add((label, about), _Command(partial(_ignore_tap, action)))
+        )
 
     def _offer_all(self, actions: Mapping[str, _Action], about: Hashable) -> tuple[PageButton, ...]:
         return tuple(self._offer(label, action, about) for label, action in actions.items())
 
-    def _offer_photo(self, view: WalkView) -> PagePicture | None:
-        """Return the last photo, in which a tap measures a fruitlet, or None if there is none."""
-        sketch = view.sketch_photo()
-        if sketch is None or sketch.shown.capture.is_discarded:
-            return None
-        key = sketch.shown.id, sketch.shown.stage, sketch.marks.rings
-        name = self._pictures.add(key, _SketchRenderer(sketch.widen(PHOTO_FIELD_MM), PHOTO_PX))
+    def _offer_actions(self, actions: Iterable[Action], view: CheckView) -> tuple[PageButton, ...]:
+        buttons = []
+        for action in actions:
+            run = partial(self.screen.run_in_check, action.run)
+            if action in view.steps:
+                command = _Command(partial(_ignore_tap, run), is_repeatable=True)
+                buttons.append(PageButton(action.label, self._commands.add(action.label, command)))
+            else:
+                buttons.append(self._offer(action.label, run, view.subject))
+        return tuple(buttons)
+
+    def _offer_photo(self, sketch: PhotoSketch, is_tappable: bool) -> PagePicture:
+        name = self._pictures.add(sketch.key, _SketchRenderer(sketch, PHOTO_PX))
         renderer = self._pictures.values[name]
         assert isinstance(renderer, _SketchRenderer)
 
-        def measure(at: Point | None) -> None:
-            if at is not None and renderer.crop is not None:
-                point_px = renderer.crop.to_image(at[0] * PHOTO_PX, at[1] * PHOTO_PX)
-                self.screen.measure(sketch.shown.id, point_px)
+        def tap_photo(tap: Tap) -> None:
+            if tap.at is not None and (point_px := renderer.locate(tap.at)) is not None:
+                self.screen.run_in_check(partial(self.screen.check.tap, point_px))
 
-        return PagePicture(name, text.PHOTO_CAPTION, self._actions.add(name, measure))
+        token = self._commands.add(name, _Command(tap_photo)) if is_tappable else ""
+        return PagePicture(name, format_day(sketch.shown.capture.day), token)
 
-    def _offer_strike(self, row: ListedFruitlet, view: WalkView) -> str:
-        """Return the token that asks whether to strike a row."""
-        subject = CommandSubject.from_state(view.state)
-        pick = _to_pick(row, view)
+    def _offer_circle(self, view: CheckView) -> PageCircle | None:
+        if view.circle is None or view.sketch.window is None:
+            return None
+        crop = Crop.centered(view.sketch.window, (PHOTO_PX, PHOTO_PX))
 
-        def ask() -> None:
-            strike = partial(self.screen.send, fruitlets.strike, pick)
-            question = text.format_strike_question(row.number)
-            self._prompt = _Prompt(subject, question, {"Strike": strike}, pick=pick)
+        def place(tap: Tap) -> None:
+            if tap.at is not None and tap.radius is not None:
+                center_px = crop.to_image(tap.at[0] * PHOTO_PX, tap.at[1] * PHOTO_PX)
+                width_px = 2 * tap.radius * PHOTO_PX * crop.scale
+                self.screen.run_in_check(
+                    partial(self.screen.check.place_circle, center_px, width_px)
+                )
 
-        return self._offer("Strike", ask, (subject, pick), fruitlets.can_strike(row)).token
+        token = self._commands.add(crop, _Command(place, is_repeatable=True))
+        x, y = crop.to_picture(view.circle.center_px)
+        radius = view.circle.major_px / 2 / crop.scale
+        return PageCircle(x / PHOTO_PX, y / PHOTO_PX, radius / PHOTO_PX, token)
 
-    def _show_row(self, row: ListedFruitlet, view: WalkView, token: str = "") -> PageRow:
-        """Return a fruitlet's size alone or, in the strip, with its growth and close-ups."""
-        size = "\N{EN DASH}" if row.diameter_mm is None else f"{row.diameter_mm:.1f}"
-        if view.strip is None:
-            return PageRow(row.number, size, "", token)
-        remark = format_remark(row, view.state.fruitlets)
-        pictures = self._list_close_ups(view.strip, row.number)
-        if row.diameter_mm is None:
-            before = "" if row.last_mm is None else f"was {row.last_mm:.1f} mm"
-            return PageRow(row.number, remark, before, token, pictures)
-        if row.rate_mm_per_day is not None and row.may_be is None:
-            remark = f"{row.rate_mm_per_day:+.2f} mm/day"
-        return PageRow(row.number, f"{size} mm", remark, token, pictures)
+    def _show_rows(self, view: CheckView) -> tuple[PageRow, ...]:
+        """Return a check's rows: all sizes, or the close-ups of all or of the selected fruitlet."""
+        photos = self.screen.check.photos
+        if photos is None or view.circle is not None or view.earlier is not None:
+            return ()
+        rows = []
+        for row in view.listed.fruitlets:
+            if not row.is_listed or view.chosen not in (None, row.number):
+                continue
+            select = partial(
+                self.screen.run_in_check, partial(self.screen.check.select, row.number)
+            )
+            token = self._offer("Select", select, (view.subject, row.number)).token
+            shown = replace(_format_row(row, view.listed), token=token)
+            if view.close_ups is not None or view.chosen is not None:
+                shown = replace(shown, pictures=self._list_close_ups(photos.comparison, row.number))
+            rows.append(shown)
+        return tuple(rows)
 
     def _list_close_ups(self, strip: VisitComparison, number: int) -> tuple[PagePicture, ...]:
-        """Return a fruitlet on the last visit and today, or nothing if the strip lacks it yet."""
+        """Return a fruitlet on the last visit and today, or nothing if the strip lacks it."""
         pair = next((pair for pair in strip.pairs if pair.now.row.number == number), None)
         if pair is None:
             return ()
@@ -311,24 +358,139 @@ class PagePresenter:
                 pictures.append(PagePicture(name, format_day(day)))
         return tuple(pictures)
 
-    def _ask_to_skip(self, subject: CommandSubject) -> None:
+
+class CheckPresenter(PagePresenter):
+    """The page of the Check screen."""
+
+    screen: CheckScreen
+
+    def _get_subject(self) -> Hashable:
+        return self.screen.scan
+
+    def _name_place(self, state: WalkState) -> Sequence[str]:
+        tag_id, day = self.screen.scan or (None, state.day)
+        return *reversed(format_place(state.route, tag_id).split("  ")), format_day(day)
+
+    def _show_screen(self) -> PageContent:
+        screen = self.screen
+        view = screen.check_view
+        go_on = screen.action_next_list if screen.remaining else None
+        next_list = self._offer("Next list", go_on, screen.scan)
+        if view is None or screen.scan is None or screen.state is None:
+            return replace(_show_band(screen.band), main_buttons=(next_list,))
+        if view.listed.is_confirmed:
+            content = self._show_check(view, screen.band, (), {})
+            return replace(content, main_buttons=content.main_buttons or (next_list,))
+        rare = self._list_undo(screen.scan[0])
+        undo = self._offer("Undo", rare.pop("Undo"), screen.state.season)
+        return self._show_check(view, screen.band, (next_list, undo), rare)
+
+
+class WalkPresenter(PagePresenter):
+    """The page of the Walk screen."""
+
+    screen: WalkScreen
+
+    def __init__(self, screen: WalkScreen, toggle_pause: _Action) -> None:
+        super().__init__(screen)
+        self._toggle_pause = toggle_pause
+
+    def _get_subject(self) -> Hashable:
+        return self.screen.state and CommandSubject.from_state(self.screen.state)
+
+    def _name_place(self, state: WalkState) -> Sequence[str]:
+        return *reversed(format_place(state.route, state.tag_id).split("  ")), state.block
+
+    def _find_trouble(self) -> str:
+        view = self.screen.view
+        if view is not None and view.band.tone is Tone.BAD:
+            return view.band.sentence
+        return super()._find_trouble()
+
+    def _offer_frame(self, content: PageContent) -> Renderer | None:
+        live = self.screen.view and self.screen.view.live
+        if not content.is_live or not live:
+            return None
+        return self._pictures.values[self._pictures.add(live.key, _SketchRenderer(live, FRAME_PX))]
+
+    def _show_screen(self) -> PageContent:
+        if (view := self.screen.view) is None:
+            return _show_band(text.NO_WALK)
+        actions = self._list_actions(view)
+        # Any new entry may change what Undo means.
+        about = {"Photo": view.state.tag_id, "Undo": (self._get_subject(), view.state.season)}
+
+        def offer(*labels: str) -> tuple[PageButton, ...]:
+            return tuple(
+                self._offer(label, actions.pop(label, None), about.get(label, self._get_subject()))
+                for label in labels
+            )
+
+        check = self.screen.check_view
+        if check is not None:
+            del actions["Check"]
+            labels = ["Retake", "Undo", "Resume"]
+            if text.is_count_due(view.state):
+                labels.append("Count")
+            buttons = offer(*(label for label in labels if label in actions))
+            band = view.band if view.band.tone is Tone.BAD else check.band or view.band
+            return self._show_check(check, band, buttons, actions)
+
+        main = offer(
+            "Check" if view.can_check else "Photo", "Resume" if view.is_paused else "Pause"
+        )
+        others = offer("Retake", "Undo", "Finish")
+        more = partial(self._ask, MORE_BAND, {}, actions)
+        photo = view.photo if view.live is None else None
+        is_shown = photo is not None and not photo.shown.capture.is_discarded
+        listed = view.state.fruitlets
+        return replace(
+            _show_band(view.band),
+            tally=format_tally(listed),
+            is_live=view.live is not None,
+            gauge=view.gauge,
+            directions=view.directions,
+            photos=(self._offer_photo(photo, is_tappable=False),) if photo and is_shown else (),
+            rows=tuple(_format_row(row, None) for row in listed.fruitlets if row.is_listed),
+            main_buttons=main,
+            other_buttons=(*others, self._offer("More", more, (self._get_subject(), *actions))),
+        )
+
+    def _list_actions(self, view: WalkView) -> dict[str, _Action]:
+        """Return the walk's commands that are possible now, by label."""
+        screen = self.screen
+        state = view.state
+        actions: dict[str, _Action] = {"Photo": screen.action_shoot}
+        actions["Resume" if view.is_paused else "Pause"] = self._toggle_pause
+        if view.can_check:
+            actions["Check"] = screen.action_check
+        if state.shown is not None:
+            actions["Finish"] = screen.action_finish
+        if state.shown is not None and not state.fruitlets.is_confirmed:
+            actions["Retake"] = screen.action_retake
+            if state.scan_state.is_known:  # A stray touch must not discard a finished scan.
+                band = text.build_question_band("Discard this scan, and take it again?")
+                actions["Retake"] = partial(self._ask, band, {}, {"Discard": screen.action_retake})
+        if state.tag_id is not None:
+            actions["Skip"] = self._ask_to_skip
+            actions["Count"] = partial(self._ask_for_count, state, state.tag_id)
+            if not state.fruitlets.is_confirmed:
+                actions |= self._list_undo(state.tag_id)
+        return actions
+
+    def _ask_to_skip(self) -> None:
         skip = self.screen.skip_with_reason
         reasons = {line: partial(skip, line) for line in load_presets(PresetList.SKIPS).lines}
-        question = self.screen.skip_question
-        self._prompt = _Prompt(subject, question, {"Skip": partial(skip, "")}, reasons)
+        band = text.build_question_band(self.screen.skip_question)
+        self._ask(band, {"Skip": partial(skip, "")}, reasons)
 
-    def _ask_for_count(self, view: WalkView) -> None:
-        state = view.state
-        assert state.tag_id is not None
-        tag_id = state.tag_id
-
+    def _ask_for_count(self, state: WalkState, tag_id: int) -> None:
         def enter(count: int) -> None:
             self.screen.send(counts.enter_count, tag_id, state.day, count)
 
         numbers = range(max(MIN_COUNT_BUTTONS, 2 * state.fruitlets.on_tree))
         choices = {str(number): partial(enter, number) for number in numbers}
-        question = format_count_question(state.tag_id, state.day)
-        self._prompt = _Prompt(CommandSubject.from_state(state), question, choices=choices)
+        self._ask(text.build_question_band(format_count_question(tag_id, state.day)), {}, choices)
 
 
 def build_idle_update() -> PageUpdate:
@@ -348,21 +510,25 @@ def _show_band(band: Band) -> PageContent:
     return PageContent(FILLS[band.tone], band.headline, name_buttons(band.sentence))
 
 
-def _describe_other_screen(screen: Screen[object], view: WalkView) -> Band:
+def _describe_other_screen(screen: Screen[object], state: WalkState) -> Band:
     if isinstance(screen, ConfirmDialog):
         return text.build_question_band(f"Answer on the laptop: {screen.question}")
     name = f"the {screen.TITLE} screen" if isinstance(screen, FullScreen) else "a menu or a dialog"
-    return text.build_covered_band(view.state, name)
+    return text.build_covered_band(state, name)
 
 
-def _to_pick(row: ListedFruitlet, view: WalkView) -> Pick:
-    assert view.state.tag_id is not None  # Otherwise there is no row.
-    return Pick.of(view.state.tag_id, view.state.day, row)
+def _format_row(row: ListedFruitlet, listed: FruitletList | None) -> PageRow:
+    """Return a fruitlet's size and, with its list, its growth or why it has none."""
+    size = "\N{EN DASH}" if row.diameter_mm is None else f"{row.diameter_mm:.1f}"
+    if listed is None:
+        return PageRow(row.number, size, "", "")
+    detail = format_remark(row, listed)
+    if row.rate_mm_per_day is not None and row.may_be is None:
+        detail = f"{row.rate_mm_per_day:+.2f}"
+    elif not row.is_settled and not row.refs and row.last_mm is not None:
+        detail = f"was {row.last_mm:.1f}"
+    return PageRow(row.number, size, detail, "")
 
 
-def _is_current(prompt: _Prompt, view: WalkView) -> bool:
-    """Return whether the walk still shows the scan and the fruitlet that a prompt is about."""
-    if prompt.subject != CommandSubject.from_state(view.state):
-        return False
-    picks = (_to_pick(row, view) for row in view.state.fruitlets.fruitlets)
-    return prompt.pick is None or prompt.pick in picks
+def _ignore_tap(action: _Action, tap: Tap) -> None:
+    action()

@@ -5,10 +5,16 @@ const RECONNECT_MS = 500;
 // A tap this soon after a control changed was meant for the control that it replaced.
 const TAP_GUARD_MS = 700;
 
+// A touch this near one of the circle's two handles resizes it. Any other moves it.
+const HANDLE_REACH_PX = 28;
+
 const byId = (id) => document.getElementById(id);
+const clip = (fraction) => Math.min(Math.max(fraction, 0), 1);
 const percent = (fraction) => `${100 * fraction}%`;
 let socket = null;
 let watchdog = 0;
+let circle = null;
+let drag = null;
 
 function create(tag, className, ...children) {
   const element = document.createElement(tag);
@@ -29,18 +35,23 @@ function guard(control) {
   control.guardTimer = setTimeout(() => control.removeAttribute("aria-disabled"), TAP_GUARD_MS);
 }
 
+function send(tap) {
+  if (byId("offline").hidden) socket.send(JSON.stringify({ type: "tap", ...tap }));
+}
+
 function makeTappable(control, token, locate = () => null) {
   control.disabled = !token;
+  control.onclick = null;
   if (!token) return control;
   const isGuarded = () => control.hasAttribute("aria-disabled");
   let wasPressedEarly = false;
   control.classList.add("tappable");
   control.onpointerdown = () => (wasPressedEarly = isGuarded());
   control.onclick = (event) => {
-    const isIgnored = wasPressedEarly || isGuarded() || !byId("offline").hidden;
+    const isIgnored = wasPressedEarly || isGuarded();
     wasPressedEarly = false;
     if (isIgnored) return;
-    socket.send(JSON.stringify({ type: "tap", token, at: locate(event) }));
+    send({ token, at: locate(event) });
     guard(control);
   };
   guard(control);
@@ -51,18 +62,21 @@ function createButton({ label, token }) {
   return makeTappable(create("button", "", label), token);
 }
 
-function createPicture({ name, caption, token }) {
-  const image = new Image();
-  image.src = `/pictures/${name}`;
-  image.alt = caption;
-  image.draggable = false;
-  const locate = (event) => {
-    const box = image.getBoundingClientRect();
-    const at = [(event.clientX - box.x) / box.width, (event.clientY - box.y) / box.height];
-    return at.map((fraction) => Math.min(Math.max(fraction, 0), 1));
-  };
-  image.onload = () => makeTappable(image, token, locate);
+// A step stores nothing, so it needs no guard.
+function createStep({ label, token, caption }) {
+  if (label === undefined) return create("span", "", caption);
+  return Object.assign(create("button", "", label), { onclick: () => send({ token }) });
+}
+
+function createPicture({ name, caption }) {
+  const image = Object.assign(new Image(), { alt: caption, draggable: false });
+  if (name) image.src = `/pictures/${name}`;
   return create("figure", "", create("figcaption", "", caption), image);
+}
+
+function locateIn(element, event) {
+  const box = element.getBoundingClientRect();
+  return [(event.clientX - box.x) / box.width, (event.clientY - box.y) / box.height];
 }
 
 function createRow({ number, size, detail, token, pictures }) {
@@ -83,6 +97,67 @@ function showList(id, items, createChild) {
     if (previous) previous.replaceWith(child);
     else parent.append(child);
   });
+}
+
+// A photo stays visible until the next one has loaded, but takes no taps meanwhile.
+function showPhotos(photos) {
+  const parent = byId("photos");
+  if (parent.children.length !== photos.length) {
+    parent.replaceChildren(...photos.map(({ caption }) => createPicture({ caption })));
+  }
+  photos.forEach(({ name, caption, token }, index) => {
+    const [label, image] = parent.children[index].children;
+    if (image.key === name + token) return;
+    image.key = name + token;
+    label.textContent = image.alt = caption;
+    image.onload = () => makeTappable(image, token, (event) => locateIn(image, event).map(clip));
+    if (image.src.endsWith(`/${name}`) && image.complete) {
+      image.onload();
+    } else {
+      makeTappable(image, "");
+      image.src = `/pictures/${name}`;
+    }
+  });
+}
+
+// The circle
+
+function drawCircle() {
+  byId("circle").hidden = !circle;
+  if (!circle) return;
+  const width = percent(2 * circle.radius);
+  const style = { left: percent(circle.x), top: percent(circle.y), width, height: width };
+  Object.assign(byId("circle").style, style);
+}
+
+function startDrag(event) {
+  if (!circle) return;
+  const isOnHandle = [...byId("circle").children].some((handle) => {
+    const box = handle.getBoundingClientRect();
+    const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
+    return Math.hypot(event.clientX - x, event.clientY - y) < HANDLE_REACH_PX;
+  });
+  drag = { from: locateIn(byId("stage"), event), start: circle, isOnHandle };
+  byId("stage").setPointerCapture(event.pointerId);
+}
+
+// The circle follows the finger's movement and not its place, so the finger need not cover it.
+function continueDrag(event) {
+  if (!drag) return;
+  const { from, start, isOnHandle } = drag;
+  const to = locateIn(byId("stage"), event);
+  const measure = ([x, y]) => Math.hypot(x - start.x, y - start.y);
+  circle = isOnHandle
+    ? { ...start, radius: clip(start.radius + measure(to) - measure(from)) }
+    : { ...start, x: clip(start.x + to[0] - from[0]), y: clip(start.y + to[1] - from[1]) };
+  drawCircle();
+}
+
+function endDrag() {
+  if (drag && circle !== drag.start) {
+    send({ token: circle.token, at: [circle.x, circle.y], radius: circle.radius });
+  }
+  drag = null;
 }
 
 // The content
@@ -119,12 +194,18 @@ function showContent(content) {
   byId("band").style.background = content.color;
   byId("message").classList.toggle("error", content.is_error);
   byId("live").hidden = !content.is_live;
-  document.body.classList.toggle("aiming", content.is_live && !content.photo);
-  document.body.classList.toggle("inset", content.is_live && Boolean(content.photo));
+  document.body.classList.toggle("aiming", content.is_live);
+  document.body.classList.toggle("checking", content.photos.length > 0);
+  document.body.classList.toggle("comparing", content.photos.length > 1);
+  if (!content.circle) drag = null;
+  if (!drag) circle = content.circle;
+  drawCircle();
   showGauge(content.gauge);
   showDirections(content.directions);
   showList("rows", content.rows, createRow);
-  showList("photo", content.photo ? [content.photo] : [], createPicture);
+  showPhotos(content.photos);
+  const [back, forth] = content.steps?.buttons ?? [];
+  showList("steps", back ? [back, { caption: content.steps.caption }, forth] : [], createStep);
   showList("choices", content.choices, createButton);
   showList("other-buttons", content.other_buttons, createButton);
   showList("main-buttons", content.main_buttons, createButton);
@@ -166,7 +247,7 @@ function connect() {
 function reconnect() {
   byId("offline").hidden = false;
   // Controls that come back are guarded again, and pictures that were cut off load again.
-  for (const list of document.querySelectorAll("#rows, #photo, #choices, footer div")) {
+  for (const list of document.querySelectorAll("#rows, #photos, #steps, #choices, footer div")) {
     list.replaceChildren();
   }
   socket.onopen = socket.onmessage = socket.onclose = null;
@@ -188,4 +269,10 @@ async function showRefusal() {
 
 // Timers stand still while a phone is locked, so the content may be old when it wakes.
 document.addEventListener("visibilitychange", reconnect);
+Object.assign(byId("stage"), {
+  onpointerdown: startDrag,
+  onpointermove: continueDrag,
+  onpointerup: endDrag,
+  onpointercancel: endDrag,
+});
 connect();
