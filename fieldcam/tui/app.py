@@ -40,6 +40,7 @@ from fieldcam.tui.palette import iter_palette_commands
 from fieldcam.tui.reports import publish_report
 from fieldcam.tui.screens.base import FullScreen, Page
 from fieldcam.tui.screens.caliper_screen import CaliperScreen
+from fieldcam.tui.screens.check_screen import CheckingPage, CheckScreen
 from fieldcam.tui.screens.cluster_screen import ClusterScreen
 from fieldcam.tui.screens.device_screen import DeviceScreen
 from fieldcam.tui.screens.growth_screen import GrowthScreen
@@ -59,19 +60,20 @@ from fieldcam.vision.model_registry import Models
 
 QUIT_HINT = "Press Q to quit (Ctrl+Q on any screen). The walk will resume here next time."
 QUIT_QUESTION = "Quit the walk? You can resume it the next time you start."
-WALK_ACTIONS = ("route", "calipers", "cluster", "growth", "device", "restart_analysis")
+WALK_ACTIONS = ("route", "calipers", "check", "cluster", "growth", "device", "restart_analysis")
+PHOTO_ACTIONS = ("check", "cluster", "viewfinder")
+"""The actions that need a camera, or else a block that has photos."""
 CAMERA_ACTIONS = (
-    "cluster",
+    *PHOTO_ACTIONS,
     "device",
     "restart_analysis",
     "learn_key",
     "mute",
     "start",
-    "viewfinder",
 )
 BLOCK_ACTIONS = ("end", "set_up", "command_palette")
 """The actions that the Start screen and a spreadsheet's screen lack, besides those of a walk."""
-LOOKING_TASKS = (Task.ADVICE, Task.CHECK)
+LOOKING_TASKS = (Task.ADVICE, Task.ROUTE, Task.CHECK)
 SMALL_WINDOW_ACTIONS = ("quit", "end", "help", "help_quit")
 CALENDAR_EVERY_S = 60.0
 UNITS_EVERY_S = 10.0
@@ -262,6 +264,10 @@ class FieldcamApp(BaseApp[None]):
         elif isinstance(event, messages.ConfirmationRequested):
             self._confirmations.ask(event, self.state)
             self.play(Tune.QUESTION, event.message)
+        elif isinstance(event, messages.Measured):
+            for page in self.mounted_screens:
+                if isinstance(page, CheckingPage):
+                    page.show_measured(event)
         elif isinstance(event, messages.DateConfirmationRequested):
             self._ask_about_new_day()
         elif (notice := to_notice(event)) is not None:
@@ -290,7 +296,7 @@ class FieldcamApp(BaseApp[None]):
         if action == "pause":
             pages = [screen for screen in self.screen_stack if isinstance(screen, FullScreen)]
             return bool(pages) and isinstance(pages[-1], WalkScreen)
-        if action == "cluster" and self.state is not None and self.state.season.captures:
+        if action in PHOTO_ACTIONS and self.state is not None and self.state.season.captures:
             return True
         return self.has_camera or action not in CAMERA_ACTIONS
 
@@ -299,8 +305,7 @@ class FieldcamApp(BaseApp[None]):
         if isinstance(self.screen, WalkQuestion) and self.is_button(key):
             self.screen.dismiss(False)
             return True
-        is_answer = isinstance(self.screen, WalkScreen) and self.screen.answer_by_remote(key)
-        return is_answer or self.navigation_guard.intercept(key)
+        return self.navigation_guard.intercept(key)
 
     def is_button(self, key: str) -> bool:
         """Return whether a remote may have sent a key to the Walk screen, or to its question."""
@@ -333,6 +338,13 @@ class FieldcamApp(BaseApp[None]):
         is_open = any(isinstance(screen, ClusterScreen) for screen in self.screen_stack)
         if self.walk is not None and isinstance(self.screen, Page) and not is_open:
             self.push_screen(ClusterScreen(self.walk, self.state, tag_id))
+
+    def action_check(self, tag_id: int | None = None, day: str = "") -> None:
+        """Open the Check screen over the current one, on any given tag and ISO date."""
+        is_open = any(isinstance(screen, CheckScreen) for screen in self.screen_stack)
+        if self.walk is not None and isinstance(self.screen, Page) and not is_open:
+            scan = None if tag_id is None else (tag_id, date.fromisoformat(day))
+            self.push_screen(CheckScreen(self.walk, self.state, self._refresh_viewfinder, scan))
 
     def action_leave_page(self) -> None:
         """Close the Growth, Route or Calipers screen. Without a camera, that can end the walk."""
@@ -432,11 +444,13 @@ class FieldcamApp(BaseApp[None]):
             self._open_task_page()
 
     def _open_task_page(self) -> None:
-        """Open the Growth or Route screen, if the user came only to look."""
+        """Open the Growth, Route or Check screen, if the user did not come to measure."""
         if self.opening_task is Task.ADVICE:
             self.action_growth()
-        elif self.opening_task is Task.CHECK:
+        elif self.opening_task in LOOKING_TASKS:
             self.action_route()
+        if self.opening_task is Task.CHECK:
+            self.action_check()
 
     def action_learn_key(self) -> None:
         """Ask for a remote control's key and use it as the shutter."""

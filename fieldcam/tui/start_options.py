@@ -20,11 +20,12 @@ StartWalk = Callable[[Listener], Walk]
 
 
 class Task(Enum):
-    """What the Start screen is left for. The first four are for a block, without the camera."""
+    """What the Start screen is left for. The first five are for a block, without the camera."""
 
     MEASURE = auto()
     ADVICE = auto()
     SET_UP = auto()
+    ROUTE = auto()
     CHECK = auto()
     CAMERA = auto()
     DEMO = auto()

@@ -14,7 +14,7 @@ from textual.widgets import Input
 from fieldcam.commands.fruitlets import Pick, add_by_hand, enter_size, mark_king, match
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.undo import undo_in_cluster
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal.events import (
     Calipered,
@@ -78,7 +78,7 @@ def test_fruitlet_is_selected_in_either_photo_and_matched_by_one_key(past: Past)
         do(match, 1, 4),
         do(match, 5, 0),
         do(match, 2, 2),
-        do(undo_fruitlets, 11),
+        do(undo_in_cluster, 11),
     ]
 
 

@@ -6,18 +6,16 @@ from pathlib import Path
 import pytest
 from support.factories.clusters import Pose, later, ring
 from support.factories.states import AIM
-from support.requests import apply, by_number, do
+from support.requests import apply, do
 from support.screens import LARGE, SMALL, AppDriver, check_golden, drive
 from support.walks.revisited import LEAF, TAG, revisited, without
 
 from fieldcam.commands.counts import enter_count
-from fieldcam.commands.fruitlets import mark_missing
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Missing
 from fieldcam.tui.screens.route_screen import SYMBOLS
-from fieldcam.types import Answer, ScanState, Stop
+from fieldcam.types import ScanState, Stop
 
 pytestmark = pytest.mark.integration
 
@@ -50,21 +48,21 @@ def test_question_that_was_walked_past_is_settled_later(tmp_path: Path) -> None:
         await driven.send(replace(state, tag_id=12))
         await driven.press("o", "left")
         check_golden("route-120x36", driven.text)
-        assert "? 11" in driven.read("#trees") and "open question" in driven.read("#sentence")
-        await driven.press("v", "f", "h")
-        answer = Missing(cluster.visit, TAG, number=3, answer=Answer.FALLEN)
-        cluster.made.store.append(answer)
+        assert "? 11" in driven.read("#trees") and "1 list to check" in driven.read("#sentence")
+        await driven.press("c")
+        assert driven.title == "Check" and driven.read("#headline") == "? CHECK"
+        await driven.press("y")
+        apply(OpenVisit(cluster.made.store, cluster.visit), driven.walk.asked.pop())
         await driven.send(cluster.state)
         await driven.press("escape")
-        assert "✓ 11" in driven.read("#trees") and "question" not in driven.read("#sentence")
+        assert "✓ 11" in driven.read("#trees") and "check" not in driven.read("#sentence")
 
     with revisited(tmp_path) as cluster:
         cluster.photograph(cluster.visit, without(later(ring())), LEAF)
         apply(OpenVisit(cluster.made.store, cluster.visit), do(finish_scan))
         state = cluster.state
         assert state.shown is not None
-        asked = drive(LARGE, script).walk.asked
-    assert by_number(asked) == [do(mark_missing, 3, answer) for answer in Answer]
+        drive(LARGE, script)
 
 
 def test_a_marked_cluster_is_counted_on_the_walk_or_on_its_own_screen(tmp_path: Path) -> None:

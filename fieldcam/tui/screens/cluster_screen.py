@@ -11,11 +11,10 @@ from textual.containers import Container, Horizontal
 from textual.widgets import TabbedContent, TabPane, Tabs
 
 from fieldcam.commands import fruitlets
-from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import Pick
-from fieldcam.commands.scans import confirm_cluster, finish_scan
+from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
-from fieldcam.commands.undo import undo_fruitlets
+from fieldcam.commands.undo import redo, undo_in_cluster
 from fieldcam.dataset.history import ClusterHistory, load_history
 from fieldcam.errors import InputError
 from fieldcam.report.growth_warnings import format_day
@@ -26,16 +25,14 @@ from fieldcam.tui.dialogs.basic import Field, FormDialog, TextDialog
 from fieldcam.tui.dialogs.walk import ask_for_count
 from fieldcam.tui.keys import FRUITLET_BINDINGS
 from fieldcam.tui.screens.base import Page, format_place
-from fieldcam.tui.screens.photo_screen import open_photo
 from fieldcam.tui.text import history as text
 from fieldcam.tui.text.notices import Notice
-from fieldcam.tui.text.walk import format_question
 from fieldcam.tui.widgets.basic import PlainText, ScrollPanel, Table, TopBar, set_titles, titled
 from fieldcam.tui.widgets.pictures import Picture, create_picture
 from fieldcam.tui.widgets.scan import FruitletTable
 from fieldcam.tui.widgets.sketch import mark_expected, sketch_photo
 from fieldcam.tui.widgets.strip import StripSketch
-from fieldcam.types import Answer, EntryId, SizeSource
+from fieldcam.types import EntryId, SizeSource
 
 NO_PHOTO = "This cluster has no photo yet."
 NO_EARLIER_PHOTO = "There is no earlier photo."
@@ -44,14 +41,14 @@ PANES = ("list", "visits", "changes")
 
 
 class ClusterScreen(Page):
-    """A cluster's history, in which open questions are settled and matches are corrected."""
+    """A cluster's history, in which matches are corrected and caliper sizes are entered."""
 
     TITLE = "Cluster"
     about = (
         "A fruitlet has the same number on both visits. To correct a match, select a\nfruitlet and"
         " type the number that it wrongly has on the other visit."
     )
-    DATA_ACTIONS = frozenset({"king", "undo", "match", "answer", "finish", "strike"})
+    DATA_ACTIONS = frozenset({"king", "undo", "match", "redo", "finish"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,v", "app.pop_screen", "Back", tooltip="Back"),
         Binding("left", "browse(-1)", "Photo", key_display="←→", tooltip="Previous or next photo"),
@@ -62,17 +59,15 @@ class ClusterScreen(Page):
         Binding("1", "match(1)", "Match", key_display="1-9", tooltip="It is that fruitlet"),
         *(Binding(str(n), f"match({n})", "Match", show=False) for n in range(2, 10)),
         Binding("0", "match(0)", "No match", show=False, tooltip="It is another fruitlet"),
-        Binding("f", "answer('fallen')", "Fallen", show=False, tooltip="The fruitlet had fallen"),
-        Binding("h", "answer('hidden')", "Hidden", show=False, tooltip="It was still there"),
         Binding("enter", "finish", "Finish", show=False, tooltip="Keep this photo's scan as it is"),
         Binding("k", "king", "King", show=False, tooltip="Mark the fruitlet as the king"),
         Binding("m", "add_by_hand", "Add", show=False, tooltip="Add a hand-measured fruitlet"),
         Binding("c", "caliper", "Size", show=False, tooltip="Enter a caliper size"),
         Binding("number_sign", "count", "Count", show=False, tooltip="Enter a count by eye"),
-        Binding("x", "strike", "Strike", show=False, tooltip="It is not a fruitlet"),
-        Binding("z", "zoom", "Zoom", tooltip="Zoom, add a missed fruitlet"),
+        Binding("z", "check", "Check", tooltip="Check this list on its picture"),
         Binding("w", "whole", "Whole", show=False, tooltip="Whole photos, or close-ups"),
         Binding("u", "undo", "Undo", tooltip="Undo the last change here"),
+        Binding("ctrl+y", "redo", "Redo", show=False, tooltip="Redo what was undone"),
         Binding("tab", "next_pane", "Next tab", show=False, tooltip="Visits and changes"),
         Binding("pageup", "scroll(-1)", "Scroll", show=False, tooltip="Scroll the changes up"),
         Binding("pagedown", "scroll(1)", "Scroll", show=False, tooltip="Scroll the changes down"),
@@ -145,10 +140,8 @@ class ClusterScreen(Page):
             for correction in reversed(history.corrections)
         )
         self.query_one("#change-lines", PlainText).update("\n".join(changes))
-        if listed.ambiguity is not None:
-            self.show_notice(Notice(f"{format_question(listed)} Press H if so."))
-        elif listed.is_empty:
-            self.show_notice(Notice(f"{format_question(listed)} Press F if so."))
+        if listed.needs_check:
+            self.show_notice(Notice("This list needs a check. Press Z."))
         self._draw_photos()
 
     def _draw_photos(self) -> None:
@@ -240,38 +233,18 @@ class ClusterScreen(Page):
         self._table.pick(event.number)
         self._draw_photos()
 
-    def on_picture_pointed(self, event: Picture.Pointed) -> None:
-        """Measure the fruit that was clicked in either photo."""
-        self.show_notice(Notice("Measuring …"))
-        self.walk.measure_at(event.capture, event.point_px)
-
-    def action_zoom(self) -> None:
-        """Open the Photo screen on the displayed photo."""
-        open_photo(self, self._history.shown, self._table.picked_number)
+    async def action_check(self) -> None:
+        """Open the Check screen on the displayed visit's list."""
+        history = self._history
+        if history.tag_id is None or not history.days:
+            self.show_notice(Notice(NO_PHOTO))
+        else:
+            await self.run_action(f"app.check({history.tag_id}, '{history.day}')")
 
     def action_match(self, number: int) -> None:
         """Say that the selected fruitlet is the one with this number, or for 0 that it is new."""
         if (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.match, pick, number)
-
-    def action_answer(self, answer: str) -> None:
-        """Say that the selected fruitlet had fallen, or was hidden, on the displayed visit.
-
-        While the cluster is ambiguous, the key for hidden confirms the cluster instead. For a
-        fruitlet that may be listed twice, the two keys mean the same one and another one. If the
-        scan found no fruit, the key for fallen says that the cluster is bare.
-        """
-        history = self._history
-        if history.fruitlets.ambiguity and history.tag_id is not None and answer == Answer.HIDDEN:
-            self.walk.do(confirm_cluster, history.tag_id, history.day)
-        elif history.fruitlets.is_empty and history.tag_id is not None and answer == Answer.FALLEN:
-            self.walk.do(enter_count, history.tag_id, history.day, 0)
-        elif (pick := self._require_selection()) is None:
-            return
-        elif self._table.picked is not None and self._table.picked.may_be is not None:
-            self.walk.do(fruitlets.answer_lookalike, pick, answer == Answer.FALLEN)
-        else:
-            self.walk.do(fruitlets.mark_missing, pick, Answer(answer))
 
     def action_finish(self) -> None:
         """Keep the displayed photo's scan as it is, although it does not count by itself."""
@@ -286,11 +259,6 @@ class ClusterScreen(Page):
         """Mark the selected fruitlet as the king fruit."""
         if (pick := self._require_selection()) is not None:
             self.walk.do(fruitlets.mark_king, pick)
-
-    def action_strike(self) -> None:
-        """Mark the selected row as not being a fruitlet."""
-        if (pick := self._require_selection()) is not None:
-            self.walk.do(fruitlets.strike, pick)
 
     def action_add_by_hand(self) -> None:
         """Ask for the diameter of an undetected fruitlet and add it."""
@@ -331,9 +299,14 @@ class ClusterScreen(Page):
         self.app.push_screen(FormDialog(question, fields, _parse_measurement), measured)
 
     def action_undo(self) -> None:
-        """Undo the last change to the cluster's fruitlets."""
+        """Undo the last change to the cluster."""
         if self._tag_id is not None:
-            self.walk.do(undo_fruitlets, self._tag_id)
+            self.walk.do(undo_in_cluster, self._tag_id)
+
+    def action_redo(self) -> None:
+        """Take back the last undo, if it was of this cluster."""
+        if self._tag_id is not None:
+            self.walk.do(redo, self._tag_id)
 
     def _require_selection(self) -> Pick | None:
         """Return the selected fruitlet of the displayed visit, or say that there is none."""
@@ -346,7 +319,7 @@ class ClusterScreen(Page):
 
 
 def _list_notes(history: ClusterHistory) -> dict[int, str]:
-    """Return by number what was entered about the displayed visit's fruitlets, or is asked."""
+    """Return by number what was entered about the displayed visit's fruitlets."""
     notes = {}
     for row in history.fruitlets.fruitlets:
         parts = list(row.marks)
@@ -355,10 +328,6 @@ def _list_notes(history: ClusterHistory) -> dict[int, str]:
             parts.append(f"caliper {checked.diameter_mm:.2f}")
         if row.source is SizeSource.CALIPERS and row.camera_mm:
             parts.append(f"camera {row.camera_mm:.2f}")
-        if history.fruitlets.used and not (row.is_settled or row.refs):
-            parts.append("F fallen, H still there")
-        if row.may_be is not None:
-            parts.append("F the same, H another one")
         notes[row.number] = " ".join(parts)
     return notes
 

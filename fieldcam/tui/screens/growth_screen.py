@@ -184,6 +184,7 @@ class GrowthScreen(ForecastScreen, Page):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,g", "app.leave_page", "Back", tooltip="Back"),
         Binding("m", "matches", "Matches", tooltip="Uncertain matches"),
+        Binding("c", "app.check", "Check", tooltip="Go through the lists to check"),
         Binding("p", "app.report", "Report", tooltip="Write the printable report"),
         Binding("enter", "open", "Open", show=False, tooltip="Open the selected cluster"),
     ]

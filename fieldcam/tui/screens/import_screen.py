@@ -80,8 +80,9 @@ class ImportScreen(FullScreen):
         Binding("f", "bare", "Bare", tooltip="All of this cluster's fruit has fallen"),
         Binding("d", "redate", "Day", tooltip="Give this pass another day"),
         Binding("b", "move", "Block", tooltip="Give this pass another block"),
-        Binding("o", "leave(False)", "Route", tooltip="Check the clusters"),
-        Binding("g", "leave(True)", "Advice", tooltip="See the advice"),
+        Binding("o", "leave('ROUTE')", "Route", tooltip="See the clusters"),
+        Binding("c", "leave('CHECK')", "Check", tooltip="Go through the lists to check"),
+        Binding("g", "leave('ADVICE')", "Advice", tooltip="See the advice"),
     ]
 
     def __init__(self, request: ImportRequest, today: date) -> None:
@@ -338,11 +339,10 @@ class ImportScreen(FullScreen):
         scans = self._report.scans if self._report else ()
         return max((scan.day for scan in scans if scan.block == self._request.block), default=None)
 
-    def action_leave(self, wants_advice: bool) -> None:
-        """Leave for the Growth screen or the Route screen of the last imported visit."""
+    def action_leave(self, task: str) -> None:
+        """Leave for the screen of the named `Task`, on the last imported visit."""
         if (day := self._find_last_day()) is not None:
-            task = Task.ADVICE if wants_advice else Task.CHECK
-            self.post_message(Chosen(task, self._request.block, day))
+            self.post_message(Chosen(Task[task], self._request.block, day))
 
 
 def _list_scopes(row: ImportRow, held: Sequence[ImportRow]) -> dict[str, list[ImportRow]]:
@@ -382,10 +382,15 @@ def _build_band(report: ImportReport) -> Band:
     sizes = [scan.listed.count(Presence.SIZED) for scan in report.scans]
     scans = format_count(sum(map(bool, sizes)), "scan")
     sentence = f"{format_count(sum(sizes), 'size')} in {scans}."
-    if report.scans:
+    unchecked = sum(scan.listed.needs_check for scan in report.scans)
+    if unchecked:
+        sentence += f" {format_count(unchecked, 'list')} to check: press C."
+    elif report.scans:
         sentence += " O opens the route, and G the advice."
     if report.retakes:
         return Band(Tone.ASK, f"? {len(report.retakes)} AGAIN", sentence)
+    if unchecked:
+        return Band(Tone.ASK, "? CHECK", sentence)
     return Band(Tone.GOOD, "✓ DONE", sentence)
 
 

@@ -44,9 +44,9 @@ SYMBOLS = {
     ScanState.BARE: ("✓", "$success"),
 }
 RETAKE = "✗", "$error"
-QUESTION = "?", "$warning"
+CHECK = "?", "$warning"
 MAX_ROW_HEIGHT = 4
-LEGEND = "✓ done  ? question  ● waiting  ○ to do  ✗ retake  - skipped  # count"
+LEGEND = "✓ done  ? check  ● waiting  ○ to do  ✗ retake  - skipped  # count"
 COUNT_TODAY = "To enter a count, select a cluster with # and press V."
 COUNT_NEXT_TIME = "On the next visit, count the fruitlets of the clusters with #."
 VISIT_HEADINGS = (
@@ -89,12 +89,16 @@ class RouteScreen(Page):
     """A grid with a row for each tree and a cell for each cluster, above the block's visits."""
 
     TITLE = "Route"
-    about = "Select a cluster with the arrow keys. Enter goes there, and V shows its photos."
+    about = (
+        "Select a cluster with the arrow keys. Enter goes there, and V shows its photos.\n"
+        "C leads through the lists that need a check."
+    )
     DATA_ACTIONS = frozenset({"undo"})
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,o", "app.leave_page", "Back", tooltip="Back to the walk"),
         Binding("enter", "go", "Go there", priority=True, tooltip="Go to the cluster"),
-        Binding("v", "photos", "Photos", tooltip="The cluster's photos and questions"),
+        Binding("v", "photos", "Photos", tooltip="The cluster's photos and matches"),
+        Binding("c", "check", "Check", show=False, tooltip="Go through the lists to check"),
         Binding("u", "undo", "Undo", tooltip="Undo the last step"),
         Binding("e", "app.set_up", "Setup", tooltip="Setup: block, route, sprays"),
         Binding("i", "app.device", "Device", tooltip="Device: camera, disk, sync"),
@@ -105,6 +109,8 @@ class RouteScreen(Page):
         super().__init__(walk, state)
         self._tags: dict[Coordinate, int] = {}
         self._today: BlockDay | None = None
+        self._unchecked = 0
+        """The number of lists of all visits that need a check."""
 
     def body(self) -> ComposeResult:
         """Yield the grid, the selected cluster and the visits."""
@@ -140,13 +146,13 @@ class RouteScreen(Page):
         self._tags = {}
         rows = []
         today = self._today
-        questions, tallies = (today.questions, today.tallies) if today else (frozenset(), {})
+        unchecked, tallies = (today.unchecked, today.tallies) if today else (frozenset(), {})
         is_adequate = today.is_adequate if today else {}
         to_count = _list_to_count(state)
         for row, stops in enumerate(trees):
             cells: list[Cell] = [(stops[0].tree or "?", "$secondary")]
             for stop in stops:
-                symbol, color = _choose_symbol(stop, is_adequate.get(stop.tag_id), questions)
+                symbol, color = _choose_symbol(stop, is_adequate.get(stop.tag_id), unchecked)
                 style = f"{color} bold" if stop.tag_id == state.tag_id else color
                 self._tags[Coordinate(row, len(cells))] = stop.tag_id
                 tally = "\n  {}/{}".format(*tallies[stop.tag_id]) if stop.tag_id in tallies else ""
@@ -156,7 +162,7 @@ class RouteScreen(Page):
                 cells.append((f"{symbol} {name:<3}{tally}", style))
             rows.append([*cells, *[""] * (longest - len(stops))])
         grid.fill(["<tree", *["<"] * longest], rows)
-        self.query_one(BandPanel).show(_build_band(state, len(questions), is_adequate))
+        self.query_one(BandPanel).show(_build_band(state, self._unchecked, is_adequate))
         if is_first and self._tags:
             here = max(self._tags, key=lambda place: self._tags[place] == state.tag_id)
             grid.move_cursor(row=here.row, column=here.column)
@@ -164,6 +170,7 @@ class RouteScreen(Page):
     def _show_days(self, state: WalkState, days: tuple[BlockDay, ...]) -> None:
         self.query_one("#visits", Table).fill(VISIT_HEADINGS, map(_format_visit, days))
         self._today = next((day for day in days if day.day == state.day), None)
+        self._unchecked = sum(len(day.unchecked) for day in days)
         self._fill_grid(state)
 
     @property
@@ -207,19 +214,31 @@ class RouteScreen(Page):
         """Open the Cluster screen on the selected cluster."""
         await self.run_action(f"app.cluster({self._selected})")
 
+    async def action_check(self) -> None:
+        """Open the Check screen on the selected cluster if it needs a check, or else the first."""
+        if self._today is not None and self._selected in self._today.unchecked:
+            await self.run_action(f"app.check({self._selected}, '{self._today.day}')")
+        else:
+            await self.run_action("app.check")
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer a check only in a block that has photos."""
+        can_check = action != "check" or self.app.check_action("check", ())
+        return can_check and super().check_action(action, parameters)
+
     def action_undo(self) -> None:
         """Undo the last step."""
         self.walk.do(undo_last)
 
 
 def _choose_symbol(
-    stop: Stop, is_adequate: bool | None, questions: frozenset[int]
+    stop: Stop, is_adequate: bool | None, unchecked: frozenset[int]
 ) -> tuple[str, str]:
     """Return a cluster's symbol and color. `is_adequate` is None if it is not measured."""
     if is_adequate is False:
         return RETAKE
-    if stop.tag_id in questions:
-        return QUESTION
+    if stop.tag_id in unchecked:
+        return CHECK
     if is_adequate and stop.state.is_due:
         return SYMBOLS[ScanState.MEASURED]  # It was measured on another day of this visit.
     if stop.state.is_due and stop.has_photos:
@@ -238,18 +257,18 @@ def _list_to_count(state: WalkState) -> frozenset[int]:
     return state.season.choose_clusters_to_count(state.day + timedelta(days=MIN_DAYS))
 
 
-def _build_band(state: WalkState, questions: int, is_adequate: Mapping[int, bool]) -> Band:
+def _build_band(state: WalkState, unchecked: int, is_adequate: Mapping[int, bool]) -> Band:
     """Return the band that says what is left to do. At the end, it is the Walk screen's."""
     route = state.route
     left = sum(not is_adequate.get(stop.tag_id, stop.state.is_settled) for stop in route.stops)
-    asked = f"{format_count(questions, 'cluster')} with an open question: select one and press V."
+    asked = f"{format_count(unchecked, 'list')} to check: press C."
     if not route.stops:
         return Band(Tone.PLAIN, "○ NO ROUTE", "Each new tag that you scan is added here.")
     if left:
-        sentence = asked if questions else "Select a cluster and press Enter to go there."
+        sentence = asked if unchecked else "Select a cluster and press Enter to go there."
         return Band(Tone.PLAIN, f"○ {left} TO GO", sentence)
     band = build_end_band(state)
-    sentences = [format_unfinished(route), asked if questions else ""]
+    sentences = [format_unfinished(route), asked if unchecked else ""]
     if not any(sentences):
         sentences.append(band.sentence)
     if _list_to_count(state):

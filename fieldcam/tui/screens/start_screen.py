@@ -186,7 +186,7 @@ class StartScreen(FullScreen):
             "Change the bloom count, target or sprays": Chosen(Task.SET_UP, block.name),
         }
         if block.last_photos is not None:
-            tasks["Check the clusters' photos"] = Chosen(Task.CHECK, block.name, block.last_photos)
+            tasks["Check the clusters' photos"] = Chosen(Task.ROUTE, block.name, block.last_photos)
         index = await self.app.push_screen_wait(ChoiceDialog(block.name, list(tasks)))
         if index is not None:
             self.post_message(list(tasks.values())[index])

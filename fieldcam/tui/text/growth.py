@@ -4,17 +4,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fieldcam._util.text import format_count, format_optional
-from fieldcam.growth.assumptions import Assumptions, Choice
+from fieldcam.growth.assumptions import Assumptions, Choice, Question
 from fieldcam.growth.bootstrap import Interval
 from fieldcam.growth.forecast import UncertainMatch
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report.growth_text import format_percent
-from fieldcam.report.growth_warnings import (
-    ANSWERS,
-    QUESTIONS,
-    format_choice,
-    format_day,
-)
+from fieldcam.report.growth_warnings import ANSWERS, QUESTIONS, format_choice, format_day
 from fieldcam.report.summary import CropVerdict, ForecastSummary
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.text.setup import Subject
@@ -43,6 +38,8 @@ def build_advice_band(summary: ForecastSummary) -> Band:
         sentence = f"Only {advice.condition}. {sentence} Press A to enter your last spray."
     elif advice.cause is WarningCode.UNREAD:
         sentence += " Press C to see it."
+    elif advice.question is Question.EMPTY_SCANS:
+        sentence += " Press C to check them."
     elif advice.question is not None or summary.plan is None or not summary.plan.target_fruit:
         sentence += " Press A to answer."
     tone, symbol = LOOKS[advice.verdict]
