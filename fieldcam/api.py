@@ -11,10 +11,11 @@ import math
 import os
 import warnings
 from base64 import b64encode
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from enum import StrEnum
+from functools import partial
 from html import escape
 from numbers import Integral, Real
 from pathlib import Path
@@ -35,6 +36,7 @@ from fieldcam.types import (
     Calibration,
     Detection,
     DetectionRef,
+    Ellipse,
     Expectation,
     ImageU8,
     Matcher,
@@ -49,7 +51,15 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.images import split_frame
-from fieldcam.types.results import find_manual_fruitlet
+from fieldcam.types.results import (
+    TYPICAL_DIAMETER_MM,
+    PointPx,
+    SpanPx,
+    find_manual_fruitlet,
+    find_tapped,
+    get_center_px,
+    make_unsized,
+)
 from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.vision.model_registry import Models, find_models, verify_model
 
@@ -215,8 +225,6 @@ def size(
         >>> result.overlay().dtype
         dtype('uint8')
     """
-    from fieldcam.store.folder import find_data_path
-
     for name, flag in {
         "side_by_side": side_by_side,
         "rectify": rectify,
@@ -250,10 +258,7 @@ def size(
             "Give two images, or one with --side-by-side (side_by_side=True in Python).",
         )
     pair, camera = _load_pair(left, right, _check_path("calibration", calibration), rectify)
-    networks = find_models(
-        find_data_path(None if data is None else _check_path("data", data)),
-        named=None if models is None else _check_path("models", models),
-    )
+    networks = _find_networks(models, data)
     analysis = _load_pipeline(networks).analyze(
         pair, camera, expectation, settings, (*points_px, *spans_px)
     )
@@ -284,7 +289,8 @@ class Scan:
         calibration: The camera's calibration file, as for `size`. A phone's scan, which comes from
             `scan_video`, has None.
         day: The date of the visit.
-        previous: The cluster's scan on the visit before, with the views that it has now.
+        previous: The cluster's scan on the visit before, with the views and statements that it
+            has now.
         tag: The cluster's tag ID. By default it is that of `previous`, or else the first one read.
 
     Raises:
@@ -312,10 +318,12 @@ class Scan:
         *,
         tag: int | None = None,
     ) -> None:
+        from fieldcam.tracking.corrections import CorrectedScans
+
         self.calibration = None if calibration is None else _check_path("calibration", calibration)
         self.day = _check_day("day", day)
         self.tag = _check_count("tag", tag, HIGHEST_TAG_ID)
-        self._earlier: tuple[ScanInput, ...] = ()
+        earlier: tuple[ScanInput, ...] = ()
         if previous is not None:
             if not isinstance(previous, Scan):
                 raise InputError(f"previous must be a Scan, not {type(previous).__name__}.")
@@ -329,11 +337,12 @@ class Scan:
                     f"The previous scan is of tag {previous.tag}, not of tag {self.tag}.",
                     "Pass the same cluster's scan from the visit before.",
                 )
-            self._earlier = previous.visits
+            earlier = previous.visits
             self.tag = previous.tag if self.tag is None else self.tag
-        self._views: tuple[View, ...] = ()
+        self._scans = CorrectedScans((*earlier, ScanInput(self.day, ())))
+        self._sources: list[Callable[[PointPx | SpanPx], Detection | None]] = []
+        """For each added view, a function that measures at a point or span of its pair."""
         self._filmed: VideoScan | None = None
-        self._listed = self._compute_list()
 
     def add(
         self,
@@ -368,11 +377,132 @@ class Scan:
             options["tag"] = self.tag
         result = size(left, right, **options)
         view = View(f"{self.day} view {len(self._views) + 1}", result.analysis)
-        self._views = (*self._views, view)
-        self._listed = self._compute_list()
+        self._scans = self._scans.add_view(view)
+        # The caller may reuse an array for the next frame.
+        left = left.copy() if isinstance(left, np.ndarray) else left
+        right = right.copy() if isinstance(right, np.ndarray) else right
+        self._sources.append(partial(_measure_at, left, right, options, result.analysis))
         if self.tag is None and view.id in self._listed.used and view.result.tag is not None:
             self.tag = view.result.tag.id
         return result
+
+    def include(self, view: int, at: Sequence[float]) -> Record | None:
+        """Put the fruit at a pixel, or between two edges, on the list.
+
+        A fruit that was detected there joins with all of its views, and the others are judged
+        again, so one call may replace a neighbor's fruit. Any other fruit is measured. A size from
+        two edges replaces those of the other views. A phone's scan lists it without a size.
+
+        Args:
+            view: The view, counted from 0 in the order of `add`.
+            at: The (x, y) of a point on the fruit, or the (x1, y1, x2, y2) of two opposite edges,
+                in the rectified left image.
+
+        Returns:
+            The fruitlet's record, as in `to_records`, or None if there is no fruit at the point.
+
+        Raises:
+            InputError: If an argument is invalid, the view is not used, or the edges have no depth.
+        """
+        index = _check_count("view", view, len(self._views) - 1)
+        if index is None or self._views[index].id not in self._listed.used:
+            raise InputError(f"View {view} is not used by this scan.", "Choose a usable view.")
+        at_px = _check_place(at)
+        scans = self._scans.reopen()
+        photo = self._views[index]
+        tapped = find_tapped(photo.result.fruitlets, get_center_px(at_px))
+        ref = None if tapped is None else DetectionRef(photo.id, tapped.id)
+        number = None if ref is None else scans.listed.numbers.get(ref)
+        unlisted = [refs for refs in scans.listed.unlisted if ref in refs]
+        needs_size = len(at_px) == 4 or number is None or self._is_unsized(number)
+        if len(at_px) == 2 and ref is not None and unlisted:
+            scans = scans.include(unlisted[0])
+        elif needs_size and (outline := self._outline(index, at_px)) is not None:
+            is_circle = len(at_px) == 4 and outline.diameter_mm is not None
+            scans, ref = scans.add_outline(photo.id, outline, is_circle, number)
+        if ref is None or ref not in scans.listed.numbers:
+            return None
+        if scans.listed.fruitlets != self._listed.fruitlets:
+            self._scans = scans
+        return next(row for row in self.to_records() if row["number"] == scans.listed.numbers[ref])
+
+    def exclude(self, number: int) -> None:
+        """Take the fruit with a number off the list. One of the last visit is then missing.
+
+        Raises:
+            InputError: If no fruitlet with that number is on the tree according to the list.
+        """
+        scans = self._scans.reopen()
+        row = scans.listed.find(_check_count("number", number) or 0)
+        if row is None or not row.is_present:
+            raise InputError(f"The list has no fruit with the number {number}.")
+        self._scans = scans.exclude(row)
+
+    def add_hidden(self, number: int | None = None) -> None:
+        """Say that one more fruitlet is on the tree, although no view shows it.
+
+        `next_step` then names the view that is likeliest to show it.
+
+        Args:
+            number: Which fruitlet of the last visit it is. By default it is the only missing one,
+                or a new one if none is missing.
+
+        Raises:
+            InputError: If that fruitlet is not missing, or if several are and no number is given.
+        """
+        self._require_view()
+        scans = self._scans.reopen()
+        missing = {row.number: row for row in scans.listed.missing}
+        if number is None and len(missing) > 1:
+            numbers = ", ".join(map(str, missing))
+            raise InputError(f"The fruitlets {numbers} are missing.", "Pass number= to say which.")
+        if number is not None and _check_count("number", number) not in missing:
+            raise InputError(f"Fruitlet {number} is not missing.")
+        self._scans = scans.add_hidden(missing.get(number or next(iter(missing), 0)))
+
+    def confirm(self, same_cluster: bool | None = None) -> None:
+        """Say at the tree that the list has all of the cluster's fruitlets, and nothing else.
+
+        Any missing fruitlet has then fallen, and further views add no fruit. A later `include`,
+        `exclude` or `add_hidden` takes the confirmation back.
+
+        Args:
+            same_cluster: Whether the previous scan is of this cluster too. If the two do not fit,
+                `next_step` stays "confirm", and there are no rates or falls, until this is given.
+                False gives none either, and leaves only today's fruitlets on the list.
+
+        Raises:
+            InputError: If the scan has no usable view.
+        """
+        if same_cluster not in (None, True, False):
+            raise InputError(f"same_cluster must be True or False, not {same_cluster!r}.")
+        self._require_view()
+        if same_cluster is not None:
+            self._scans = self._scans.reopen().confirm(bool(same_cluster))
+        elif not self._listed.is_confirmed:
+            self._scans = self._scans.confirm()
+
+    def _require_view(self) -> None:
+        if not self._listed.used:
+            raise InputError("This scan has no usable view.", "Add one first.")
+
+    def _is_unsized(self, number: int) -> bool:
+        row = self._listed.find(number)
+        return self._filmed is None and row is not None and row.diameter_mm is None
+
+    def _outline(self, index: int, at_px: PointPx | SpanPx) -> Detection | None:
+        """Measure the fruit at a point or span of a view, or only mark it in a video's view."""
+        from fieldcam.vision.manual import check_position
+
+        if self._filmed is None:
+            return self._sources[index](at_px)
+        result = self._views[index].result
+        check_position(at_px, result.calibration.size_px)
+        range_mm = result.tag.range_mm if result.tag else None
+        range_mm = range_mm or result.calibration.working_range.interpolate_mm(0.5)
+        typical_px = TYPICAL_DIAMETER_MM * result.calibration.px_per_mm(range_mm)
+        width_px = math.dist(at_px[:2], at_px[-2:]) or typical_px
+        return make_unsized(Ellipse(get_center_px(at_px), width_px, width_px, 0.0))
 
     @property
     def ambiguity(self) -> str | None:
@@ -503,18 +633,20 @@ class Scan:
     @property
     def visits(self) -> tuple[ScanInput, ...]:
         """The internal records of this and the earlier visits. Their fields may change."""
-        return (*self._earlier, ScanInput(self.day, self._views)) if self._views else self._earlier
+        return self._scans.scans if self._views else self._scans.scans[:-1]
+
+    @property
+    def _views(self) -> tuple[View, ...]:
+        return self._scans.scans[-1].views
+
+    @property
+    def _listed(self) -> FruitletList:
+        return self._scans.listed if self._filmed is None else self._scans.listed.conclude()
 
     def _take_video(self, filmed: VideoScan) -> None:
         self._filmed = filmed
-        self._views = filmed.views
-        self._listed = self._compute_list().conclude()
-
-    def _compute_list(self) -> FruitletList:
-        from fieldcam.tracking.scans import list_fruitlets
-        from fieldcam.tracking.tracker import track_fruitlets
-
-        return list_fruitlets(track_fruitlets(self.visits), self.day)
+        for view in filmed.views:
+            self._scans = self._scans.add_view(view)
 
     def __repr__(self) -> str:
         listed = self._listed
@@ -979,6 +1111,28 @@ def open(path: StrPath | None = None) -> DataFolder:
     return DataFolder(folder, open_read_only(folder))
 
 
+def _measure_at(
+    left: StrPath | ImageU8,
+    right: StrPath | ImageU8 | None,
+    options: Mapping[str, Any],
+    result: AnalysisResult,
+    at_px: PointPx | SpanPx,
+) -> Detection | None:
+    """Measure at a point or span of a pair for which `size` gave a result with these options."""
+    pair, _ = _load_pair(left, right, Path(options["calibration"]), options.get("rectify", False))
+    networks = _find_networks(options.get("models"), options.get("data"))
+    return _load_pipeline(networks).measure_at(pair, result, at_px)
+
+
+def _find_networks(models: StrPath | None, data: StrPath | None) -> Models:
+    from fieldcam.store.folder import find_data_path
+
+    return find_models(
+        find_data_path(None if data is None else _check_path("data", data)),
+        named=None if models is None else _check_path("models", models),
+    )
+
+
 def _load_pair(
     left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
@@ -1122,6 +1276,18 @@ def _check_positions(
             f"For one, pass {name}=[{example}].",
         )
     return [list(row) for row in checked.tolist()]
+
+
+def _check_place(at: Sequence[float]) -> PointPx | SpanPx:
+    """Return a point or a span as a tuple of floats, or raise InputError."""
+    try:
+        if len(at) == 2:
+            ((x, y),) = _check_positions("at", [at], (702, 488))
+            return x, y
+        ((x1, y1, x2, y2),) = _check_positions("at", [at], (700, 540, 735, 545))
+    except (InputError, TypeError):
+        raise InputError(f"at must be (x, y) or (x1, y1, x2, y2), not {at!r}.") from None
+    return x1, y1, x2, y2
 
 
 def _check_optional(name: str, value: object) -> float | None:

@@ -2,16 +2,17 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
 import pytest
-from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring
+from support.factories.clusters import GROWN, Pose, Sphere, later, made_view, ring, zigzag
 from support.fake_pipeline import FakePipeline
 
 import fieldcam
 from fieldcam.errors import InputError
-from fieldcam.types import Expectation, Reason, ReasonCode, Status, Verdict
+from fieldcam.types import Expectation, Flag, Reason, ReasonCode, Status, Verdict
 from fieldcam.types.results import AnalysisResult
 from fieldcam.types.scans import NextStep
 
@@ -111,3 +112,103 @@ def test_size_compares_the_count_with_the_expected_one(
     verdict = fieldcam.size(*pair, expect=expect).verdict
     assert [each.code for each in verdict.reasons] == codes
     assert verdict.status is (Status.CONFIRM if codes else Status.ACCEPT)
+
+
+def add_loop(
+    scan: fieldcam.Scan, pipeline: FakePipeline, pair: Pair, spheres: Sequence[Sphere]
+) -> fieldcam.Scan:
+    """Add three views without a depth map, in which no missing fruitlet seems to have fallen."""
+    for orbit_deg in (0, 35, -35):
+        result = made_view("", spheres, Pose(orbit_deg=orbit_deg), has_depth_map=False).result
+        pipeline.answer = partial(lambda result, expectation: result, result)
+        scan.add(*pair[:2])
+    return scan
+
+
+def scan_twice(pipeline: FakePipeline, pair: Pair, spheres: Sequence[Sphere]) -> fieldcam.Scan:
+    """Return the scan of some fruit, four days after one of `ring`."""
+    first = add_loop(fieldcam.Scan(pair[2], "2026-05-21"), pipeline, pair, ring())
+    return add_loop(fieldcam.Scan(pair[2], "2026-05-25", first), pipeline, pair, spheres)
+
+
+def list_values(scan: fieldcam.Scan, key: str) -> list[object]:
+    return [record[key] for record in scan.to_records()]
+
+
+@pytest.mark.integration
+def test_excluded_fruit_is_included_again_with_all_of_its_views(
+    pipeline: FakePipeline, pair: Pair
+) -> None:
+    scan = scan_twice(pipeline, pair, later(ring()))
+    before = scan.to_records()
+    scan.exclude(2)
+    assert scan.to_records()[1]["diameter_mm"] is None
+    assert scan.include(1, before[1]["centers_px"][1]) == before[1]
+    assert (scan.to_records(), scan.next_step) == (before, NextStep.CONFIRM)
+    scan.confirm()
+    assert (scan.to_records(), scan.next_step) == (before, NextStep.DONE)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("is_span", [False, True])
+def test_undetected_fruit_is_measured_and_gets_its_rate(
+    pipeline: FakePipeline, pair: Pair, is_span: bool
+) -> None:
+    scan = scan_twice(pipeline, pair, later(ring(without=2)))
+    (missed,) = made_view("", later(ring())[2:3], Pose()).result.fruitlets
+    x, y = missed.center_px
+    assert scan.include(0, (x, y)) is None
+    pipeline.outline = replace(missed, cluster=None, flags=(Flag.MANUAL,))
+    record = scan.include(0, (x - 10, y, x + 10, y) if is_span else (x, y))
+    assert record is not None and record["rate_mm_per_day"] == pytest.approx(GROWN / 4)
+    assert len(scan.to_records()) == 6
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("is_hidden", "fallen"), [(False, 1), (True, 0)])
+def test_confirmation_makes_a_missing_fruitlet_fall_unless_it_is_hidden(
+    pipeline: FakePipeline, pair: Pair, is_hidden: bool, fallen: int
+) -> None:
+    scan = scan_twice(pipeline, pair, later(ring(without=2)))
+    assert "fallen" not in list_values(scan, "state")
+    if is_hidden:
+        scan.add_hidden()
+        assert scan.next_step.is_move
+    scan.confirm()
+    assert (list_values(scan, "state").count("fallen"), len(scan.to_records())) == (fallen, 6)
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize("same_cluster", [False, True])
+def test_list_unlike_the_last_has_no_rates_until_a_person_links_them(
+    pipeline: FakePipeline, pair: Pair, same_cluster: bool
+) -> None:
+    scan = scan_twice(pipeline, pair, zigzag())
+    scan.confirm()
+    assert (scan.next_step, list_values(scan, "state").count("fallen")) == (NextStep.CONFIRM, 0)
+    assert not any(list_values(scan, "rate_mm_per_day"))
+    scan.confirm(same_cluster)
+    assert scan.next_step is NextStep.DONE
+    assert (len(scan.to_records()) > len(zigzag())) == same_cluster
+
+
+@pytest.mark.parametrize(
+    ("method", "arguments"),
+    [
+        ("include", (1, (100, 100))),
+        ("include", (0, (100,))),
+        ("include", (0, None)),
+        ("include", (0, (float("nan"), 100))),
+        ("exclude", (7,)),
+        ("exclude", ("1",)),
+        ("add_hidden", (1,)),
+        ("confirm", ("yes",)),
+    ],
+)
+def test_bad_statement_leaves_the_scan_unchanged(
+    scan: fieldcam.Scan, method: str, arguments: tuple[object, ...]
+) -> None:
+    before = scan.to_records()
+    with pytest.raises(InputError):
+        getattr(scan, method)(*arguments)
+    assert scan.to_records() == before

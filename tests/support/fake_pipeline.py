@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from fieldcam.types import AnalysisResult, Calibration, Expectation, Settings, StereoPair
+from fieldcam.types import AnalysisResult, Calibration, Detection, Expectation, Settings, StereoPair
 from support.factories.results import make_analysis_result
 
 
@@ -25,6 +25,8 @@ class FakePipeline:
         make_analysis_result(expectation=expectation)
     )
     asked: list[PipelineCall] = field(default_factory=list)
+    outline: Detection | None = None
+    """What it finds at any point or span."""
 
     def analyze(
         self,
@@ -36,3 +38,8 @@ class FakePipeline:
     ) -> AnalysisResult:
         self.asked.append(PipelineCall(pair, calibration, expectation, settings))
         return self.answer(expectation)
+
+    def measure_at(
+        self, pair: StereoPair, result: AnalysisResult, at_px: object
+    ) -> Detection | None:
+        return self.outline
