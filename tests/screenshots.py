@@ -26,7 +26,7 @@ from support.viewfinder import PORTRAIT, open_chromium
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.images import load_rectified_pair
-from fieldcam.demo.app import HOLD_S
+from fieldcam.demo.app import HOLD_S, TURN_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
 from fieldcam.store.store import open_read_only
@@ -107,11 +107,11 @@ def save_screens(folder: Path) -> None:
         sleep(0.5)
     sleep(2)
     frames = record(lambda: has_scanned(1, RECORDED))
-    # The demo holds the strip for a moment before it goes on to the forecast.
+    # The demo holds the check for a moment before it goes on to the forecast.
     end_s = monotonic() + HOLD_S
     frames += record(lambda: monotonic() > end_s)
     save("walk.jpg", frames[-1][1])
-    sleep(12)
+    sleep(TURN_S + 12)
     save("growth.png")
     press("Escape", "m", "9", "period", "4")
     sleep(2)
@@ -120,7 +120,7 @@ def save_screens(folder: Path) -> None:
 
 
 async def save_viewfinder(folder: Path) -> None:
-    """Save the page during a loop of the demo's second visit, after it, and at its count."""
+    """Save the page during a loop of the demo's second visit, at its check, and measuring."""
     os.environ.update(TERM="xterm-256color", XDG_STATE_HOME=str(folder.parent))
     demo = [sys.executable, "-m", "fieldcam", "demo", "--data", str(folder), "--viewfinder", "0"]
     width, height = PORTRAIT
@@ -139,10 +139,12 @@ async def save_viewfinder(folder: Path) -> None:
             await page.locator("#directions .view").nth(3).wait_for()
             await page.locator("#gauge").wait_for()
             await add_screenshot(0)
-            await page.locator(".card:not([aria-disabled])").first.wait_for()
+            await page.get_by_text("Your turn").wait_for()
+            await page.locator("#photos .tappable:not([aria-disabled])").wait_for()
             await add_screenshot(1)
-            await page.get_by_role("button", name="Count").click()
-            await page.locator("#choices :not([aria-disabled])").first.wait_for()
+            await page.locator("#rows button").first.click()
+            await page.get_by_role("button", name="Measure").click()
+            await page.locator("#main-buttons :not([aria-disabled])", has_text="Use").wait_for()
             await add_screenshot(2)
     save("viewfinder.jpg", sheet)
 

@@ -18,13 +18,7 @@ from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
 from fieldcam.capturing.machine import PassEnded
 from fieldcam.commands.state import WalkState
-from fieldcam.demo.block import (
-    OPERATOR,
-    VISITS,
-    count_sample_clusters,
-    create_block,
-    open_visit,
-)
+from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
 from fieldcam.session import messages
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
@@ -36,7 +30,8 @@ from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app
 from fieldcam.tui.screens.base import FullScreen
-from fieldcam.tui.screens.walk_screen import STRIP_GROUP, WalkScreen
+from fieldcam.tui.screens.check_screen import CHECK_GROUP
+from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.start_options import Task
 from fieldcam.tui.text.notices import Notice
 from fieldcam.types import DataKind
@@ -47,8 +42,11 @@ from fieldcam.web.addresses import ListenAddress
 PLAYING = "Visit {visit} of 2: a rendered, flash-lit video. The other {count} clusters are samples."
 BASIS = "Two clusters are from the video. The other {count} are samples from a table."
 PAUSED = "Paused. Press P to go on, or press Ctrl+R to start again."
+YOUR_TURN = "Your turn: click a ring or a fruit to correct the list, and then confirm it."
+TURN_S = 12.0
+"""How long the last list waits for the user, who may only be watching."""
 HOLD_S = 1.5
-"""How long the video stands still once the strip is there. The next aim is two seconds later."""
+"""How long the video stands still once the check is there. The next aim is two seconds later."""
 
 
 @dataclass(slots=True)
@@ -140,26 +138,45 @@ class DemoApp(FieldcamApp):
         if playback.held_until_s == math.inf and isinstance(event, messages.Changed):
             is_loading = event.state.analysis.state is AnalysisState.STARTING
             if not (is_loading or event.state.waiting):
-                self._hold_for_strip()
+                self._hold_for_check()
 
     def _show_frame(self) -> None:
-        """Hold the video while the viewfinder asks something, which walking on would cancel."""
+        """Hold the video while the user is correcting a list, or answering on the viewfinder."""
         super()._show_frame()
-        if self.viewfinder is not None and self.viewfinder.is_prompting:
+        is_prompting = self.viewfinder is not None and self.viewfinder.is_prompting
+        screen = self.base_page
+        is_correcting = False
+        if isinstance(screen, WalkScreen) and screen.check_view is not None:
+            listed = screen.check_view.listed
+            is_correcting = screen.check.is_busy or (listed.is_changed and not listed.is_confirmed)
+        if is_prompting or is_correcting:
             playback = self._run.playback
             playback.held_until_s = max(playback.held_until_s, monotonic() + HOLD_S)
 
-    def _hold_for_strip(self) -> None:
-        """Hold the video, and start that time again for as long as the strip is being loaded."""
-        self._run.playback.held_until_s = monotonic() + HOLD_S
-        if any(worker.group == STRIP_GROUP and not worker.is_finished for worker in self.workers):
-            self.set_timer(0.2, self._hold_for_strip)
+    def _hold_for_check(self) -> None:
+        """Hold the video, and start that time again for as long as the check is being loaded."""
+        self._run.playback.held_until_s = monotonic() + (TURN_S if self._is_users_turn else HOLD_S)
+        if any(worker.group == CHECK_GROUP and not worker.is_finished for worker in self.workers):
+            self.set_timer(0.2, self._hold_for_check)
+        elif self._is_users_turn:
+            self._caption()
+
+    @property
+    def _is_users_turn(self) -> bool:
+        """Whether the walk shows the demo's last list, which nobody has confirmed yet."""
+        state = self.state
+        if state is None or (state.day, state.tag_id) != (VISITS[-1].day, VISITS[-1].tag_ids[-1]):
+            return False
+        return state.scan_state.is_known and not (state.waiting or state.fruitlets.is_confirmed)
 
     def _show_state(self, state: WalkState) -> None:
         if self._is_changing:  # A walk that is being closed reports its analysis as stopped.
             return
         has_moved = self.state is None or self.state.tag_id != state.tag_id
+        was_users_turn = self._is_users_turn
         super()._show_state(state)
+        if was_users_turn and state.fruitlets.is_confirmed:
+            self._run.playback.held_until_s = monotonic() + HOLD_S
         has_message = isinstance(self.screen, WalkScreen) and self.screen.notice.text
         if has_moved and not has_message:
             self._caption()
@@ -173,6 +190,8 @@ class DemoApp(FieldcamApp):
         text = BASIS.format(count=count)
         if isinstance(screen, WalkScreen):
             text = PLAYING.format(visit=self._run.visit_index + 1, count=count)
+            if self._is_users_turn and screen.check_view is not None:
+                text = YOUR_TURN
             text = PAUSED if self._run.playback.is_paused else text
         screen.show_notice(Notice(text))
 
