@@ -9,11 +9,13 @@ Each message starts with the number of its invariant:
 5. The screen's state, the SQL tables and the forecast agree, and so do the crews.
 6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
    Walking on from an unknown scan stores none of its numbers.
+7. A confirmation changes no member and no count, and a stray touch can be taken back.
 
 If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.
 """
 
 from collections import Counter
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
@@ -30,7 +32,7 @@ from fieldcam.growth.report import GrowthReport
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.store.store import Store
 from fieldcam.store.tables import update_tables
-from fieldcam.types import BlockRecord, SizeSource, Stop
+from fieldcam.types import BlockRecord, Detection, DetectionRef, SizeSource, Stop
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from seasons.equipment import SD_MM, draw_appearance
 from seasons.orchard import BLOOM_CLUSTERS, LEAF, Expected, Fruit, Orchard, TrackerError
@@ -52,15 +54,25 @@ def identify(
     orchard: Orchard, season: StoredSeason, tag_id: int, day: date, row: ListedFruitlet
 ) -> Fruit | None:
     """Return what most of a row's detections show, or else the fruit that has its caliper size."""
-    objects = orchard.list_objects(tag_id)
-    by_appearance = {draw_appearance(fruit): fruit for fruit in objects}
-    votes = Counter[Fruit]()
-    for ref in row.refs:
-        detections = season.load_view(season.captures[ref.view]).result.fruitlets
-        (detection,) = (detection for detection in detections if detection.id == ref.detection)
-        votes[by_appearance[detection.appearance]] += 1
-    by_size = (fruit for fruit in objects if fruit.has_size(row.diameter_mm, day))
-    return max(votes, key=votes.__getitem__) if votes else next(by_size, None)
+    by_size = (
+        fruit for fruit in orchard.list_objects(tag_id) if fruit.has_size(row.diameter_mm, day)
+    )
+    return identify_refs(orchard, season, tag_id, row.refs) or next(by_size, None)
+
+
+def identify_refs(
+    orchard: Orchard, season: StoredSeason, tag_id: int, refs: Iterable[DetectionRef]
+) -> Fruit | None:
+    """Return what most of some detections show, or None if there are none."""
+    by_appearance = {draw_appearance(fruit): fruit for fruit in orchard.list_objects(tag_id)}
+    votes = Counter(by_appearance[_load_detection(season, ref).appearance] for ref in refs)
+    return max(votes, key=votes.__getitem__, default=None)
+
+
+def _load_detection(season: StoredSeason, ref: DetectionRef) -> Detection:
+    detections = season.load_view(season.captures[ref.view]).result.fruitlets
+    (detection,) = (detection for detection in detections if detection.id == ref.detection)
+    return detection
 
 
 def _list_rows(listed: FruitletList) -> list[Row]:
@@ -88,6 +100,8 @@ def check_stop(orchard: Orchard, stop: Stop, day: date) -> None:
     if expected is Expected.TO_DO and not stop.state.is_due:
         assert not orchard.list_fruit(tag_id, day), f"2: {problem}"
         orchard.record_error(TrackerError.FALSE_ROW, tag_id, day, f"2: {problem}")
+    elif (tag_id, day) in orchard.denied:
+        assert orchard.is_hard(tag_id), f"3: {problem}"
     elif expected is not Expected.TO_DO and stop.state.is_due:
         _record_doubt(orchard, tag_id, day, f"3: {problem}")
     if (counted := orchard.counted.get((tag_id, day))) is not None:
@@ -171,7 +185,7 @@ def _check_rows(
             if row.may_be is None:
                 sized.append(fruit)
             else:
-                assert listed.has_question, f"5: tag {tag_id} hides a possible duplicate"
+                assert listed.needs_check, f"5: tag {tag_id} hides a possible duplicate"
                 sized += [] if _is_shown(orchard, season, tag_id, day, fruit) else [fruit]
     on_tree = set(orchard.list_fruit(tag_id, day))
     if not on_tree - orchard.hidden.get((tag_id, day), set()) <= set(sized):
@@ -184,12 +198,9 @@ def _check_rows(
 
 def _check_size(season: StoredSeason, row: ListedFruitlet) -> None:
     """Check that a stereo camera's size is about the mean of those in the row's views."""
-    if row.source is not SizeSource.CAMERA:
+    if row.source is not SizeSource.CAMERA or row.is_circled:
         return
-    sizes_mm = []
-    for ref in row.refs:
-        detections = season.load_view(season.captures[ref.view]).result.fruitlets
-        sizes_mm += [seen.diameter_mm or 0 for seen in detections if seen.id == ref.detection]
+    sizes_mm = [_load_detection(season, ref).diameter_mm or 0 for ref in row.refs]
     assert row.diameter_mm is not None
     problem = f"2: the views have {sizes_mm}, but the row has {row.diameter_mm}"
     assert min(sizes_mm) - 1e-3 <= row.diameter_mm <= max(sizes_mm) + 1e-3, problem

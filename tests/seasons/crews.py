@@ -1,14 +1,18 @@
 """The crews of a simulated season. They make mistakes, but all of their answers are true."""
 
+import math
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import date
+from functools import partial
 from itertools import count
 from pathlib import Path
+from typing import Any
 from unittest.mock import patch
 
+from support.checking import Checker
 from support.factories.clusters import Pose
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.requests import SHOOT, Command, Request, ask, do
@@ -26,19 +30,24 @@ from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session import messages
 from fieldcam.store.folder import DiskSpace
 from fieldcam.store.seasons import StoredSeason
-from fieldcam.types import Answer, Presence
+from fieldcam.tui.list_check import Control
+from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ScanOutcome
-from seasons.checks import check_folder, check_stop, identify, read_lists
+from seasons.checks import check_folder, check_stop, identify, identify_refs, read_lists
 from seasons.equipment import BLURRED, DRIFTED, SD_MM, OrchardPhone, OrchardWalk, Scene
 from seasons.orchard import FIRST_DAY, LEAF, OTHER_CLUSTER, Behavior, Expected, Fruit, Orchard
 
 MAX_REPAIRS = 20
+MAX_CONFIRMATIONS = 4
 FULL_DISK = StorageFullError("Only 3 MB are free.")
 FAILURES = messages.TaskFailed | messages.WalkCrashed | messages.StorageFailed
 
 
 class Crew:
-    """People with a laptop, who answer the app's questions and repair its lists."""
+    """People with a laptop, who check the app's lists through its view model."""
+
+    works_at_tree = False
+    """Whether the crew sees its lists while it stands in front of the clusters."""
 
     def __init__(self, orchard: Orchard, data: Path, photos: dict[str, tuple[Scene, Pose]]) -> None:
         self.orchard = orchard
@@ -77,8 +86,8 @@ class Crew:
     def command(self, command: Command, *arguments: object) -> None:
         self.request(do(command, *arguments), is_routine=command is navigation.go_to)
 
-    def request(self, request: Request, is_routine: bool = False) -> None:
-        """Make a request that the app must accept, and confirm it if the app asks."""
+    def request(self, request: Request, is_routine: bool = False) -> messages.Measured | None:
+        """Make a request that the app must accept, and return any measurement that it gives."""
         walk = self.walk
         known = len(walk.events)
         walk.send(request)
@@ -90,6 +99,12 @@ class Crew:
             assert not isinstance(event, messages.Refused), f"{request}: {event.message}"
             if isinstance(event, messages.Done) and not is_routine:
                 self.orchard.story.append(f"    {event.message}")
+        answers = (event for event in walk.events[known:] if isinstance(event, messages.Measured))
+        return next(answers, None)
+
+    def open_check(self, tag_id: int, day: date | None = None, is_at_tree: bool = False) -> Checker:
+        assert self.walk
+        return Checker(self.load_season, self.request, (tag_id, day or self.day), is_at_tree)
 
     def load_season(self) -> StoredSeason:
         """Return the season, without starting the app."""
@@ -159,7 +174,7 @@ class Crew:
         """Repair a list whose views are about to go, if that is drawn."""
         orchard = self.orchard
         if orchard.list_fruit(tag_id, self.day) and orchard.happens(Behavior.EARLY_CORRECTION, 0.8):
-            self._answer(tag_id)
+            self._answer(tag_id, self.works_at_tree)
             orchard.repaired.discard((tag_id, self.day))
 
     def answer_or_postpone(self, tag_id: int) -> None:
@@ -168,7 +183,7 @@ class Crew:
         elif self.orchard.happens(Behavior.LATE_ANSWER, 0.5):
             self._unanswered.append(tag_id)
         else:
-            self._answer(tag_id)
+            self._answer(tag_id, self.works_at_tree)
 
     def end_day(self) -> None:
         """Give the postponed answers, and close the app."""
@@ -202,7 +217,8 @@ class Crew:
         A glance can raise one at any cluster, by showing a fruitlet that was added by hand.
         """
         for tag_id in self.orchard.clusters:
-            is_changed = tag_id == shared_tag_id or self._load_list(tag_id).lookalike is not None
+            rows = self._load_list(tag_id).fruitlets
+            is_changed = tag_id == shared_tag_id or any(row.may_be for row in rows)
             if is_changed and (tag_id, self.day) in self.orchard.repaired:
                 self.orchard.repaired.remove((tag_id, self.day))
                 if self.orchard.rng.random() < 0.5:
@@ -219,37 +235,91 @@ class Crew:
         listed = self._load_list(tag_id)
         return listed.ambiguity is not None and listed.outcome is ScanOutcome.UNKNOWN
 
-    def _answer(self, tag_id: int) -> None:
-        """Count a scanned cluster and repair its list, or say that it is bare."""
+    def _answer(self, tag_id: int, is_at_tree: bool = False) -> None:
+        """Count a scanned cluster, and repair and confirm its list or say that it is bare."""
         orchard = self.orchard
         self.walk.deliver_results()
         on_tree = len(orchard.list_fruit(tag_id, self.day))
-        listed = self._load_list(tag_id)
         is_doubted = self._is_doubted(tag_id)
         if (tag_id, self.day) in orchard.mistaken:
             return
         if is_doubted and (Behavior.NO_DOUBT_ANSWERED in orchard.behaviors):
             self.tell(tag_id, "leaves the doubt unanswered")
             return
-        self.tell(tag_id, "checks the list")
-        if is_doubted and on_tree and not self._confirm_if_right(tag_id):
+        self.tell(tag_id, "checks the list" + " at the tree" * is_at_tree)
+        if is_doubted and on_tree and not self._shows_own_fruit(tag_id):
             return
-        shows_stranger = not on_tree and any(row.refs for row in listed.fruitlets)
-        if orchard.happens(Behavior.COUNT, 0.9) or not listed.fruitlets or shows_stranger:
-            is_asked = tag_id in self.walk.state.season.choose_clusters_to_count(self.day)
-            if is_asked or not on_tree:
-                self.command(counts.enter_count, tag_id, self.day, on_tree)
-                orchard.counted[tag_id, self.day] = on_tree
-        self._repair(tag_id)
-        # Unmatching the fruit from that of a wrong first visit makes the app ask about the cluster.
-        if self._is_doubted(tag_id) and not is_doubted:
-            self._answer(tag_id)
-            return
+        has_views = bool(self._load_list(tag_id).used)
+        is_asked = tag_id in self.walk.state.season.choose_clusters_to_count(self.day)
+        if (orchard.happens(Behavior.COUNT, 0.9) and is_asked) or not (on_tree or has_views):
+            self.command(counts.enter_count, tag_id, self.day, on_tree)
+            orchard.counted[tag_id, self.day] = on_tree
+        if self._load_list(tag_id).used:
+            self._check_list(self.open_check(tag_id, is_at_tree=is_at_tree), tag_id)
         orchard.repaired.add((tag_id, self.day))
         if not on_tree:
             orchard.expected[tag_id, self.day] = Expected.BARE
         elif orchard.happens(Behavior.SIZE_BY_HAND, 0.5):
             self._replace_size(tag_id)
+
+    def _check_list(self, check: Checker, tag_id: int) -> None:
+        orchard = self.orchard
+        if not orchard.list_fruit(tag_id, self.day):
+            if check.view.find_action(Control.BARE):
+                check.press(Control.BARE)
+            if check.view.find_action(Control.CONFIRM):
+                check.press(Control.CONFIRM)
+            return
+        if orchard.happens(Behavior.UNDO) and not check.listed.is_confirmed:
+            self._touch_by_accident(check, tag_id)
+        for _ in range(MAX_CONFIRMATIONS):
+            self._repair(check, tag_id)
+            is_optional = not check.listed.needs_check
+            if is_optional and (check.listed.is_confirmed or orchard.rng.random() < 0.5):
+                return
+            self._confirm(check, tag_id)
+        raise AssertionError(f"4: the list of tag {tag_id} cannot be confirmed")
+
+    def _confirm(self, check: Checker, tag_id: int) -> None:
+        """Confirm a list, and say whether the last one is of its cluster if the app asks."""
+        before = {row.refs for row in check.listed.fruitlets if row.refs}
+        count = self.load_season().get_scan(tag_id, self.day).count
+        unaided = check.listed.unaided if check.listed.is_changed else None
+        if not check.listed.is_confirmed:
+            check.press(Control.CONFIRM)
+        after = {row.refs for row in check.listed.fruitlets if row.refs}
+        assert after == before, f"7: confirming changed the members of tag {tag_id}"
+        assert self.load_season().get_scan(tag_id, self.day).count == count, "7: it was a count"
+        assert unaided in (None, check.listed.unaided), "7: confirming changed the camera's count"
+        if (earlier := check.view.earlier) is None:
+            return
+        day = earlier.shown.capture.day
+        rows = [row for row in self.load_season().load_list(tag_id, day).fruitlets if row.refs]
+        own = self.orchard.clusters[tag_id]
+        own_count = sum(self._identify(tag_id, day, row.number) in own for row in rows)
+        if 2 * own_count > len(rows):
+            check.press(Control.CONFIRM)
+            return
+        check.press(Control.DENY)
+        rates = [row.rate_mm_per_day for row in check.listed.fruitlets if row.refs]
+        assert set(rates) == {None}, f"1: tag {tag_id} has rates from another cluster"
+        assert self.load_season().load_list(tag_id, day).needs_check, "2: the earlier list stands"
+        self.orchard.denied.update(
+            (tag_id, on) for on in self.load_season().visits if on < self.day
+        )
+
+    def _touch_by_accident(self, check: Checker, tag_id: int) -> None:
+        """Tap a gray ring or the foliage, and take back whatever that did."""
+        before = read_lists(self.load_season(), tag_id)
+        entries = self.load_season().entries
+        self.tell(tag_id, "touches the picture by accident")
+        rings = [ring.outline.center_px for ring in check.view.sketch.marks.rings]
+        check.tap(self.orchard.rng.choice([(5.0, 5.0), *rings]))
+        if check.model.is_busy:
+            check.press(Control.BACK)
+        if self.load_season().entries != entries:
+            self.command(undo.undo_in_cluster, tag_id)
+        assert read_lists(self.load_season(), tag_id) == before, "7: a touch changed the list"
 
     def _replace_size(self, tag_id: int) -> None:
         """Enter the true size of one photographed fruitlet."""
@@ -257,30 +327,35 @@ class Crew:
         if rows := [row for row in self._load_list(tag_id).fruitlets if row.refs]:
             self.enter_true_size(Pick.of(tag_id, self.day, self.orchard.rng.choice(rows)))
 
-    def _confirm_if_right(self, tag_id: int) -> bool:
-        """Confirm a doubted cluster and return True, unless a numbered fruitlet is another's."""
-        rows = [row for row in self._load_list(tag_id).fruitlets if row.refs]
-        own = *self.orchard.clusters[tag_id], LEAF
-        if not rows or any(self._identify(tag_id, self.day, row.number) not in own for row in rows):
-            return False
-        self.command(scans.confirm_cluster, tag_id, self.day)
-        return True
+    def _shows_own_fruit(self, tag_id: int) -> bool:
+        listed = self._load_list(tag_id)
+        season = self.load_season()
+        shown = *(row.refs for row in listed.fruitlets), *listed.unlisted
+        own = self.orchard.clusters[tag_id]
+        return any(identify_refs(self.orchard, season, tag_id, refs) in own for refs in shown)
 
     def _identify(self, tag_id: int, day: date, number: int) -> Fruit | None:
         season = self.walk.state.season
         row = season.load_list(tag_id, day).find(number)
         return None if row is None else identify(self.orchard, season, tag_id, day, row)
 
-    def _repair(self, tag_id: int) -> None:
+    def _repair(self, check: Checker, tag_id: int) -> None:
         for _ in range(MAX_REPAIRS):
             before = read_lists(self.load_season(), tag_id)
-            if not self._repair_one(tag_id):
-                break
+            if (correct := self._find_correction(check, tag_id)) is None:
+                return
+            if check.listed.is_confirmed and correct.func != self._match:
+                check.press(Control.REOPEN)
+            else:
+                correct()
             if self.orchard.happens(Behavior.UNDO):
-                self.command(undo.undo_fruitlets, tag_id)
+                after = read_lists(self.load_season(), tag_id)
+                self.command(undo.undo_in_cluster, tag_id)
                 assert read_lists(self.load_season(), tag_id) == before, "5: Undo left another list"
-        else:
-            raise AssertionError(f"4: the list of tag {tag_id} cannot be repaired")
+                if self.orchard.rng.random() < 0.5:
+                    self.command(undo.redo, tag_id)
+                    assert read_lists(self.load_season(), tag_id) == after, "5: Redo differs"
+        raise AssertionError(f"4: the list of tag {tag_id} cannot be repaired")
 
     def recognize(self, tag_id: int, number: int) -> Fruit | None:
         """Return the fruit that had a number on the last visit that sized it, if one did."""
@@ -291,50 +366,84 @@ class Crew:
                 return self._identify(tag_id, day, number)
         return None
 
-    def _repair_one(self, tag_id: int) -> bool:
-        """Correct one mistake in a list, and return False if it has none."""
-        listed = self._load_list(tag_id)
-        if (by_hand := listed.lookalike) is not None:
-            numbers = by_hand.number, by_hand.may_be or 0
-            is_same = len({self._identify(tag_id, self.day, number) for number in numbers}) == 1
-            self.command(fruitlets.answer_lookalike, Pick.of(tag_id, self.day, by_hand), is_same)
-            return True
+    def _find_correction(self, check: Checker, tag_id: int) -> partial[Any] | None:
+        """Return the action that corrects one mistake in a list, or None if it has none."""
+        listed = check.listed
+        season = self.load_season()
         unlisted = self.orchard.list_fruit(tag_id, self.day)
+        shown = {
+            row.number: self._identify(tag_id, self.day, row.number) for row in listed.fruitlets
+        }
+        for refs in listed.unlisted:
+            fruit = identify_refs(self.orchard, season, tag_id, refs)
+            if fruit in unlisted and fruit not in shown.values():
+                return partial(check.tap_detection, refs[0])
+        for row in listed.fruitlets:
+            if row.may_be is not None and shown[row.may_be] == shown[row.number]:
+                other = listed.find(row.may_be)
+                assert other is not None
+                return partial(
+                    self.command, fruitlets.match, Pick.of(tag_id, self.day, other), row.number
+                )
         earlier = {row.number: self.recognize(tag_id, row.number) for row in listed.fruitlets}
         # Rows with a size come first, because matching them may explain a missing one.
         for row in sorted(listed.fruitlets, key=lambda row: row.diameter_mm is None):
             pick = Pick.of(tag_id, self.day, row)
-            fruit = self._identify(tag_id, self.day, row.number) or earlier[row.number]
+            fruit = shown[row.number] or earlier[row.number]
             number = next((key for key in earlier if earlier[key] == fruit), 0)
             is_mismatched = earlier[row.number] != fruit and (number or earlier[row.number])
+            is_uncertain = row.is_uncertain and not (row.is_confirmed or listed.ambiguity)
             if row.refs and fruit not in self.orchard.clusters[tag_id]:
-                self.command(fruitlets.strike, pick)
-            elif row.refs and is_mismatched:
-                self.command(fruitlets.match, pick, number)
-            elif row.refs and row.is_uncertain and not row.is_confirmed:
-                self.command(fruitlets.match, pick, row.number)
-            elif fruit not in unlisted and row.presence is Presence.NOT_SEEN:
-                self.command(fruitlets.mark_missing, pick, Answer.FALLEN)
-            elif fruit in unlisted and not (row.diameter_mm or row.answer):
-                self._report_hidden(pick, fruit.get_size_mm(self.day))
-            else:
-                unlisted = [other for other in unlisted if other != fruit]
-                continue
-            return True
-        if unlisted:
-            new = Pick.of_new(self.walk.state.season, tag_id, self.day, listed)
-            self.command(fruitlets.add_by_hand, new, unlisted[0].get_size_mm(self.day))
-        return bool(unlisted)
+                return partial(check.remove, row.number)
+            if row.refs and is_mismatched:
+                return partial(self._match, pick, number)
+            if row.refs and is_uncertain:
+                return partial(self._match, pick, row.number)
+            if fruit in unlisted and not (row.diameter_mm or row.answer):
+                return partial(self._report_hidden, check, fruit, pick)
+            unlisted = [other for other in unlisted if other != fruit]
+        if not unlisted:
+            return None
+        return partial(
+            self._report_hidden, check, unlisted[0], Pick.of_new(season, tag_id, self.day, listed)
+        )
 
-    def _report_hidden(self, pick: Pick, size_mm: float) -> None:
-        if self.orchard.is_large or self.orchard.rng.random() < 0.8:
+    def _match(self, pick: Pick, number: int) -> None:
+        self.command(fruitlets.match, pick, number)
+
+    def _report_hidden(self, check: Checker, fruit: Fruit, pick: Pick) -> None:
+        """Measure a fruitlet that was not detected, in the picture or with calipers, or keep it."""
+        rng = self.orchard.rng
+        size_mm = fruit.get_size_mm(self.day)
+        if rng.random() < 0.4 and self._measure_in_picture(check, fruit):
+            return
+        if check.listed.find(pick.number) is None:
+            self.command(fruitlets.add_by_hand, pick, size_mm)
+        elif self.orchard.is_large or rng.random() < 0.8:
             self.command(fruitlets.enter_size, pick, pick.number, size_mm)
         else:
-            self.command(fruitlets.mark_missing, pick, Answer.HIDDEN)
+            check.keep_hidden(pick.number)
+
+    def _measure_in_picture(self, check: Checker, fruit: Fruit) -> bool:
+        """Tap a fruit without a ring, and fit a circle if the network fails. Return if possible."""
+        sketch = check.view.sketch
+        if (outline := self.walk.outline(sketch.shown.id, fruit)) is None:
+            return False
+        for ring in sketch.marks.rings:
+            gap_px = math.dist(ring.outline.center_px, outline.center_px)
+            if ring.target is not None and gap_px < ring.outline.major_px:
+                return False  # It is behind another fruit.
+        needs_circle = self.orchard.rng.random() < 0.6
+        self.walk.measurements = [None, outline] if needs_circle else [outline]
+        if check.tap(outline.center_px).circle is not None:
+            check.press(Control.CONFIRM)
+        return True
 
 
 class WalkingCrew(Crew):
     """A crew with a stereo camera."""
+
+    works_at_tree = True
 
     def visit(self, tags: Sequence[int]) -> None:
         """Work on some clusters. Those that stay to do may be scanned on the next day."""
@@ -440,11 +549,11 @@ class WalkingCrew(Crew):
         """Make some attempts that must leave a cluster to do, and return whether there were any."""
         orchard = self.orchard
         known = len(orchard.story)
-        partial = self.show(tag_id, orchard.list_fruit(tag_id, self.day)[:-1])
+        some = self.show(tag_id, orchard.list_fruit(tag_id, self.day)[:-1])
         for cause in (Behavior.BROKEN_LOOP, Behavior.UNPLUG):
             if orchard.happens(cause):
                 self.tell(tag_id, f"a loop ends after 20 degrees: {cause.name}")
-                self._aim(partial)
+                self._aim(some)
                 self.walk.play(self.walk.hand.swing(20, 0.25))
                 if cause is Behavior.UNPLUG:
                     self.walk.plug(False)
@@ -456,11 +565,11 @@ class WalkingCrew(Crew):
         if orchard.happens(Behavior.FULL_DISK, 0.1):
             self.tell(tag_id, "the disk is full for one loop")
             with patch.object(DiskSpace, "check", side_effect=FULL_DISK):
-                self._scan(partial)
+                self._scan(some)
         scene = self.draw_bad_scene(tag_id)
         if scene is None and orchard.happens(Behavior.FAILED_ANALYSIS):
             self.tell(tag_id, "the analysis will fail")
-            scene = replace(partial, is_failing=True)
+            scene = replace(some, is_failing=True)
         if scene is not None:
             self._scan(scene)
             self._check(tag_id)
@@ -541,6 +650,8 @@ class WalkingCrew(Crew):
             self.correct_early(tag_id)
             # Retake would discard only the last of two single photos.
             if Behavior.PHOTOS not in orchard.behaviors and orchard.rng.random() < 0.6:
+                if self._load_list(tag_id).is_confirmed:
+                    self.open_check(tag_id).press(Control.REOPEN)
                 self._give_at(tag_id, captures.retake)
             else:
                 self._start_again(tag_id)

@@ -2,6 +2,7 @@
 
 import io
 from collections.abc import Iterator, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import cache
@@ -27,7 +28,9 @@ from fieldcam.phone.adjustment import CORNERS
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
+    Detection,
     Expectation,
+    Flag,
     PixelFormat,
     Reason,
     ReasonCode,
@@ -114,7 +117,26 @@ class OrchardWalk(SteppedWalk):
         self.cpu_results = 0
         self._provider = GPU
         self._photos = photos
+        self.measurements: list[Detection | None] = []
+        """What the next measurements by hand find."""
+        harness.analysis.measure_at = self._measure_at  # type: ignore[method-assign]
         super().__init__(harness)
+
+    def _measure_at(
+        self, saved: SavedCapture, result: AnalysisResult, at_px: object
+    ) -> Future[EncodedResult]:
+        found = self.measurements.pop(0) if self.measurements else None
+        future = Future[EncodedResult]()
+        future.set_result(encoded(replace(result, fruitlets=() if found is None else (found,))))
+        return future
+
+    def outline(self, capture: str, fruit: Fruit) -> Detection | None:
+        """Return a fruit as measured by hand in a photo, or None if that is not from a walk."""
+        if capture not in self._photos:
+            return None
+        scene, pose = self._photos[capture]
+        (detection,) = detect(replace(scene, fruit=(fruit,), neighbors=()), pose).fruitlets
+        return replace(detection, cluster=None, flags=(Flag.MANUAL,))
 
     def on_saved(self, saved: SavedCapture) -> None:
         assert self.scene is not None

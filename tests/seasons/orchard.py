@@ -42,6 +42,7 @@ class Behavior(Enum):
     SKIP = auto()
     NEXT_DAY = auto()
     UNDO = auto()
+    """This includes Redo, and stray touches on the picture."""
     COUNT = auto()
     CALIPERS = auto()
     SIZE_BY_HAND = auto()
@@ -58,6 +59,7 @@ class Behavior(Enum):
     FAILED_ANALYSIS = auto()
     NO_FRUIT = auto()
     HIDDEN_FRUITLET = auto()
+    """No view detects it. In some cases, a person can still see it and measure it."""
     LEAF = auto()
     NEIGHBORS = auto()
     RESTART = auto()
@@ -156,6 +158,8 @@ class Orchard:
     counted: dict[ScanKey, int] = field(default_factory=dict)
     mistaken: dict[ScanKey, tuple[Fruit, ...]] = field(default_factory=dict)
     """The fruit that a first visit took for the tag's cluster, which nobody noticed."""
+    denied: set[ScanKey] = field(default_factory=set)
+    """The scans before one whose crew said that the last list was of another cluster."""
     errors: dict[TrackerError, set[ScanKey]] = field(default_factory=lambda: defaultdict(set))
 
     def __post_init__(self) -> None:
