@@ -85,26 +85,36 @@ def get_stem(folder: Path, cluster: int, day: int, view: int) -> Path:
 
 
 def render_cluster(folder: Path, block: BlockPlan, shape: PassShape, cluster: int) -> None:
-    """Write the views of a cluster that the folder does not have yet, each before its truth."""
-    for day, (view, (yaw_deg, rise_deg)) in product(DAYS, enumerate(shape.directions_deg)):
-        if (stem := get_stem(folder, cluster, day, view)).with_suffix(".json").exists():
-            continue
-        stance = Stance.draw(block, cluster, day)
-        stance = replace(stance, pitch_deg=stance.pitch_deg + rise_deg)
-        shot = render_capture(
-            block, cluster, day, view, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
+    """Write the views of a cluster that the folder does not have yet."""
+    for day, view in product(DAYS, range(len(shape.directions_deg))):
+        render_view(folder, block, shape, cluster, day, view)
+
+
+def render_view(
+    folder: Path, block: BlockPlan, shape: PassShape, cluster: int, day: int, view: int
+) -> Path:
+    """Write one view unless the folder has it, and return its path as from `get_stem`."""
+    stem = get_stem(folder, cluster, day, view)
+    if stem.with_suffix(".json").exists():
+        return stem
+    yaw_deg, rise_deg = shape.directions_deg[view]
+    stance = Stance.draw(block, cluster, day)
+    stance = replace(stance, pitch_deg=stance.pitch_deg + rise_deg)
+    shot = render_capture(
+        block, cluster, day, view, yaw_deg=yaw_deg, stance=stance, sharp_mm=SHARP_MM
+    )
+    write_durably(Path(f"{stem}_left.png"), encode_png(shot.raw.left))
+    write_durably(Path(f"{stem}_right.png"), encode_png(shot.raw.right))
+    shown = [
+        ShownFruitlet(
+            each.id,
+            each.in_target,
+            each.diameter_mm,
+            each.center_px,
+            each.diameter_mm * shot.calibration.px_per_mm(each.range_mm),
+            each.visible_fraction,
         )
-        write_durably(Path(f"{stem}_left.png"), encode_png(shot.raw.left))
-        write_durably(Path(f"{stem}_right.png"), encode_png(shot.raw.right))
-        shown = [
-            ShownFruitlet(
-                each.id,
-                each.in_target,
-                each.diameter_mm,
-                each.center_px,
-                each.diameter_mm * shot.calibration.px_per_mm(each.range_mm),
-                each.visible_fraction,
-            )
-            for each in shot.truth.fruitlets
-        ]
-        write_durably(stem.with_suffix(".json"), dump_json(ViewTruth(shown)))
+        for each in shot.truth.fruitlets
+    ]
+    write_durably(stem.with_suffix(".json"), dump_json(ViewTruth(shown)))
+    return stem

@@ -1,9 +1,9 @@
-"""The scores of a cluster's passes on two days against the truth, with nobody to correct them."""
+"""The scores of a cluster's passes on two days against the truth."""
 
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date
 from functools import cached_property
 
@@ -27,6 +27,10 @@ FIGURES = {
     "right_rate_pct": ("right", "stayed", 100),
     "wrong_rate_pct": ("wrong", "rates", 100),
     "mixed_row_pct": ("mixed", "rows", 100),
+    "right_list_pct": ("right_lists", "scans", 100),
+    "taps_per_scan": ("taps", "scans", 1),
+    "extra_views_per_scan": ("extra_views", "scans", 1),
+    "circle_mae_mm": ("circle_error_mm", "circles", 1),
     "exact_count_pct": ("exact", "clusters", 100),
     "false_done_pct": ("false_done", "done", 100),
     "question_pct": ("questions", "scans", 100),
@@ -49,6 +53,8 @@ class PassedCluster:
     scans: tuple[ScanInput, ...]
     truths: Mapping[str, ViewTruth]
     association: Association = Association.GEOMETRY
+    effort: Mapping[str, int] = field(default_factory=dict)
+    """The numbers of an operator's taps and extra views."""
 
     @cached_property
     def lists(self) -> dict[date, FruitletList]:
@@ -103,7 +109,7 @@ class PassedCluster:
 
 def score_cluster(cluster: PassedCluster) -> Counts:
     """Return the counts behind `FIGURES`, and those of each cause of a lost or wrong rate."""
-    counts: Counts = defaultdict(float)
+    counts: Counts = defaultdict(float, cluster.effort)
     for name, value in (*_score_views(cluster), *_score_scans(cluster), *_score_rates(cluster)):
         counts[name] += value
     return counts
@@ -131,6 +137,9 @@ def _score_scans(cluster: PassedCluster) -> Iterator[tuple[str, float]]:
                 yield from (("sizes", 1), ("size_error_mm", error_mm))
                 yield "covered", error_mm <= 1.96 * (row.sd_mm or 0)
                 sized.add(owner)
+                if row.is_circled:
+                    yield from (("circles", 1), ("circle_error_mm", error_mm))
+        yield "right_lists", sized == true_mm.keys() and listed.present == len(true_mm)
         is_done = listed.next_step is NextStep.DONE
         yield from (("scans", 1), ("done", is_done), ("questions", not is_done))
         yield "false_done", is_done and sized != true_mm.keys()

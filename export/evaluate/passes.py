@@ -1,11 +1,13 @@
 """Count the right and wrong growth rates of rendered passes in an untidy orchard."""
 
 import gzip
+import math
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Annotated
 
@@ -20,9 +22,11 @@ from export.data.render_sweeps import (
     get_stem,
     plan_block,
     render_cluster,
+    render_view,
 )
 from export.evaluate.crop_load import compare_forecasts
 from export.evaluate.list_errors import format_list_errors
+from export.evaluate.operators import Operator, check_cluster
 from export.evaluate.pass_scores import (
     PassedCluster,
     compute_figures,
@@ -35,20 +39,25 @@ from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Count, PositiveCount, Switch, parse_count, parse_with
+from fieldcam.errors import InputError
 from fieldcam.io.images import read_pair
 from fieldcam.tracking.tracks import ScanInput, View
-from fieldcam.types import (
-    AnalysisResult,
-    Expectation,
-    Mask,
-    StereoPair,
-)
+from fieldcam.types import AnalysisResult, Detection, Expectation, Mask, StereoPair
+from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import dump_json, unpack_array
 
 ClusterCount = Annotated[int, parse_with(partial(parse_count, least=1, most=MAX_CLUSTERS), "N")]
 FOLDER = Path("export/.cache/passes")
 DISPARITY_CELL_PX = 6
 """A cached disparity map only has to show what hides a fruitlet, so it is coarse."""
+OPERATOR_FIGURES = (
+    "right_rate_pct",
+    "wrong_rate_pct",
+    "right_list_pct",
+    "taps_per_scan",
+    "extra_views_per_scan",
+    "circle_mae_mm",
+)
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -113,6 +122,52 @@ def load_cluster(path: Path, block: BlockPlan) -> PassedCluster:
     return PassedCluster(block.clusters[int(path.name[:2])], tuple(scans), truths)
 
 
+def measure_in_view(
+    folder: Path,
+    block: BlockPlan,
+    shape: PassShape,
+    index: int,
+    view_id: str,
+    at_px: PointPx | SpanPx,
+) -> Detection | None:
+    """Measure at a point or span of a view of `load_cluster`, and return None if that fails.
+
+    A cached result has no masks, so the view is analyzed again, and rendered if it is not there.
+    The measurement is cached too.
+    """
+    taken = [(day, view) for day in DAYS for view in shape.order_views(index, day)]
+    stem = render_view(folder, block, shape, index, *taken[int(view_id)])
+    place = "_".join(f"{coordinate:.1f}" for coordinate in at_px)
+    path = folder / get_cache_name() / f"{stem.name}_{place}.json"
+    if not path.exists():
+        pair = StereoPair(*read_pair(Path(f"{stem}_left.png"), Path(f"{stem}_right.png")))
+        expected = Expectation(block.clusters[index].tag_id)
+        result = load_pipeline().analyze(pair, get_calibration(block), expected)
+        try:
+            outline = load_pipeline().measure_at(pair, result, at_px)
+        except InputError:
+            outline = None
+        write_durably(path, dump_json([outline] if outline else []))
+    outlines = msgspec.json.decode(path.read_bytes(), type=list[Detection], dec_hook=unpack_array)
+    return next(iter(outlines), None)
+
+
+def format_operators(checked: Mapping[Operator, Sequence[PassedCluster]]) -> Iterator[str]:
+    """Yield a Markdown table with each operator's figures, and then their forecasts."""
+    figures = [compute_figures(list(map(score_cluster, clusters))) for clusters in checked.values()]
+    yield f"| figure (90% interval) | {' | '.join(checked)} |"
+    yield f"| --- |{' ---: |' * len(checked)}"
+    for name in OPERATOR_FIGURES:
+        digits = 1 if name.endswith("pct") else 2
+        cells = []
+        for value, low, high in (by_name[name] for by_name in figures):
+            text = f"{value:.{digits}f} ({low:.{digits}f} to {high:.{digits}f})"
+            cells.append("" if math.isnan(value) else text)
+        yield f"| {name} | {' | '.join(cells)} |"
+    for operator, clusters in checked.items():
+        yield f"\nAn operator who {operator}: {compare_forecasts(clusters)}"
+
+
 def format_report(clusters: Sequence[PassedCluster]) -> Iterator[str]:
     """Yield the lines of a Markdown report of the figures, the errors and the forecast."""
     counts = list(map(score_cluster, clusters))
@@ -142,6 +197,7 @@ def evaluate_passes(
     camera: CameraPreset = CameraPreset.FLASH_RIG,
     shape: PassShape = PassShape.LOOP,
     uncached: Switch = False,
+    results: Path | None = None,
     processes: PositiveCount = 2,
 ) -> None:
     """Count the right and wrong growth rates of rendered passes.
@@ -149,7 +205,8 @@ def evaluate_passes(
     `python -m export evaluate-passes --seed N` renders one loop of nine views around each cluster
     on two days, analyzes each view, and scores the tracker and the crop load. It also prints the
     rates of misses and strays that the simulated blocks use. Images and results are cached,
-    so that a change to the tracker is judged in seconds. An interrupted run resumes.
+    so that a change to the tracker is judged in seconds. An interrupted run resumes. Last, it
+    scores simulated operators who check the lists.
 
     Each cached view was searched in full. A walk searches most views only around the cluster, so
     confirm a figure with `--uncached`, which analyzes the views as a walk does.
@@ -160,19 +217,31 @@ def evaluate_passes(
         camera: The simulated camera.
         shape: The camera's path. The arc has five views over 80°, and is for comparison.
         uncached: Analyze the views as a walk does.
+        results: A folder with this seed's results, such as tests/samples/loops/flash. Only the
+            views in which an operator measures are then rendered.
         processes: The number of processes.
     """
     block = plan_block(seed, camera)
     folder = FOLDER / f"{camera}-{shape}-{seed}"
+    indices = range(clusters)
     with ProcessPoolExecutor(processes) as pool:
-        paths = pool.map(partial(analyze_cluster, folder, block, shape, uncached), range(clusters))
+        if results is None:
+            paths = pool.map(partial(analyze_cluster, folder, block, shape, uncached), indices)
+        else:
+            paths = iter(sorted(results.glob("*.json.gz"))[:clusters])
         loaded = []
         for done, path in enumerate(paths, start=1):
             loaded.append(load_cluster(path, block))
             print(f"Analyzed cluster {done} of {clusters}.", file=sys.stderr)
+    checked: dict[Operator, list[PassedCluster]] = {operator: [] for operator in Operator}
+    for operator, (index, cluster) in product(Operator, enumerate(loaded)):
+        measure = partial(measure_in_view, folder, block, shape, index)
+        checked[operator].append(check_cluster(cluster, operator, measure))
     analysis = "uncached" if uncached else "cached"
     print(
         f"Seed {seed}, {camera}, {shape}, {analysis}:",
         *format_report(loaded),
+        "",
+        *format_operators(checked),
         sep="\n",
     )

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from dataclasses import replace
 from functools import cache
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 
@@ -19,6 +20,7 @@ import pytest
 from export.data.render_sweeps import DAYS, PassShape, ViewTruth, plan_block
 from export.evaluate.crop_load import Cause, compare_forecasts, forecast_clusters, split_error
 from export.evaluate.list_errors import SIZE_CLASSES, list_events
+from export.evaluate.operators import Operator, check_cluster
 from export.evaluate.pass_scores import (
     PassedCluster,
     compute_figures,
@@ -26,12 +28,14 @@ from export.evaluate.pass_scores import (
     score_cluster,
     takes_stray,
 )
-from export.evaluate.passes import format_report, load_cluster
+from export.evaluate.passes import format_operators, format_report, load_cluster
 from export.evaluate.study_captures import to_study_date
 from export.simulator.cameras import CameraPreset
 from fieldcam.evaluation.comparison import compare_scans
 from fieldcam.evaluation.scans import TrialScan
+from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.types import Presence, Sighting
+from fieldcam.types.scans import Ambiguity
 
 pytestmark = pytest.mark.integration
 LOOPS = Path(__file__).parents[1] / "samples/loops"
@@ -71,6 +75,61 @@ def test_enough_rates_are_right_and_few_are_wrong(
     assert figures["doubted_pct"][0] <= 7
     assert sum(map(takes_stray, loops, loops[1:])) <= 1
     assert 100 * np.mean(rate_other_clusters(loops)) <= other_pct
+
+
+def check_all(clusters: list[PassedCluster], operator: Operator) -> list[PassedCluster]:
+    """The loops have no images, so nothing can be measured by hand."""
+    return [check_cluster(cluster, operator, lambda view, at_px: None) for cluster in clusters]
+
+
+def test_taps_on_rings_leave_no_false_row_and_gain_rates() -> None:
+    clusters = load_loops("flash", limit=8)
+    checked = check_all(clusters, Operator.ATTENTIVE)
+    for cluster in checked:
+        for day in DAYS:
+            listed = cluster.lists[to_study_date(day)]
+            owners = [cluster.find_owner(row) for row in listed.fruitlets if row.refs]
+            assert None not in owners and len(set(owners)) == len(owners)
+            assert listed.is_confirmed and listed.present == len(cluster.get_sizes_mm(day))
+    before, after = (sum(score_cluster(e)["right"] for e in found) for found in (clusters, checked))
+    assert after > before
+
+
+def test_number_of_a_ruled_out_fruit_does_not_join_it_to_its_successor() -> None:
+    """A tap turns one ring gray, and another fruit then continues that ring's track."""
+    cluster = load_loops("daylight", limit=6)[-1]
+    (checked,) = check_all([cluster], Operator.ATTENTIVE)
+    unconfirmed = CorrectedScans(checked.scans).reopen()
+    stored = Counter(number.value for number in checked.scans[-1].numbers.values())
+    assert any(stored[row.number] > len(row.refs) for row in unconfirmed.listed.fruitlets)
+    assert all(
+        checked.find_owner(row) is not None for row in unconfirmed.listed.fruitlets if row.refs
+    )
+
+
+def test_confirming_a_doubted_list_gives_no_rates_or_falls_from_another_cluster(
+    clusters: list[PassedCluster],
+) -> None:
+    """In version 0.8.0, it gave rates between unrelated fruit in about half of such cases."""
+    pairs = (CorrectedScans((one.scans[0], other.scans[1])) for one, other in pairwise(clusters))
+    doubted = [scans for scans in pairs if scans.listed.ambiguity is Ambiguity.UNLIKE_LAST_VISIT]
+    assert len(doubted) >= 3
+    for scans in doubted:
+        for listed in scans.confirm().listed, scans.confirm(is_same_cluster=False).listed:
+            assert not any(row.rate_mm_per_day for row in listed.fruitlets)
+            assert not listed.count(Presence.FALLEN)
+
+
+def test_operators_differ_in_their_taps(clusters: list[PassedCluster]) -> None:
+    checked = {operator: check_all(clusters, operator) for operator in Operator}
+    taps = {
+        operator: sum(cluster.effort.get("taps", 0) for cluster in found)
+        for operator, found in checked.items()
+    }
+    assert 0 == taps[Operator.WALKS_ON] < taps[Operator.PROMPTED] < taps[Operator.ATTENTIVE]
+    assert len(DAYS) * len(clusters) <= taps[Operator.HASTY] < taps[Operator.ATTENTIVE]
+    (row,) = (line for line in format_operators(checked) if line.startswith("| taps_per_scan"))
+    assert f"| {taps[Operator.HASTY] / len(DAYS) / len(clusters):.2f} (" in row
 
 
 def test_pairing_by_size_gives_the_agreement_of_the_true_identities() -> None:
