@@ -329,10 +329,11 @@ def _load_view(
     tag_size_mm: float,
 ) -> View:
     """Load a view. The cache returns the same object again, whose fusion is then cached too."""
+    if corrections:  # A tap must not make the scan's views be fused again.
+        unaided = _load_view(capture, result, (), recalibrated, is_kept, tag_size_mm)
+        return apply_corrections(unaided, align_corrections(corrections, recalibrated))
     if isinstance(result, Path):
         view = View(capture, read_result(result).correct_tag_size(tag_size_mm), is_kept=is_kept)
     else:
         view = replace(View.from_part(capture, result), is_kept=is_kept)
-    if recalibrated is not None:
-        view = replace(view, warp=recalibrated.warp)
-    return apply_corrections(view, align_corrections(corrections, recalibrated))
+    return view if recalibrated is None else replace(view, warp=recalibrated.warp)

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from pathlib import Path
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -132,6 +133,14 @@ def test_gray_ring_joins_with_all_of_its_views(made: StoredWalk) -> None:
     assert check.listed.unaided == 6
     check.press(Control.CONFIRM)
     assert (check.listed.next_step, check.listed.unaided) == (NextStep.DONE, 6)
+
+
+def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
+    check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
+    with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
+        tap_sphere(check, STRAGGLER)
+        check.remove(1)
+        assert check.listed.present == 6
 
 
 def test_one_tap_replaces_a_wrong_cluster_but_no_earlier_statement(made: StoredWalk) -> None:
