@@ -22,6 +22,8 @@ from fieldcam.types import DetectionRef, Ellipse, Floats, ImageU8, Region
 from fieldcam.types.images import as_rgb
 
 CHOSEN = "#ffffff"
+CASING = "#000000"
+"""The edge of a ring's line. Without it, a green ring is lost among sunlit leaves."""
 MARGIN = 1.45
 """The size of a crop relative to the cluster's extent, which leaves room for the labels."""
 MIN_PX = 130.0
@@ -211,6 +213,7 @@ def draw_rings(canvas: Canvas, rings: Iterable[Ring], crop: Crop, line_px: float
         spokes *= 1 + width_px / np.linalg.norm(spokes, axis=1, keepdims=True).clip(1e-6)
         path = center + np.vstack([spokes, spokes[:1]])
         parts = [path[k : k + 3] for k in range(0, RING_POINTS, 4)] if ring.is_dashed else [path]
+        canvas.draw_lines(parts, CASING, 2 * width_px)
         canvas.draw_lines(parts, ring.shown_color, width_px)
 
 
