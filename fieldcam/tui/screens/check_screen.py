@@ -98,7 +98,10 @@ class CheckingPage(Page):
         hint = "↑↓ select a fruit"
         if not (panel.has_pixels or self._is_watched):
             hint = format_picture_hint(self.has_class("-wide"))
-        panel.show(view, lambda control: find_action_key(self, f"control('{control}')"), hint)
+        panel.show(view, self._find_key, hint)
+
+    def _find_key(self, control: Control) -> str:
+        return find_action_key(self, "back" if control is Control.BACK else f"control('{control}')")
 
     def show_measured(self, measured: Measured) -> None:
         """Pass the answer to a measurement by hand to the check."""

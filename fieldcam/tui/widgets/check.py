@@ -86,6 +86,7 @@ class CheckPanel(Vertical):
                 label = f"{find_key(action.control)} {label}"
             if button.label != label:
                 button.label = label
+                button.refresh(layout=True)  # Otherwise, it keeps the width of its last label.
             button.set_class(action in view.main, "-main")
 
     def _draw(self, view: CheckView, hint: str) -> None:
