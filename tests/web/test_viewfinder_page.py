@@ -27,7 +27,7 @@ from fieldcam.store.folder import DiskSpace
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
-from fieldcam.types import AnalysisResult, Detection, Flag, Presence
+from fieldcam.types import AnalysisResult, Detection, Flag, Presence, SavedCapture
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.server import ViewfinderServer
@@ -102,35 +102,40 @@ async def check_layout(page: Page) -> None:
         assert boxes[-1]["width"] >= 150 and boxes[-1]["height"] >= (64 if height > 300 else 44)
 
 
-async def tap_photo(page: Page, walk: WalkHarness, sphere: Sphere) -> Detection:
-    """Touch a fruit in the check's picture, and return it as that view would detect it."""
+def detect(sphere: Sphere, view_index: int) -> Detection:
+    (fruit,) = made_view("", [sphere], Pose(orbit_deg=ANGLES_DEG[view_index])).result.fruitlets
+    return fruit
+
+
+async def tap_photo(page: Page, walk: WalkHarness, sphere: Sphere) -> None:
+    """Touch a fruit in the check's picture."""
     image = page.locator("#photos .tappable:not([aria-disabled])")
     await image.wait_for()
     screen = active_app.get().screen
     assert isinstance(screen, WalkScreen) and screen.check_view is not None
     sketch = screen.check_view.sketch
-    angle_deg = ANGLES_DEG[walk.now.load_list(TAG).used.index(sketch.shown.id)]
-    (fruit,) = made_view("", [sphere], Pose(orbit_deg=angle_deg)).result.fruitlets
+    fruit = detect(sphere, walk.now.load_list(TAG).used.index(sketch.shown.id))
     box = await image.bounding_box()
     assert box is not None and sketch.window is not None
     x, y = Crop.centered(sketch.window, (1, 1)).to_picture(fruit.center_px)
     await page.touchscreen.tap(box["x"] + x * box["width"], box["y"] + y * box["height"])
-    return replace(fruit, cluster=None, flags=(Flag.MANUAL,))
 
 
 def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness) -> None:
     missed = later(ring())[GONE]
+    view_ids = walk.now.load_list(TAG).used
     spans_px = []
 
     def measure(
-        saved: object, result: AnalysisResult, at_px: tuple[float, ...]
+        saved: SavedCapture, result: AnalysisResult, at_px: tuple[float, ...]
     ) -> Future[EncodedResult]:
         """The network finds nothing, and a circle's size follows its width."""
         found = []
         if len(at_px) == 4:
             spans_px.append(at_px)
             size_mm = round((at_px[2] - at_px[0]) / CAMERA.px_per_mm(440), 1)
-            found = [replace(outlines[0], diameter_mm=size_mm)]
+            fruit = detect(missed, view_ids.index(saved.key))
+            found = [replace(fruit, diameter_mm=size_mm, cluster=None, flags=(Flag.MANUAL,))]
         future = Future[EncodedResult]()
         future.set_result(encoded(replace(result, fruitlets=tuple(found))))
         return future
@@ -140,15 +145,15 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             await wait_for_band(page, "CHECK")
             await check_layout(page)
             await tap_photo(page, walk, NEIGHBOR)
-            await page.get_by_text("Added number").wait_for()
+            await wait_for_band(page, "6 of")
             assert walk.now.load_list(TAG).present == 6
             await tap_photo(page, walk, NEIGHBOR)
             await page.locator(".card img").nth(1).wait_for()
             await check_layout(page)
             await tap(page, "Remove")
-            await page.get_by_text("Removed number").wait_for()
+            await wait_for_band(page, "5 of 6")
             with patch.object(walk.analysis, "measure_at", measure):
-                outlines.append(await tap_photo(page, walk, missed))
+                await tap_photo(page, walk, missed)
                 await page.get_by_role("button", name="Use").wait_for()
                 await check_layout(page)
                 await drag(page, "#circle i", 12, -12)
@@ -164,7 +169,6 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             assert [row.diameter_mm for row in listed.fruitlets if row.is_circled] == [size_mm]
             assert listed.is_confirmed and listed.count(Presence.SIZED) == 6
 
-    outlines: list[Detection] = []
     asyncio.run(use())
 
 

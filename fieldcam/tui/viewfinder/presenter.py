@@ -184,7 +184,7 @@ class PagePresenter:
         else:
             content = self._show_cover(top, state)
         place = " · ".join(filter(None, ["DEMO" * state.simulated, *self._name_place(state)]))
-        content = replace(content, place=place, progress=text.format_progress(state))
+        content = replace(content, place=place, progress=self._format_progress(state))
         return PageUpdate(content, self._pictures.values, self._offer_frame(content))
 
     def _show_screen(self) -> PageContent:
@@ -196,6 +196,10 @@ class PagePresenter:
 
     def _name_place(self, state: WalkState) -> Sequence[str]:
         """Return the parts of the page's title, the most specific one first."""
+        raise NotImplementedError
+
+    def _format_progress(self, state: WalkState) -> str:
+        """Say how much of the screen's work is done or left."""
         raise NotImplementedError
 
     def _find_trouble(self) -> str:
@@ -371,6 +375,9 @@ class CheckPresenter(PagePresenter):
         tag_id, day = self.screen.scan or (None, state.day)
         return *reversed(format_place(state.route, tag_id).split("  ")), format_day(day)
 
+    def _format_progress(self, state: WalkState) -> str:
+        return f"{len(self.screen.unchecked)} to check"
+
     def _show_screen(self) -> PageContent:
         screen = self.screen
         view = screen.check_view
@@ -400,6 +407,9 @@ class WalkPresenter(PagePresenter):
 
     def _name_place(self, state: WalkState) -> Sequence[str]:
         return *reversed(format_place(state.route, state.tag_id).split("  ")), state.block
+
+    def _format_progress(self, state: WalkState) -> str:
+        return text.format_progress(state)
 
     def _find_trouble(self) -> str:
         view = self.screen.view

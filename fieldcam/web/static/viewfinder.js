@@ -42,10 +42,10 @@ function send(tap) {
 function makeTappable(control, token, locate = () => null) {
   control.disabled = !token;
   control.onclick = null;
+  control.classList.toggle("tappable", Boolean(token));
   if (!token) return control;
   const isGuarded = () => control.hasAttribute("aria-disabled");
   let wasPressedEarly = false;
-  control.classList.add("tappable");
   control.onpointerdown = () => (wasPressedEarly = isGuarded());
   control.onclick = (event) => {
     const isIgnored = wasPressedEarly || isGuarded();
