@@ -8,10 +8,10 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from threading import Lock
-from time import time
 
 import msgspec
 
+from fieldcam._util import system
 from fieldcam._util.atomic import translate_disk_errors, write_durably
 from fieldcam._util.paths import UserFolder, get_user_folder
 from fieldcam.errors import StorageError
@@ -46,7 +46,7 @@ class BrowserPairing:
         """Whether the paired browser will be remembered after a restart."""
         self._lock = Lock()
         self._secret = ""
-        self._issued_s = 0.0
+        self._issued_ns = 0
         self._path: Path | None = None
         if (state := get_user_folder(UserFolder.STATE)) is not None:
             self._path = state / "fieldcam" / f"viewfinder-{folder_hash}.json"
@@ -56,14 +56,20 @@ class BrowserPairing:
     @property
     def secret(self) -> str:
         """The link's secret, or an empty string once it is used or has expired."""
-        # The monotonic clock would stand still while the laptop is suspended.
-        return self._secret if 0 <= time() - self._issued_s < SECRET_LIFETIME_S else ""
+        return "" if self.has_expired else self._secret
+
+    @property
+    def has_expired(self) -> bool:
+        """Whether nobody has used the last secret in time."""
+        # Tethering often makes the laptop correct its wall clock.
+        age_s = (system.get_uptime_ns() - self._issued_ns) / 1e9
+        return bool(self._secret) and age_s >= SECRET_LIFETIME_S
 
     def renew_secret(self) -> None:
         """Replace the secret. The paired browser keeps its access until the new one is used."""
         with self._lock:
             self._secret = secrets.token_urlsafe(SECRET_BYTES)
-            self._issued_s = time()
+            self._issued_ns = system.get_uptime_ns()
 
     def redeem(self, secret: str, address: ListenAddress) -> str | None:
         """Pair a browser in place of the last, and return its cookie, or None for a bad secret."""

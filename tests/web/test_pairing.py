@@ -31,14 +31,19 @@ def test_nobody_is_admitted_before_a_link_exists(tmp_path: Path) -> None:
     assert pairing.redeem("", ADDRESS) is None and not pairing.is_paired("")
 
 
-@pytest.mark.parametrize(("age_s", "is_valid"), [(599, True), (601, False), (-60, False)])
-def test_secret_lasts_ten_minutes(tmp_path: Path, age_s: float, is_valid: bool) -> None:
+@pytest.mark.parametrize("clock_step_s", [0, -3600, 7200])
+@pytest.mark.parametrize(("age_s", "is_valid"), [(599, True), (601, False)])
+def test_secret_lasts_ten_minutes_whatever_the_wall_clock_does(
+    tmp_path: Path, age_s: int, is_valid: bool, clock_step_s: int
+) -> None:
     pairing = BrowserPairing(tmp_path)
-    with patch("fieldcam.web.pairing.time", return_value=time()) as clock:
+    with patch("fieldcam._util.system.get_uptime_ns", return_value=10**12) as uptime:
         pairing.renew_secret()
         secret = pairing.secret
-        clock.return_value += age_s
-        assert (pairing.redeem(secret, ADDRESS) is not None) is is_valid
+        uptime.return_value += age_s * 10**9
+        with patch("time.time", return_value=time() + age_s + clock_step_s):
+            assert (pairing.redeem(secret, ADDRESS) is not None) is is_valid
+        assert pairing.has_expired is not is_valid
 
 
 def test_only_a_hash_is_stored_outside_the_data_folder(tmp_path: Path) -> None:
