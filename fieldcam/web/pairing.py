@@ -71,13 +71,21 @@ class BrowserPairing:
             self._secret = secrets.token_urlsafe(SECRET_BYTES)
             self._issued_ns = system.get_uptime_ns()
 
-    def redeem(self, secret: str, address: ListenAddress) -> str | None:
-        """Pair a browser in place of the last, and return its cookie, or None for a bad secret."""
+    def is_valid(self, secret: str) -> bool:
+        """Return whether a secret would pair a browser now."""
+        expected = self.secret
+        return bool(expected) and _matches(secret, _hash(expected))
+
+    def redeem(self, secret: str, address: ListenAddress, cookie: str = "") -> str | None:
+        """Pair a browser in place of the last, and return its cookie, or None for a bad secret.
+
+        The browser that is already paired keeps its `cookie`, so that its other tabs stay open.
+        """
         with self._lock:
-            expected = self.secret
-            if not (expected and _matches(secret, _hash(expected))):
+            if not self.is_valid(secret):
                 return None
-            cookie = secrets.token_urlsafe()
+            if not self.is_paired(cookie):
+                cookie = secrets.token_urlsafe()
             self.browser = PairedBrowser(address, _hash(cookie))
             self._secret = ""
             self.is_saved = self._save()

@@ -24,11 +24,14 @@ from fieldcam.web.addresses import ListenAddress, is_local_host
 from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import Acknowledgment, PageUpdate, Renderer, Tap
 
-STATIC_FILES = {
-    "/": ("viewfinder.html", "text/html"),
-    "/viewfinder.css": ("viewfinder.css", "text/css"),
-    "/viewfinder.js": ("viewfinder.js", "text/javascript"),
+PAGE = "viewfinder.html"
+CONTENT_TYPES = {
+    PAGE: "text/html",
+    "viewfinder.css": "text/css",
+    "viewfinder.js": "text/javascript",
 }
+PUBLIC_PATHS = ("/viewfinder.css", "/viewfinder.js")
+"""What the link's page needs in order to pair. Neither file holds any data."""
 HEADERS = {
     "Content-Security-Policy": "default-src 'self'; connect-src 'self' ws:; frame-ancestors 'none'",
     "Cache-Control": "no-store",
@@ -37,6 +40,7 @@ HEADERS = {
     "X-Content-Type-Options": "nosniff",
 }
 NEW_CODE_HINT = "On the laptop, choose Viewfinder in the menu for a new code."
+BAD_LINK = f"This link is wrong, used or expired. {NEW_CODE_HINT}"
 COOKIE_LIFETIME_S = 365 * 86_400
 MAX_MESSAGE_BYTES = 1024
 MAX_CONNECTIONS = 32
@@ -152,9 +156,10 @@ class ViewfinderServer:
     async def _serve(self, listener: socket.socket) -> None:
         """Serve until the server is closed, or its address is gone."""
         app = web.Application(middlewares=[self._check_access], client_max_size=MAX_MESSAGE_BYTES)
-        for path in STATIC_FILES:
+        for path in "/", *PUBLIC_PATHS:
             app.router.add_get(path, _serve_static_file)
-        app.router.add_get("/p/{secret}", self._pair, allow_head=False)
+        app.router.add_get("/p/{secret}", self._serve_link)
+        app.router.add_post("/p/{secret}", self._pair)
         app.router.add_get("/pictures/{name}", self._serve_picture)
         app.router.add_get("/ws", self._serve_websocket)
         runner = web.AppRunner(
@@ -188,25 +193,36 @@ class ViewfinderServer:
         if not is_local_host(request.host):
             return _refuse(403, "Open this page at the address that the laptop shows.")
         origin = request.headers.get("Origin")
-        if origin != f"http://{request.host}" and (origin is not None or request.path == "/ws"):
+        has_effect = request.method == "POST" or request.path == "/ws"
+        if origin != f"http://{request.host}" and (origin is not None or has_effect):
             return _refuse(403, "Requests from other sites are not allowed.")
-        if "secret" not in request.match_info and not self._is_paired(request):
+        is_public = "secret" in request.match_info or request.path in PUBLIC_PATHS
+        if not (is_public or self._is_paired(request)):
             return _refuse(401, f"This browser is not paired. {NEW_CODE_HINT}")
         return await handler(request)
 
     def _is_paired(self, request: web.Request) -> bool:
-        return self._pairing.is_paired(request.cookies.get(self._pairing.cookie_name, ""))
+        return self._pairing.is_paired(self._read_cookie(request))
+
+    def _read_cookie(self, request: web.Request) -> str:
+        return request.cookies.get(self._pairing.cookie_name, "")
+
+    async def _serve_link(self, request: web.Request) -> web.Response:
+        """Return the page, whose script pairs. This changes nothing, because previews fetch it."""
+        if self._pairing.is_valid(request.match_info["secret"]) or self._is_paired(request):
+            return _read_static_file(PAGE)
+        return _refuse(403, BAD_LINK)
 
     async def _pair(self, request: web.Request) -> web.Response:
-        """Exchange the link's secret for a cookie, and disconnect the previous browser."""
-        response = web.Response(status=303, headers={**HEADERS, "Location": "/"})
-        cookie = self._pairing.redeem(request.match_info["secret"], self.address)
-        if cookie is None and self._is_paired(request):
-            return response
+        """Exchange the link's secret for a cookie, and disconnect any other browser."""
+        response = web.Response(status=204, headers=HEADERS)
+        secret = request.match_info["secret"]
+        cookie = self._pairing.redeem(secret, self.address, self._read_cookie(request))
         if cookie is None:
-            return _refuse(403, f"This link is wrong, used or expired. {NEW_CODE_HINT}")
+            return response if self._is_paired(request) else _refuse(403, BAD_LINK)
         for viewer in self._viewers:
-            _abort(viewer.request.protocol)
+            if not self._is_paired(viewer.request):
+                _abort(viewer.request.protocol)
         # With Strict, a phone may withhold the cookie after a link from its QR scanner.
         name = self._pairing.cookie_name
         response.set_cookie(name, cookie, max_age=COOKIE_LIFETIME_S, httponly=True, samesite="Lax")
@@ -278,9 +294,12 @@ class ViewfinderServer:
 
 
 async def _serve_static_file(request: web.Request) -> web.Response:
-    name, content_type = STATIC_FILES[request.path]
+    return _read_static_file(request.path.lstrip("/") or PAGE)
+
+
+def _read_static_file(name: str) -> web.Response:
     text = (files("fieldcam.web") / "static" / name).read_text(encoding="utf-8")
-    return web.Response(text=text, content_type=content_type, headers=HEADERS)
+    return web.Response(text=text, content_type=CONTENT_TYPES[name], headers=HEADERS)
 
 
 def _refuse(status: int, message: str) -> web.Response:

@@ -48,8 +48,9 @@ class PageClient:
 async def pair_client(link: str) -> AsyncIterator[PageClient]:
     """Open a link, and connect as its page would."""
     async with open_session(link) as session:
-        assert (await session.get(link)).status == 200
-        async with session.ws_connect("/ws", origin=str(URL(link).origin())) as websocket:
+        origin = str(URL(link).origin())
+        assert (await session.post(link, headers={"Origin": origin})).ok
+        async with session.ws_connect("/ws", origin=origin) as websocket:
             yield PageClient(session, websocket)
 
 

@@ -17,7 +17,7 @@ from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import PageContent, PageUpdate, Tap
 from fieldcam.web.server import MAX_CONNECTIONS, MAX_UNACKNOWLEDGED, ViewfinderServer
 
-PATHS = ("/", "/viewfinder.js", "/viewfinder.css", "/pictures/photo", "/ws", "/p/", "/other")
+PATHS = ("/", "/pictures/photo", "/ws", "/p/", "/other")
 IMAGE = np.zeros((8, 8, 3), np.uint8)
 
 
@@ -51,13 +51,15 @@ def server(pairing: BrowserPairing, taps: list[Tap]) -> Iterator[ViewfinderServe
 
 def test_link_admits_one_browser(server: ViewfinderServer) -> None:
     async def check(link: str) -> None:
+        origin = {"Origin": link.partition("/p/")[0]}
         async with open_session(link) as phone, open_session(link) as stranger:
             for wrong in (link[:-1], link + "x", link + "%ff"):
                 assert (await stranger.get(wrong)).status == 403
-            assert (await stranger.head(link)).status == 401
-            (cookie,) = (await phone.get(link, allow_redirects=False)).cookies.values()
+                assert (await stranger.post(wrong, headers=origin)).status == 403
+            (cookie,) = (await phone.post(link, headers=origin)).cookies.values()
             assert cookie["httponly"] and cookie["samesite"] == "Lax"
             assert (await stranger.get(link)).status == 403
+            assert (await stranger.post(link, headers=origin)).status == 403
             assert {(await stranger.get(path)).status for path in PATHS} == {401, 403}
             with pytest.raises(WSServerHandshakeError, match="401"):
                 await stranger.ws_connect("/ws", origin=link.partition("/p/")[0])
@@ -65,6 +67,22 @@ def test_link_admits_one_browser(server: ViewfinderServer) -> None:
             assert (await phone.get(link)).status == 200
 
     asyncio.run(check(server.link))
+
+
+def test_preview_of_the_link_changes_nothing(
+    server: ViewfinderServer, pairing: BrowserPairing
+) -> None:
+    async def check() -> None:
+        async with open_session(server.link) as preview, pair_client(server.link) as paired:
+            pairing.renew_secret()
+            link = server.link
+            for method, status in ("HEAD", 200), ("GET", 200), ("POST", 403):
+                answer = await preview.request(method, link)
+                assert (answer.status, len(answer.cookies)) == (status, 0)
+            assert (await preview.get("/pictures/photo")).status == 401
+            assert server.link == link and (await paired.session.get("/")).status == 200
+
+    asyncio.run(check())
 
 
 def test_other_hosts_and_origins_are_refused_despite_the_cookie(server: ViewfinderServer) -> None:

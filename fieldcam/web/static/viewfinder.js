@@ -225,7 +225,22 @@ function restartWatchdog() {
   watchdog = setTimeout(reconnect, HEARTBEAT_TIMEOUT_MS);
 }
 
+// Only a page that somebody looks at uses the link up. A preview of the link does not.
+async function pair() {
+  try {
+    const response = await fetch(location.pathname, { method: "POST" });
+    if (response.ok) history.replaceState(null, "", "/");
+    else return setText("reason", await response.text());
+  } catch {
+    return reconnect();
+  }
+  disconnect();
+  connect();
+}
+
 function connect() {
+  if (document.hidden || document.prerendering) return;
+  if (location.pathname !== "/") return pair();
   const current = new WebSocket(`ws://${location.host}/ws`);
   let drawing = Promise.resolve();
   current.onmessage = ({ data }) => {
@@ -244,17 +259,23 @@ function connect() {
   restartWatchdog();
 }
 
-function reconnect() {
+function disconnect() {
   byId("offline").hidden = false;
   // Controls that come back are guarded again, and pictures that were cut off load again.
   for (const list of document.querySelectorAll("#rows, #photos, #steps, #choices, footer div")) {
     list.replaceChildren();
   }
-  socket.onopen = socket.onmessage = socket.onclose = null;
-  socket.close();
+  if (socket) {
+    socket.onopen = socket.onmessage = socket.onclose = null;
+    socket.close();
+  }
   clearTimeout(watchdog);
+}
+
+function reconnect() {
+  disconnect();
   watchdog = setTimeout(connect, RECONNECT_MS);
-  showRefusal();
+  if (location.pathname === "/") showRefusal();
 }
 
 // A WebSocket does not reveal why it was refused.
@@ -268,7 +289,9 @@ async function showRefusal() {
 }
 
 // Timers stand still while a phone is locked, so the content may be old when it wakes.
-document.addEventListener("visibilitychange", reconnect);
+for (const change of ["visibilitychange", "prerenderingchange"]) {
+  document.addEventListener(change, reconnect);
+}
 Object.assign(byId("stage"), {
   onpointerdown: startDrag,
   onpointermove: continueDrag,
