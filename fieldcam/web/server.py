@@ -46,6 +46,8 @@ MAX_MESSAGE_BYTES = 1024
 MAX_CONNECTIONS = 32
 """Otherwise, a stranger could use up the file descriptors that saving a photo needs."""
 MAX_VIEWERS = 4
+DISPLACED = 4000
+"""The close code of a tab that gave way to a newer one. It waits for a tap to reconnect."""
 MAX_UNACKNOWLEDGED = 3
 SILENCE_S = 10.0
 """A browser that acknowledges nothing for this long is disconnected."""
@@ -257,10 +259,10 @@ class ViewfinderServer:
         await websocket.prepare(request)
         viewer = _Viewer(request, websocket)
         self._viewers.append(viewer)
-        for oldest in self._viewers[:-MAX_VIEWERS]:
-            _abort(oldest.request.protocol)
         sender = asyncio.create_task(self._send_updates(viewer))
         try:
+            for oldest in self._viewers[:-MAX_VIEWERS]:
+                await oldest.websocket.close(code=DISPLACED, drain=False)
             # Both a malformed message and a surplus acknowledgment raise ValueError.
             with suppress(ValueError, TimeoutError):
                 async for received in websocket:

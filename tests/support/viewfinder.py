@@ -68,10 +68,11 @@ async def open_chromium() -> AsyncIterator[Page]:
         skip_unless_required("chromium is not installed")
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=program)
-        page = await browser.new_page(
+        context = await browser.new_context(
             viewport={"width": PORTRAIT[0], "height": PORTRAIT[1]}, has_touch=True
         )
-        page.set_default_timeout(1000 * PATIENCE_S)
+        context.set_default_timeout(1000 * PATIENCE_S)
+        page = await context.new_page()
         errors: list[Exception] = []
         page.on("pageerror", lambda error: errors.append(error))
         yield page

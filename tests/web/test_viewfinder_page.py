@@ -234,6 +234,39 @@ def test_page_reconnects_after_the_app_restarts(walk: WalkHarness) -> None:
     assert walk.now.load_list(TAG).is_confirmed
 
 
+def test_displaced_tab_stays_away_until_it_is_tapped(walk: WalkHarness) -> None:
+    async def use() -> None:
+        async with open_chromium() as first, run_app(walk, first):
+            await wait_for_band(first, "CHECK")
+            second = await first.context.new_page()
+            await second.goto(first.url)
+            for active, displaced in (second, first), (first, second):
+                await wait_for_band(active, "CHECK")
+                await displaced.get_by_text("open in other tabs").wait_for()
+                await displaced.locator("#offline").tap()
+
+    with patch("fieldcam.web.server.MAX_VIEWERS", 1):
+        asyncio.run(use())
+
+
+def test_hidden_page_does_not_use_the_link_up(walk: WalkHarness) -> None:
+    set_hidden = "Object.defineProperty(document, 'hidden', {{value: {}, configurable: true}})"
+
+    async def use() -> None:
+        async with open_chromium() as page:
+            methods: list[str] = []
+            page.on("request", lambda request: methods.append(request.method))
+            await page.add_init_script(set_hidden.format("true"))
+            async with run_app(walk, page):
+                await page.evaluate("fetch('/viewfinder.css').then(() => null)")
+                assert "POST" not in methods
+                await page.evaluate(set_hidden.format("false"))
+                await page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
+                await wait_for_band(page, "CHECK")
+
+    asyncio.run(use())
+
+
 def test_new_button_waits_and_silence_covers_the_page(walk: WalkHarness) -> None:
     """The page's clock moves only when the test says so."""
     sent: list[str | bytes] = []

@@ -2,6 +2,8 @@
 
 const HEARTBEAT_TIMEOUT_MS = 2000;
 const RECONNECT_MS = 500;
+// The close code for the oldest of too many tabs. If it came back, it would displace the next.
+const DISPLACED = 4000;
 // A tap this soon after a control changed was meant for the control that it replaced.
 const TAP_GUARD_MS = 700;
 
@@ -254,7 +256,7 @@ function connect() {
     drawing.then(() => current.send(JSON.stringify({ type: "ack" })));
   };
   current.onopen = restartWatchdog;
-  current.onclose = reconnect;
+  current.onclose = ({ code }) => (code === DISPLACED ? waitForTap() : reconnect());
   socket = current;
   restartWatchdog();
 }
@@ -278,6 +280,11 @@ function reconnect() {
   if (location.pathname === "/") showRefusal();
 }
 
+function waitForTap() {
+  disconnect();
+  setText("reason", "The viewfinder is open in other tabs. Tap here to use this one.");
+}
+
 // A WebSocket does not reveal why it was refused.
 async function showRefusal() {
   try {
@@ -292,6 +299,7 @@ async function showRefusal() {
 for (const change of ["visibilitychange", "prerenderingchange"]) {
   document.addEventListener(change, reconnect);
 }
+byId("offline").onclick = reconnect;
 Object.assign(byId("stage"), {
   onpointerdown: startDrag,
   onpointermove: continueDrag,
