@@ -43,6 +43,8 @@ NEW_CODE_HINT = "On the laptop, choose Viewfinder in the menu for a new code."
 BAD_LINK = f"This link is wrong, used or expired. {NEW_CODE_HINT}"
 COOKIE_LIFETIME_S = 365 * 86_400
 MAX_MESSAGE_BYTES = 1024
+MAX_HEADER_BYTES, MAX_HEADERS = 65_536, 48
+"""A browser also sends the cookies of all other servers at the address, such as notebooks."""
 MAX_CONNECTIONS = 32
 """Otherwise, a stranger could use up the file descriptors that saving a photo needs."""
 MAX_VIEWERS = 4
@@ -67,6 +69,20 @@ class _Viewer:
     window: asyncio.BoundedSemaphore = field(
         default_factory=lambda: asyncio.BoundedSemaphore(MAX_UNACKNOWLEDGED)
     )
+
+
+class _Connection(web.RequestHandler):
+    """A connection that answers an unreadable request with a remedy."""
+
+    def handle_error(
+        self,
+        request: web.BaseRequest,
+        status: int = 500,
+        exc: BaseException | None = None,
+        message: str | None = None,
+    ) -> web.StreamResponse:
+        remedy = "Clear the browser's cookies for this address, or use a private window."
+        return super().handle_error(request, status, exc, f"The request is unreadable. {remedy}")
 
 
 class ViewfinderServer:
@@ -99,7 +115,7 @@ class ViewfinderServer:
         self._viewers: list[_Viewer] = []
         self._closing = asyncio.Event()
         self._has_logged = False
-        # Reports of malformed requests would garble the terminal, and may quote a cookie.
+        # Reports of requests would garble the terminal, and may quote a cookie.
         logging.getLogger("aiohttp").setLevel(logging.CRITICAL + 1)
         self._loop = asyncio.new_event_loop()
         self._loop.set_exception_handler(lambda loop, context: None)
@@ -164,9 +180,7 @@ class ViewfinderServer:
         app.router.add_post("/p/{secret}", self._pair)
         app.router.add_get("/pictures/{name}", self._serve_picture)
         app.router.add_get("/ws", self._serve_websocket)
-        runner = web.AppRunner(
-            app, access_log=None, shutdown_timeout=CLOSE_TIMEOUT_S, auto_decompress=False
-        )
+        runner = web.AppRunner(app, shutdown_timeout=CLOSE_TIMEOUT_S)
         await runner.setup()
         http = runner.server
         assert http is not None
@@ -176,7 +190,13 @@ class ViewfinderServer:
             others = [connection for connection in http.connections if connection not in viewing]
             for connection in others[:-MAX_CONNECTIONS]:
                 _abort(connection)
-            return http()
+            return _Connection(
+                http,
+                loop=self._loop,
+                auto_decompress=False,
+                max_field_size=MAX_HEADER_BYTES,
+                max_headers=MAX_HEADERS,
+            )
 
         server = await self._loop.create_server(accept, sock=listener, backlog=MAX_CONNECTIONS)
         self.problem = ""
@@ -207,7 +227,12 @@ class ViewfinderServer:
         return self._pairing.is_paired(self._read_cookie(request))
 
     def _read_cookie(self, request: web.Request) -> str:
-        return request.cookies.get(self._pairing.cookie_name, "")
+        """Return our cookie, or "". The library gives up at another program's malformed one."""
+        for cookie in request.headers.get("Cookie", "").split(";"):
+            name, _, value = cookie.strip().partition("=")
+            if name == self._pairing.cookie_name:
+                return value
+        return ""
 
     async def _serve_link(self, request: web.Request) -> web.Response:
         """Return the page, whose script pairs. This changes nothing, because previews fetch it."""

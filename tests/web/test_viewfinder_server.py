@@ -4,6 +4,7 @@ import asyncio
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
+from http.client import HTTPConnection
 from pathlib import Path
 from unittest.mock import Mock, patch
 
@@ -95,6 +96,27 @@ def test_other_hosts_and_origins_are_refused_despite_the_cookie(server: Viewfind
                 assert (await page.session.get("/pictures/photo", headers=headers)).status == 403
 
     asyncio.run(check())
+
+
+@pytest.mark.parametrize(
+    ("others", "status"),
+    [
+        ("a=" + "x" * 9000, 200),
+        ('json={"a": "b; c}; nameless; q="', 200),
+        ("a=" + "x" * 70_000, 400),
+    ],
+    ids=["large", "malformed", "too large"],
+)
+def test_cookies_of_other_programs_do_not_lock_the_browser_out(
+    server: ViewfinderServer, pairing: BrowserPairing, others: str, status: int
+) -> None:
+    cookie = pairing.redeem(pairing.secret, server.address)
+    with closing(HTTPConnection(LOOPBACK, server.address.port, PATIENCE_S)) as connection:
+        connection.request(
+            "GET", "/", headers={"Cookie": f"{others}; {pairing.cookie_name}={cookie}"}
+        )
+        answer = connection.getresponse()
+        assert (answer.status, b"private window" in answer.read()) == (status, status == 400)
 
 
 def test_only_the_chosen_address_is_served(server: ViewfinderServer) -> None:
