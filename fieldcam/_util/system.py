@@ -18,6 +18,7 @@ import threading
 import time
 from contextlib import suppress
 from functools import cache
+from ipaddress import ip_address, ip_network
 from pathlib import Path
 
 from fieldcam.errors import UnsupportedSystemError
@@ -61,6 +62,8 @@ _RESERVED_NAME = re.compile(r'(?i)(con|prn|aux|nul|com\d|lpt\d) *(\..*)?|.*[<>:"
 _MAX_WINDOWS_PATH, _TEMP_NAME = 259, 38
 """In characters. Each file is first written under a temporary name."""
 _PR_SET_PDEATHSIG = 1
+_IPV4_OVER_IPV6 = ip_network("192.0.0.0/29")
+"""What a phone gives out on a mobile network that has only IPv6 (RFC 7335)."""
 
 
 def require_linux(what: str) -> None:
@@ -285,18 +288,25 @@ def measure_free_memory_bytes() -> int:
 
 
 def list_network_addresses() -> dict[str, str]:
-    """Return the name of each connected network interface by its IPv4 address, without loopback."""
+    """Return the name of each connected network interface by its address, without loopback.
+
+    An interface has an IPv6 address here only if it has no IPv4 address that others can reach.
+    """
     import psutil
 
     connected = {name for name, status in psutil.net_if_stats().items() if status.isup}
     interfaces = {}
     for name, addresses in psutil.net_if_addrs().items():
-        for address in addresses:
-            is_external = address.family == socket.AF_INET and not address.address.startswith(
-                "127."
-            )
-            if is_external and name in connected:
-                interfaces[address.address] = name
+        if name not in connected:
+            continue
+        families = socket.AF_INET, socket.AF_INET6
+        hosts = [ip_address(each.address) for each in addresses if each.family in families]
+        chosen = [host for host in hosts if host.version == 4 and not host.is_loopback]
+        if all(host.is_link_local or host in _IPV4_OVER_IPV6 for host in chosen):
+            # A browser cannot open a link-local IPv6 address.
+            routable = [host for host in hosts if not (host.is_loopback or host.is_link_local)]
+            chosen += [host for host in routable if host.version == 6][:1]
+        interfaces.update(dict.fromkeys(map(str, chosen), name))
     return interfaces
 
 

@@ -29,16 +29,27 @@ class ListenAddress:
         """IPv4 or IPv6."""
         return socket.AF_INET6 if ":" in self.host else socket.AF_INET
 
-    def format_url(self) -> str:
-        """Return the page's URL. A wildcard address is replaced with that of the first network."""
-        host = self.host
-        if host == "0.0.0.0":
-            host = next(iter(system.list_network_addresses()), LOOPBACK)
-        return f"http://[{host}]:{self.port}/" if ":" in host else f"http://{host}:{self.port}/"
+    def format_url(self, path: str = "") -> str:
+        """Return the URL of a path. A wildcard has one for each network, joined by "or"."""
+        hosts = [self.host]
+        if ip_address(self.host).is_unspecified:
+            networks = system.list_network_addresses()
+            hosts = [host for host in networks if self._is_dual_stack or self._is_own_family(host)]
+            hosts = hosts or [LOOPBACK if self.family == socket.AF_INET else "::1"]
+        names = (f"[{host}]" if ":" in host else host for host in hosts)
+        return " or ".join(f"http://{name}:{self.port}/{path}" for name in names)
 
     def listen(self) -> socket.socket:
         """Open a listening socket, or raise OSError."""
-        return socket.create_server((self.host, self.port), family=self.family)
+        address = self.host, self.port
+        return socket.create_server(address, family=self.family, dualstack_ipv6=self._is_dual_stack)
+
+    @property
+    def _is_dual_stack(self) -> bool:
+        return self.host == "::" and socket.has_dualstack_ipv6()
+
+    def _is_own_family(self, host: str) -> bool:
+        return (":" in host) == (":" in self.host)
 
     def is_assigned(self) -> bool:
         """Return whether this computer has the IP address now. An open socket does not tell."""

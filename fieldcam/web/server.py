@@ -108,7 +108,6 @@ class ViewfinderServer:
         self.address = address
         self.problem = ""
         """Why the page cannot be reached, or an empty string if it can."""
-        self._url = address.format_url()
         self._pairing = pairing
         self._on_tap = on_tap
         self._update: PageUpdate | None = None
@@ -126,7 +125,7 @@ class ViewfinderServer:
     def link(self) -> str:
         """The URL that pairs a browser, or an empty string if its secret is no longer valid."""
         secret = self._pairing.secret
-        return f"{self._url}p/{secret}" if secret else ""
+        return self.address.format_url(f"p/{secret}") if secret else ""
 
     @property
     def has_viewers(self) -> bool:

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 from time import time
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -82,3 +82,31 @@ def test_damaged_file_admits_nobody(tmp_path: Path, old: bytes, new: bytes) -> N
 )
 def test_address_is_loopback_unless_a_host_is_given(text: str, url: str) -> None:
     assert parse_address(text).format_url() == url
+
+
+@pytest.mark.parametrize(
+    ("text", "hosts"),
+    [
+        ("0.0.0.0:81", ["100.70.1.2", "192.168.77.5", "192.0.0.2"]),
+        ("[::]:81", ["100.70.1.2", "192.168.77.5", "[fd00:1::2]", "192.0.0.2", "[fd00:3::2]"]),
+    ],
+)
+def test_wildcard_has_a_link_for_each_network(text: str, hosts: list[str]) -> None:
+    interfaces = {
+        "lo": ["127.0.0.1", "::1"],
+        "vpn": ["100.70.1.2"],
+        "usb0": ["fd00:2::2", "192.168.77.5"],
+        "wlan0": ["fe80::1%wlan0", "fd00:1::2", "fd00:1::3"],
+        "iphone": ["192.0.0.2", "fd00:3::2"],
+    }
+    addresses = {
+        name: [Mock(family=ListenAddress(host, 0).family, address=host) for host in own]
+        for name, own in interfaces.items()
+    }
+    with (
+        patch("psutil.net_if_addrs", return_value=addresses),
+        patch("psutil.net_if_stats", return_value=dict.fromkeys(interfaces, Mock(isup=True))),
+        patch("socket.has_dualstack_ipv6", return_value=True),
+    ):
+        links = parse_address(text).format_url("p/x").split(" or ")
+    assert links == [f"http://{host}:81/p/x" for host in hosts]

@@ -21,6 +21,8 @@ from fieldcam.types import ImageU8
 from fieldcam.types.images import as_rgb
 
 POLL_S = 0.2
+MAX_MODULES = 37
+"""The side of the largest code that fits a terminal of 24 rows."""
 VALIDITY = "The link admits one browser within ten minutes, in place of any other."
 
 
@@ -28,7 +30,10 @@ def encode_qr(link: str) -> ImageU8:
     """Return the (N, N) modules of a QR code with its quiet zone: 0 for dark and 255 for light."""
     import segno
 
-    is_dark = np.array(list(segno.make_qr(link).matrix_iter()), bool)
+    code = segno.make_qr(link)
+    # An IPv6 address needs more modules, and scanners manage with a narrower quiet zone.
+    border = min(max((MAX_MODULES - len(code.matrix)) // 2, 1), code.default_border_size)
+    is_dark = np.array(list(code.matrix_iter(border=border)), bool)
     return np.where(is_dark, 0, 255).astype(np.uint8)
 
 
