@@ -29,7 +29,7 @@ from fieldcam.errors import InputError, StorageFullError
 from fieldcam.session.messages import CorruptionFound, StorageFailed
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder
-from fieldcam.tui.viewfinder.link_dialog import QrSketch
+from fieldcam.tui.viewfinder.link_dialog import LinkDialog, QrSketch
 from fieldcam.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
@@ -258,6 +258,25 @@ def test_menu_shows_a_code_that_pairs_until_switched_off(
 
     with patch("secrets.token_urlsafe", return_value="0123456789abcdefghij-_"):
         drive(SMALL, script, own_keymap={"viewfinder": "f9"})
+
+
+@pytest.mark.parametrize("host", ["192.168.100.100", "[2001:db8:1111:2222:3333:4444:5555:6666]"])
+def test_code_can_be_inverted_for_a_light_terminal(
+    monkeypatch: pytest.MonkeyPatch, host: str
+) -> None:
+    monkeypatch.setenv("LC_ALL", "C.UTF-8")
+    link = f"http://{host}:8765/p/0123456789abcdefghij-_"
+
+    async def script(driven: AppDriver) -> None:
+        await driven.app.push_screen(LinkDialog(lambda: link, is_for_phone=True))
+        await driven.press("i")
+        lines = [line.ljust(SMALL[0]) for line in driven.text.splitlines()]
+        is_inked = [[cell in half for cell in line] for line in lines for half in ("▀█", "▄█")]
+        screenshot = np.where(is_inked, 0, 255).astype(np.uint8).repeat(8, 0).repeat(8, 1)
+        assert cv2.QRCodeDetectorAruco().detectAndDecode(screenshot)[0] == link
+        assert link in driven.read("#link").replace(" ", "")
+
+    drive(SMALL, script)
 
 
 def test_walk_goes_on_whatever_fails(tmp_path: Path) -> None:

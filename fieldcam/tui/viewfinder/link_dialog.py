@@ -3,10 +3,11 @@
 import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import cast
+from typing import ClassVar, cast
 
 import numpy as np
 from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
 from fieldcam.report.canvas import Size
@@ -37,10 +38,11 @@ def encode_qr(link: str) -> ImageU8:
     return np.where(is_dark, 0, 255).astype(np.uint8)
 
 
-def format_qr(link: str) -> str:
-    """Return a QR code as light text for a dark background, with two modules in each cell."""
+def format_qr(link: str, is_inverted: bool = False) -> str:
+    """Return a QR code as light text on dark, or the reverse, with two modules in each cell."""
     is_light = np.pad(encode_qr(link) > 0, ((0, 1), (0, 0)), constant_values=True)
-    cells = is_light[::2] + 2 * is_light[1::2]
+    is_inked = is_light != is_inverted
+    cells = is_inked[::2] + 2 * is_inked[1::2]
     return "\n".join("".join(" ▀▄█"[cell] for cell in row) for row in cells)
 
 
@@ -67,6 +69,7 @@ class LinkDialog(PromptDialog[None]):
     """A dialog that shows a link until it is used or expires."""
 
     TITLE = "Viewfinder"
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("i", "invert", "Invert")]
     hint = "esc Back"
 
     def __init__(self, get_link: Callable[[], str], is_for_phone: bool) -> None:
@@ -74,6 +77,7 @@ class LinkDialog(PromptDialog[None]):
         super().__init__()
         self._get_link = get_link
         self._is_for_phone = is_for_phone
+        self._is_inverted = False
 
     def body(self) -> ComposeResult:
         """Yield the instructions, the link, and its QR code if the terminal can draw one."""
@@ -85,6 +89,7 @@ class LinkDialog(PromptDialog[None]):
         elif not (has_pixels or has_utf8(os.environ)):
             yield PlainText(f"Type this link into the phone's browser.\n{VALIDITY}\n")
         else:
+            steps = f"Scan this code with the phone's camera.\n\n{VALIDITY}"
             with Horizontal():
                 if has_pixels:
                     picture = create_picture(appearance, "qr", needs_photo=True)
@@ -92,14 +97,20 @@ class LinkDialog(PromptDialog[None]):
                     yield picture
                 else:
                     yield PlainText(format_qr(link), id="qr")
-                yield PlainText(
-                    f"Scan this code with the phone's camera.\n\n{VALIDITY}", id="steps"
-                )
+                    steps += "\n\nIf the code's border is dark, press I to invert it."
+                yield PlainText(steps, id="steps")
         yield PlainText(link, id="link")
 
     def on_mount(self) -> None:
         """Start watching the link."""
         self.set_interval(POLL_S, self._close_if_invalid)
+
+    def action_invert(self) -> None:
+        """Exchange the colors of a code in text, because a terminal's own colors are unknown."""
+        self._is_inverted = not self._is_inverted
+        for code in self.query("#qr"):
+            if isinstance(code, PlainText):
+                code.update(format_qr(self._get_link(), self._is_inverted))
 
     def _close_if_invalid(self) -> None:
         if not self._get_link():
