@@ -92,13 +92,15 @@ async def wait_for_band(page: Page, text: str) -> None:
 
 
 async def check_layout(page: Page) -> None:
-    """Check that the band and all buttons are in view, and that the main ones suit gloves."""
-    for width, height in LAPTOP, LANDSCAPE, (640, 280), PORTRAIT:
+    """Check that the band and all buttons are in view and apart, and large enough for gloves."""
+    for width, height in LAPTOP, LANDSCAPE, (640, 280), (600, 215), PORTRAIT:
         await page.set_viewport_size({"width": width, "height": height})
-        boxes = await page.locator("#band, footer button").evaluate_all(
+        boxes = await page.locator("#band, #sentence, footer button").evaluate_all(
             "all => all.map(element => element.getBoundingClientRect().toJSON())"
         )
         assert all(box["right"] <= width and box["bottom"] <= height for box in boxes)
+        band, sentence, *buttons = boxes
+        assert sentence["bottom"] <= band["bottom"] <= min(box["top"] for box in buttons)
         assert boxes[-1]["width"] >= 150 and boxes[-1]["height"] >= (64 if height > 300 else 44)
 
 
