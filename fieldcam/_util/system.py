@@ -18,7 +18,7 @@ import threading
 import time
 from contextlib import suppress
 from functools import cache
-from ipaddress import ip_address, ip_network
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from pathlib import Path
 
 from fieldcam.errors import UnsupportedSystemError
@@ -46,6 +46,13 @@ RENAME_DELAYS_S = (0.01, 0.03, 0.1, 0.3, 0.6, 1.0) if IS_WINDOWS else ()
 MEDIA_FOLDERS = tuple(map(Path, ("/run/media", "/media", "/Volumes", "/mnt")))
 """The usual mount points of removable and network drives."""
 MOUNTS = Path("/proc/self/mounts")
+CONTROL_GROUPS, OWN_CONTROL_GROUPS = Path("/sys/fs/cgroup"), Path("/proc/self/cgroup")
+_MEMORY_FILES = (
+    ("memory.max", "memory.current"),
+    ("memory.high", "memory.current"),
+    ("memory.limit_in_bytes", "memory.usage_in_bytes"),
+)
+"""The files with a control group's limits and its use. The last pair is that of version 1."""
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 MALLOC_OPTIONS = {
     _M_ARENA_MAX: 1,  # The number of heaps.
@@ -269,22 +276,67 @@ def get_uptime_ns() -> int:
     return time.clock_gettime_ns(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
-def count_cores(quota_file: Path = Path("/sys/fs/cgroup/cpu.max")) -> int:
-    """Return the number of cores that this process's affinity and its container's quota allow."""
+def count_cores() -> int:
+    """Return the number of cores that this process's affinity and its control groups allow."""
     if sys.platform != "linux":
         return os.cpu_count() or 1
     cores = len(os.sched_getaffinity(0))
-    with suppress(OSError, ValueError):  # Without a quota, the file is missing or says "max".
-        quota_us, period_us = map(int, quota_file.read_text("ascii").split())
-        cores = min(cores, math.ceil(quota_us / period_us))
+    for group in _list_control_groups("cpu"):
+        quota = _read_numbers(group / "cpu.max")
+        quota = quota or _read_numbers(group / "cpu.cfs_quota_us", group / "cpu.cfs_period_us")
+        if len(quota) == 2 and min(quota) > 0:
+            quota_us, period_us = quota
+            cores = min(cores, math.ceil(quota_us / period_us))
     return cores
 
 
 def measure_free_memory_bytes() -> int:
-    """Return how much memory new processes can use without swapping."""
+    """Return how much memory new processes can use without swapping or exceeding a limit."""
     import psutil
 
-    return psutil.virtual_memory().available
+    free_bytes = int(psutil.virtual_memory().available)
+    for group in _list_control_groups("memory"):
+        for limit_name, usage_name in _MEMORY_FILES:
+            if found := _read_numbers(group / limit_name, group / usage_name):
+                limit_bytes, used_bytes = found
+                free_bytes = min(free_bytes, limit_bytes - used_bytes + _read_cache_bytes(group))
+    return max(free_bytes, 0)
+
+
+def _list_control_groups(controller: str) -> list[Path]:
+    """Return the folders of this process's control group and its ancestors, in either version.
+
+    Some may not exist, because a container may see only its own part of the tree.
+    """
+    try:
+        lines = OWN_CONTROL_GROUPS.read_text("utf-8", "surrogateescape").splitlines()
+    except OSError:
+        return []
+    folders = []
+    for line in lines:
+        _, controllers, name = line.split(":", 2)
+        if not controllers or controller in controllers.split(","):
+            own = Path(name.lstrip("/"))
+            root = CONTROL_GROUPS / controller if controllers else CONTROL_GROUPS
+            folders += [root / group for group in (own, *own.parents)]
+    return folders
+
+
+def _read_numbers(*paths: Path) -> list[int]:
+    """Return the integers in some files, or none if a file is missing or says "max"."""
+    try:
+        return [int(word) for path in paths for word in path.read_text("ascii").split()]
+    except (OSError, ValueError):
+        return []
+
+
+def _read_cache_bytes(group: Path) -> int:
+    """Return the part of a control group's memory that holds files, and is freed on demand."""
+    with suppress(OSError, ValueError):
+        lines = (group / "memory.stat").read_text("ascii").splitlines()
+        counts = {name: int(count) for name, count in map(str.split, lines)}
+        return counts.get("total_inactive_file", counts.get("inactive_file", 0))
+    return 0
 
 
 def list_network_addresses() -> dict[str, str]:
@@ -301,7 +353,8 @@ def list_network_addresses() -> dict[str, str]:
             continue
         families = socket.AF_INET, socket.AF_INET6
         hosts = [ip_address(each.address) for each in addresses if each.family in families]
-        chosen = [host for host in hosts if host.version == 4 and not host.is_loopback]
+        chosen: list[IPv4Address | IPv6Address] = []
+        chosen += [host for host in hosts if host.version == 4 and not host.is_loopback]
         if all(host.is_link_local or host in _IPV4_OVER_IPV6 for host in chosen):
             # A browser cannot open a link-local IPv6 address.
             routable = [host for host in hosts if not (host.is_loopback or host.is_link_local)]
