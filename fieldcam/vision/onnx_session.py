@@ -92,11 +92,17 @@ class OnnxModel:
         self.provider = CPU
         self.failure = ""
         """Why the network fell back to the CPU, or an empty string."""
+        self._has_decoys = False
 
-    def use_provider(self, provider: str) -> None:
-        """Run on an execution provider from now on, until that fails."""
+    def use_provider(self, provider: str, has_decoys: bool = False) -> None:
+        """Run in a new session on an execution provider from now on, until that fails.
+
+        With `has_decoys`, each run follows one with other images of the same shapes. That reveals a
+        provider which keeps something from an earlier run.
+        """
         with self._lock:
             self.provider = provider
+            self._has_decoys = has_decoys
             self._session = None
 
     def run(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
@@ -115,6 +121,10 @@ class OnnxModel:
         return self._run_session(inputs)
 
     def _run_on_provider(self, inputs: Arrays) -> dict[str, npt.NDArray[Any]]:
+        if self._has_decoys:
+            images = {name: values for name, values in inputs.items() if values.ndim > 2}
+            upside_down = {name: np.flip(image, axis=-2).copy() for name, image in images.items()}
+            self._run_session({**inputs, **upside_down})
         outputs = self._run_session(inputs)
         if not all(np.isfinite(values).all() for values in outputs.values()):
             raise ValueError("an output is not finite")

@@ -2,6 +2,7 @@
 
 A provider can run a network without an error and still return nonsense, or crash the process. Each
 network is therefore tried alone in a subprocess, and must give the CPU's sizes for a sample pair.
+It must do so in a session's first runs, and also after other inputs of the same shapes.
 """
 
 import logging
@@ -20,8 +21,8 @@ from fieldcam.vision.providers import (
 )
 from fieldcam.vision.self_test import SAMPLE_CAMERA, load_sample_pair
 
-TRIAL_TIMEOUT_S = 60.0
-"""The time for one network, which some providers must compile first."""
+TRIAL_TIMEOUT_S = 120.0
+"""The time for a network's two sessions, for each of which some providers must compile it."""
 MAX_SIZE_DIFFERENCE_MM = 0.05
 """A third of the typical error of a size."""
 MAX_SHIFT_PX, MAX_SCORE_DIFFERENCE = 1.0, 0.05
@@ -85,12 +86,15 @@ def try_provider(
     """Size the sample with one network on a provider, and return the problem, or "" if none."""
     pipeline = Pipeline.from_models(models, threads)
     network = pipeline.networks[name]
-    network.use_provider(provider)
-    try:
-        fruitlets = measure_sample(pipeline)
-    except Exception as error:  # Invalid outputs can break any later stage.
-        return f"its output is invalid ({type(error).__name__})"
-    return network.failure or find_difference(fruitlets, reference)
+    for has_decoys in False, True:
+        network.use_provider(provider, has_decoys)
+        try:
+            fruitlets = measure_sample(pipeline)
+        except Exception as error:  # Invalid outputs can break any later stage.
+            return f"its output is invalid ({type(error).__name__})"
+        if problem := network.failure or find_difference(fruitlets, reference):
+            return f"after another image, {problem}" if has_decoys else problem
+    return ""
 
 
 def find_difference(fruitlets: Sequence[Detection], reference: Sequence[Detection]) -> str:

@@ -37,6 +37,8 @@ class FakeGpu:
 
     faults: dict[str, Fault] = field(default_factory=dict)
     has_driver: bool = True
+    is_stale: bool = False
+    """Whether a session repeats its first result for each input shape."""
 
 
 @pytest.fixture
@@ -53,13 +55,18 @@ def gpu(monkeypatch: pytest.MonkeyPatch) -> FakeGpu:
         ) -> None:
             super().__init__(path, options)
             self.is_gpu = CUDA in providers and fake.has_driver
+            self.first: dict[object, list[np.ndarray]] = {}
 
         def get_providers(self) -> list[str]:
             return [CUDA, CPU] if self.is_gpu else [CPU]
 
         def run(self, output_names: Sequence[str] | None, input_feed: Arrays) -> list[np.ndarray]:
             assert output_names is not None
-            outputs = zip(output_names, super().run(output_names, input_feed), strict=True)
+            computed = super().run(output_names, input_feed)
+            if self.is_gpu and fake.is_stale:
+                shapes = tuple(values.shape for values in input_feed.values())
+                computed = self.first.setdefault(shapes, computed)
+            outputs = zip(output_names, computed, strict=True)
             faults = fake.faults if self.is_gpu else {}
             return [faults.get(name, np.asarray)(values) for name, values in outputs]
 
@@ -150,6 +157,13 @@ def test_only_networks_that_agree_use_the_provider(gpu: FakeGpu) -> None:
     assert result.providers == {"backbone": CUDA, "segmentation": CPU, "stereo": CPU}
     assert len(warnings) == 2
     assert len(result.fruitlets) >= 3
+
+
+@pytest.mark.integration
+def test_provider_that_is_right_only_the_first_time_is_not_used(gpu: FakeGpu) -> None:
+    gpu.is_stale = True
+    pipeline = load_pipeline(find_models(), warn=lambda warning: None)
+    assert set(pipeline.providers.values()) == {CPU}
 
 
 @pytest.mark.integration
