@@ -267,10 +267,25 @@ KNOWN_NAMES = "K1 K2 D1 D2"
 @pytest.mark.parametrize(
     "names",
     [
+        "cameraMatrixL cameraMatrixR distCoeffsL distCoeffsR",
         "mtxL mtxR distL distR",
         "K_l K_r D_l D_r",
-        "camera_matrix_1 camera_matrix_2 dist_1 dist_2",
         "LEFT_K RIGHT_K LEFT_D RIGHT_D",
+        "left_camera_matrix right_camera_matrix left_distortion right_distortion",
+    ],
+)
+def test_keys_that_name_a_side_are_read(tmp_path: Path, names: str) -> None:
+    rigs = []
+    for text in opencv(KNOWN_NAMES), opencv(names):
+        (tmp_path / "stereo.yml").write_text(text)
+        rigs.append(load_stereo_rig(tmp_path / "stereo.yml", (1440, 1080)))
+    assert rigs[0].rectified == rigs[1].rectified
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        "camera_matrix_1 camera_matrix_2 dist_1 dist_2",
         "Camera_1_Matrix Camera_2_Matrix Camera_1_Distortion Camera_2_Distortion",
     ],
 )
@@ -284,7 +299,7 @@ def test_raw_pair_with_other_key_names_is_reported(tmp_path: Path, names: str) -
         assert f"two unrectified cameras under unknown keys ({left} and {right})" in str(
             refused.value
         )
-        assert "M1, D1, M2, D2" in refused.value.hint and "--rectify" in refused.value.hint
+        assert "M1, D1, M2, D2" in refused.value.hint and "--rectify" not in refused.value.hint
 
 
 @pytest.mark.parametrize(

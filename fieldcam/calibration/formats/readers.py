@@ -4,6 +4,7 @@ In a ROS CameraInfo, K and P describe the whole sensor. They are adjusted here f
 the region of interest (`roi`).
 """
 
+import re
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -48,6 +49,12 @@ NO_ENTRY = ("", "null", "none", "~")
 MATRICES = ("M{}", "K{}", "cameraMatrix{}", "CM{}")
 COEFFICIENTS = ("D{}", "distCoeffs{}", "dist{}")
 """The keys that programs use for cameras 1 and 2."""
+_WORDS = {
+    MATRICES: "m|k|cm|mtx|(camera|cam|intrinsic)?matrix|intrinsics?",
+    COEFFICIENTS: "d|dist(ortion)?(coeffs?|coefs?|coefficients)?",
+}
+"""The words that, with a side and without punctuation or case, also name those entries."""
+_SIDES = {"1": "l|left", "2": "r|right"}
 PLACEHOLDER_WARNING = (
     "This file has only design values, so it is probably a placeholder and not this camera's"
     " calibration. Check the serial number, or calibrate with a board."
@@ -293,7 +300,7 @@ def _check_shared_intrinsics(document: CalibrationDocument, right: Array, left: 
 
 
 _SHARED_INTRINSICS_HINT = (
-    "Use raw images with --rectify, or rectify both images to the same principal point"
+    "Use raw images, as `size --rectify` does, or rectify both to the same principal point"
     " and focal length, as OpenCV does with CALIB_ZERO_DISPARITY."
 )
 
@@ -321,7 +328,7 @@ def _reject_unknown_keys(document: CalibrationDocument) -> None:
     if len(names) > 1:
         raise document.make_error(
             f"describes two unrectified cameras under unknown keys ({' and '.join(names)}).",
-            "Name them M1, D1, M2, D2 (1 is the left camera), R and T, and add --rectify.",
+            "Name them M1, D1, M2, D2 (1 is the left camera), R and T.",
         )
 
 
@@ -371,11 +378,15 @@ def _read_side(document: CalibrationDocument, seen: SensorWindow) -> tuple[RigLe
 
 
 def _is_opencv_rig(document: CalibrationDocument) -> bool:
-    return all(document.has(*_format_keys(MATRICES, side)) for side in "12")
+    return all(document.has(*_list_keys(document, MATRICES, side)) for side in "12")
 
 
-def _format_keys(names: tuple[str, ...], side: str) -> tuple[str, ...]:
-    return tuple(name.format(side) for name in names)
+def _list_keys(document: CalibrationDocument, names: tuple[str, ...], side: str) -> tuple[str, ...]:
+    """Return the usual keys of camera "1" or "2", and the file's own that plainly name its side."""
+    words, sides = _WORDS[names], _SIDES[side]
+    pattern = re.compile(f"({words})({sides})|({sides})({words})")
+    own = (key for key in document.entries if pattern.fullmatch(re.sub(r"[\W_]", "", key).lower()))
+    return *(name.format(side) for name in names), *own
 
 
 def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) -> StereoRig:
@@ -409,7 +420,9 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
 
 def _opencv_lens(document: CalibrationDocument, side: str) -> tuple[Array, Array]:
     """Read the camera matrix and distortion of camera "1" (left) or "2" (right)."""
-    return read_lens(document, _format_keys(MATRICES, side), _format_keys(COEFFICIENTS, side))
+    return read_lens(
+        document, _list_keys(document, MATRICES, side), _list_keys(document, COEFFICIENTS, side)
+    )
 
 
 def _compute_rectification(
