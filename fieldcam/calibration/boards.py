@@ -46,6 +46,8 @@ MIN_MARKERS, MIN_MARKER_PX = 3, 10.0
 """The evidence needed to report that an image contains a marker family."""
 MIN_LINES = 3
 """The minimum number of corner columns and rows. Fewer are nearly collinear."""
+MIN_CONTRAST = 0.25
+"""The least difference between two adjacent squares, relative to the board's median."""
 DETECTION_FLAGS = (cv2.CALIB_CB_NORMALIZE_IMAGE, 0)
 """The flags to try in turn.
 
@@ -168,6 +170,37 @@ def find_corners(board: Board, image: ImageU8) -> Corners:
     if board.kind is BoardKind.CHARUCO:
         return _find_charuco(board, gray)
     return _find_checkerboard(board, gray)
+
+
+def count_squares(image: ImageU8) -> tuple[int, int] | None:
+    """Return the squares along a checkerboard's long and short side, or None if there is none.
+
+    A board that is partly hidden gives smaller numbers.
+    """
+    gray = as_gray(image)
+    smallest = MIN_SQUARES - 1, MIN_SQUARES - 1
+    for flags in DETECTION_FLAGS:
+        found, positions, grid = cv2.findChessboardCornersSBWithMeta(
+            gray, smallest, flags | cv2.CALIB_CB_LARGER
+        )
+        if found and _is_checkered(gray, np.reshape(positions, (*grid.shape, 2))):
+            return max(grid.shape) + 1, min(grid.shape) + 1
+    return None
+
+
+def _is_checkered(gray: ImageU8, corners_px: Pixels) -> bool:
+    """Return whether all squares around (rows, columns, 2) corners alternate in color.
+
+    OpenCV may take the edge of a board for one more line of corners.
+    """
+    padded = np.pad(corners_px, ((1, 1), (1, 1), (0, 0)), "reflect", reflect_type="odd")
+    centers_px = (padded[:-1, :-1] + padded[1:, 1:]) / 2
+    levels = cv2.remap(gray, centers_px[..., 0], centers_px[..., 1], cv2.INTER_LINEAR).astype(float)
+    signs = 2 * (np.indices(levels.shape).sum(axis=0) % 2) - 1
+    across, down = np.diff(levels, axis=1) * signs[:, 1:], np.diff(levels, axis=0) * signs[1:]
+    steps = np.concatenate([across.ravel(), down.ravel()])
+    steps *= np.sign(np.median(steps))  # The first square may have either color.
+    return bool(steps.min() > MIN_CONTRAST * np.median(steps))
 
 
 def detect_marker_family(image: ImageU8) -> str:

@@ -6,9 +6,11 @@ convention, lengths in all of these files are in meters.
 """
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from statistics import median
+from typing import NoReturn
 
 import cv2
 import numpy as np
@@ -19,6 +21,7 @@ from fieldcam.calibration.boards import (
     Board,
     BoardKind,
     BoardView,
+    count_squares,
     detect_marker_family,
     find_corners,
     match_corners,
@@ -44,6 +47,8 @@ from fieldcam.types import ImageU8
 
 POOR_PX, POOR_ROWS_PX = 0.5, 0.5
 """A good calibration is several times more accurate than this."""
+BOARD_SIZE_VOTES = 2
+"""The images that must agree on a board's size. In one, a pattern behind it may extend it."""
 _MM_PER_METER = MM_PER_UNIT["m"]
 
 
@@ -146,6 +151,44 @@ class CalibrationResult:
             yield f"No view shows the board {'; '.join(missing)}."
 
 
+class BoardSizeCheck:
+    """A check that the checkerboard in the first images has the squares that the user named.
+
+    Otherwise, a part of a larger board would pass for the whole, and a smaller one is never found.
+    """
+
+    def __init__(self, board: Board) -> None:
+        self._expected = max(board.columns, board.rows), min(board.columns, board.rows)
+        self._is_settled = board.kind is not BoardKind.CHECKERBOARD
+        self._votes = Counter[tuple[int, int]]()
+
+    def add(self, image: ImageU8) -> None:
+        """Count the squares in an image, and raise CalibrationError if several show more."""
+        if self._is_settled or (squares := count_squares(image)) is None:
+            return
+        self._votes[squares] += 1
+        if self._votes[squares] < BOARD_SIZE_VOTES:
+            return
+        self._is_settled = squares == self._expected
+        if any(seen > named for seen, named in zip(squares, self._expected, strict=True)):
+            self._refuse(squares)
+
+    def finish(self) -> None:
+        """Raise CalibrationError if the images agree on a smaller board, and none has the named."""
+        for squares, votes in self._votes.most_common(1):
+            if votes >= BOARD_SIZE_VOTES and self._expected not in self._votes:
+                self._refuse(squares)
+
+    def _refuse(self, squares: tuple[int, int]) -> NoReturn:
+        raise CalibrationError(
+            "The board in the images has {} x {} squares, and not {} x {}.".format(
+                *squares, *self._expected
+            ),
+            "If it is all in view, add --squares {}x{}, and --square-mm with the measured side of"
+            " a square.".format(*squares),
+        )
+
+
 def detect_board(board: Board, pair: BoardPair) -> BoardView | FailedDetection:
     """Return the board corners found in both images, or a record of the failed detection."""
     left, right = find_corners(board, pair.left), find_corners(board, pair.right)
@@ -159,7 +202,8 @@ def detect_board(board: Board, pair: BoardPair) -> BoardView | FailedDetection:
 
 
 def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
-    """Detect the board in all pairs, raising CalibrationError if their sizes differ."""
+    """Detect the board in all pairs, or raise CalibrationError if it or their sizes differ."""
+    size_check = BoardSizeCheck(board)
     found: list[BoardView | FailedDetection] = []
     size_px: tuple[int, int] | None = None
     for pair in pairs:
@@ -170,9 +214,12 @@ def detect_boards(board: Board, pairs: Iterable[BoardPair]) -> BoardDetections:
                 "Use images from one camera with the same settings.",
             )
         size_px = pair.size_px
+        size_check.add(pair.left)
         found.append(detect_board(board, pair))
     if size_px is None:
         raise CalibrationError("There are no image pairs.")
+    if not any(isinstance(detection, BoardView) for detection in found):
+        size_check.finish()
     return BoardDetections(
         tuple(detection for detection in found if isinstance(detection, BoardView)),
         tuple(detection for detection in found if isinstance(detection, FailedDetection)),

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from fieldcam.io.capture_folders import PairFolder
 
 CAPTURE_TIMEOUT_S = 5.0
+OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
+"""The board that `--print-board` makes by default."""
 SQUARES = re.compile(r"(\d{1,3})x(\d{1,3})", re.ASCII | re.IGNORECASE)
 MEASURE_HINT = "Glue it to something stiff and flat, then measure ten squares and divide by ten."
 COVERAGE_NAME, REPORT_NAME = "coverage.png", "report.json"
@@ -74,8 +76,9 @@ def _create_folder(folder: Path) -> None:
 def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
     """Capture and save calibration board images until the coverage guide has enough."""
     from fieldcam.calibration.coverage import BoardGuide
-    from fieldcam.calibration.procedure import FailedDetection, detect_board
+    from fieldcam.calibration.procedure import BoardSizeCheck, FailedDetection, detect_board
 
+    size_check = BoardSizeCheck(board)
     guide: BoardGuide | None = None
     while guide is None or not guide.done:
         try:
@@ -84,6 +87,7 @@ def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough
             narrate(error.message)
             continue
         guide = guide or BoardGuide(pair.size_px, enough)
+        size_check.add(pair.left)
         found = detect_board(board, pair)
         if isinstance(found, FailedDetection):
             narrate(f"{found.reason[:1].upper()}{found.reason[1:]}. {guide.instruction}")
@@ -131,8 +135,8 @@ def calibrate_camera(
     board: Literal["checkerboard", "charuco"] = "checkerboard",
     squares: Annotated[
         tuple[int, int], parse_with(parse_squares, "CxR"), Parameter(show_default="9x6")
-    ] = (9, 6),
-    square_mm: Annotated[float, parse_plausible(BOARD_SQUARE_MM, "MM")] = 20.0,
+    ] = OWN_SQUARES,
+    square_mm: Annotated[float | None, parse_plausible(BOARD_SQUARE_MM, "MM")] = None,
     out: Path | None = None,
     camera: Switch = False,
     views: PositiveCount = 20,
@@ -149,7 +153,8 @@ def calibrate_camera(
         side_by_side: Each image in the folder holds both sides.
         board: The board's pattern.
         squares: The columns and rows of squares, not corners.
-        square_mm: The measured side of a printed square.
+        square_mm: The measured side of a printed square. It is 20 for the default board, and
+            required for any other.
         out: A new folder for the result (default: the data folder, where the app uses it).
         camera: Capture the pairs into PATH with the camera before calibrating.
         views: The number of pairs to capture.
@@ -161,7 +166,7 @@ def calibrate_camera(
     from fieldcam.store.folder import resolve_data_path
 
     columns, rows = squares
-    pattern = Board(BoardKind(board), columns, rows, square_mm)
+    pattern = Board(BoardKind(board), columns, rows, square_mm or OWN_SQUARE_MM)
     if print_board is not None:
         _print_board(pattern, print_board, paper, as_json)
         return
@@ -175,11 +180,16 @@ def calibrate_camera(
         )
     if out is not None:
         _check_new(out)
-    if camera:
-        capture_board_pairs(path, pattern, views, resolve_data_path(data))
-    elif _is_calibration(path):
+    if not camera and _is_calibration(path):
         _install_file(path, out, data, as_json)
         return
+    if square_mm is None and sorted(squares) != sorted(OWN_SQUARES):
+        raise InputError(
+            "The size of this board's squares is unknown, and every diameter depends on it.",
+            "Measure across several squares, and give the side of one with --square-mm.",
+        )
+    if camera:
+        capture_board_pairs(path, pattern, views, resolve_data_path(data))
     # Captured pairs are saved as two files, even if the camera sends them side by side.
     found = read_pair_folder(path, side_by_side=side_by_side and not camera)
     serials = read_rig_serials(path)

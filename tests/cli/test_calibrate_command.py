@@ -10,7 +10,14 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from support.calibration_boards import Rig, photograph, printed_charuco, random_poses, random_rig
+from support.calibration_boards import (
+    Rig,
+    photograph,
+    printed_charuco,
+    printed_checkerboard,
+    random_poses,
+    random_rig,
+)
 
 from fieldcam.calibration.formats.readers import load_stereo_rig
 from fieldcam.calibration.formats.sources import WHOLE, open_documents
@@ -234,6 +241,27 @@ def test_unusable_pairs_write_no_files(
     captured = capsys.readouterr()
     assert captured.out == "" and phrase in captured.err.splitlines()[-1]
     assert not [path for path in tmp_path.iterdir() if "calibration" in path.name]
+
+
+@pytest.mark.parametrize(
+    ("squares", "options", "remedy"),
+    [
+        ((12, 9), [], "--squares 12x9"),
+        ((7, 5), [], "--squares 7x5"),
+        ((12, 9), ["--squares", "11x8", "--square-mm", "24"], "--squares 12x9"),
+        ((12, 9), ["--squares", "12x9"], "--square-mm"),
+    ],
+)
+def test_another_board_is_named_and_needs_its_measured_square(
+    tmp_path: Path, capsys: Capture, squares: tuple[int, int], options: list[str], remedy: str
+) -> None:
+    cells = np.pad(printed_checkerboard(*squares, 24.0).cells, 2, constant_values=255)
+    image = np.asarray(cv2.GaussianBlur(cells.repeat(24, 0).repeat(24, 1), (0, 0), 1.0), np.uint8)
+    for name in "1_left", "1_right", "2_left", "2_right":
+        save(tmp_path / f"pairs/{name}.png", image)
+    argv = ["calibrate", str(tmp_path / "pairs"), "--out", str(tmp_path / "out"), *options]
+    assert main(argv) == ExitCode.BAD_INPUT
+    assert remedy in capsys.readouterr().err.splitlines()[-1]
 
 
 @pytest.mark.parametrize(
