@@ -17,6 +17,7 @@ from typing import Any, TextIO, cast
 from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 
+from fieldcam._util import system
 from fieldcam.tui.terminal import (
     ANSWER_START,
     ATTRIBUTES,
@@ -115,8 +116,17 @@ class SafeOutput:
         return self._terminal.fileno()
 
 
+class _InputDecoder(KeyDecoder):
+    """A decoder that raises EOFError at the end of the input, where Textual would spin."""
+
+    def decode(self, received: bytes, final: bool = False) -> str:
+        if not (received or final):
+            raise EOFError
+        return super().decode(received, final)
+
+
 # Textual's decoder crashes on a key in another encoding, and takes an unknown answer for keys.
-vars(linux_driver)["getincrementaldecoder"] = lambda _: KeyDecoder
+vars(linux_driver)["getincrementaldecoder"] = lambda _: _InputDecoder
 
 
 class TerminalDriver(LinuxDriver):
@@ -127,3 +137,13 @@ class TerminalDriver(LinuxDriver):
         assert sys.__stderr__ is not None  # The app always runs in a terminal.
         self._file = cast(Any, SafeOutput(sys.__stderr__))
         super().start_application_mode()  # type: ignore[no-untyped-call]
+
+    def run_input_thread(self) -> None:
+        """Read keys until the terminal is gone, and then end the app as a hangup does.
+
+        The kernel tells only the session's leader, and one such as `make` does not pass it on.
+        """
+        try:
+            super().run_input_thread()
+        except (EOFError, OSError):
+            os.kill(os.getpid(), system.HANGUP)

@@ -92,11 +92,18 @@ def test_window_shrinks_during_capture(tmp_path: Path) -> None:
         assert terminal.left_on() == []
 
 
+@pytest.mark.parametrize("is_under_make", [False, True])
 def test_closing_the_terminal_exits_the_app(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_under_make: bool
 ) -> None:
+    def run() -> None:
+        if is_under_make and (child := os.fork()):  # The parent gets the hangup, and only waits.
+            signal.signal(signal.SIGHUP, signal.SIG_IGN)
+            exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+        exit(main(["--data", str(tmp_path)]))
+
     monkeypatch.setattr("fieldcam.cli.launcher.open_app", lambda data, *rest: walk_in(data))
-    terminal = Terminal(lambda: exit(main(["--data", str(tmp_path)])))
+    terminal = Terminal(run)
     terminal.wait_for("Aim at tag")
     pid = terminal.pid
     os.close(terminal.slave)
