@@ -31,6 +31,7 @@ from textual.geometry import Region
 from textual.keys import _character_to_key
 from textual.message import Message
 from textual.screen import Screen
+from textual.timer import Timer
 from textual.widgets import Input
 from textual.worker import WorkerFailed
 
@@ -39,7 +40,7 @@ from fieldcam.errors import SignalInterrupt
 from fieldcam.tui.appearance import DARK, LIGHT, Appearance, Switch, load_switches, save_switches
 from fieldcam.tui.contrast import Readable
 from fieldcam.tui.readings import BURST_GAP_S, CURSOR_KEYS, KeyBurst
-from fieldcam.tui.terminal import LINK
+from fieldcam.tui.terminal import LINK, MIN_TIMED_CHARS
 
 ROUNDS = 3
 """The passes from the focused widget to the app: the key, its message and a new screen."""
@@ -48,6 +49,7 @@ KEY_TIMEOUT_S = 2.0
 """A widget that never responds must not block the keyboard."""
 REPEAT_S = 0.8
 """A button that repeats within this time has bounced or is held. X11 auto-repeats after 0.66 s."""
+STALL_POLL_S = 0.25
 DEFAULT_APPEARANCE = Appearance()
 Result = TypeVar("Result")
 
@@ -181,6 +183,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         self.appearance = appearance
         self.switches = load_switches()
         self._saving = Lock()
+        self._stall_timer: Timer | None = None
         self.paint_callbacks: dict[Callable[[], None], Region] = {}
         """One-shot callbacks. The next terminal update calls those whose region it paints."""
         for theme in (DARK, LIGHT):
@@ -224,9 +227,14 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
         return "enter" if binding.key == "enter" else super().get_key_display(binding)
 
     def write_pixels(self, text: str, may_drop: bool = False) -> bool:
-        """Send a picture, or return False if it `may_drop` and the last one is under way."""
+        """Send a picture, or return False if it was dropped.
+
+        Any is dropped during a stall, and one that `may_drop` also while the last is under way.
+        """
         driver = self._driver
         if driver is None or (may_drop and LINK.is_busy):
+            return False
+        if len(text) >= MIN_TIMED_CHARS and self._drops_frames():
             return False
         driver.write(text if self.is_headless else LINK.stamp(text))
         driver.flush()
@@ -237,7 +245,7 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
 
         Textual renders all widgets between two that have changed, but writes only those two.
         """
-        super()._display(screen, renderable)
+        super()._display(screen, None if self._drops_frames() else renderable)
         painted = [self.size.region]
         if isinstance(renderable, ChopsUpdate):
             painted = [Region(start, y, end - start, 1) for y, start, end in renderable.spans]
@@ -245,6 +253,18 @@ class BaseApp(OrderedKeysApp[Result], Generic[Result]):
             callback, region = self.paint_callbacks.popitem()
             if any(region.intersection(part).area for part in painted):
                 callback()
+
+    def _drops_frames(self) -> bool:
+        """Return whether the terminal has stalled. It is then repainted once it has caught up."""
+        if LINK.is_stalled and self._stall_timer is None:
+            self._stall_timer = self.set_interval(STALL_POLL_S, self._repaint_if_caught_up)
+        return self._stall_timer is not None
+
+    def _repaint_if_caught_up(self) -> None:
+        if self._stall_timer is not None and LINK.writes.empty():
+            self._stall_timer.stop()
+            self._stall_timer = None
+            self.screen.refresh()
 
     def get_driver_class(self) -> type[Driver]:
         """Return the driver class, substituting `TerminalDriver` for the Linux driver."""

@@ -11,10 +11,12 @@ import tty
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from queue import Queue
 from time import monotonic
 from typing import Any, TextIO, cast
 
 from textual.drivers import linux_driver
+from textual.drivers._writer_thread import WriterThread
 from textual.drivers.linux_driver import LinuxDriver
 
 from fieldcam._util import system
@@ -32,6 +34,9 @@ from fieldcam.tui.terminal import (
     has_utf8,
     to_ascii,
 )
+
+STALL_S, FLUSH_EVERY_S = 5.0, 0.002
+"""How long quitting waits for a terminal, and how often its output is discarded after that."""
 
 
 def query_graphics() -> Graphics:
@@ -116,6 +121,28 @@ class SafeOutput:
         return self._terminal.fileno()
 
 
+class _Writer(WriterThread):
+    """Textual's output thread, without the limit at which it would block the app."""
+
+    def __init__(self, output: TextIO) -> None:
+        super().__init__(output)
+        self._queue = LINK.writes = Queue()
+
+    def stop(self) -> None:
+        """Write what is left. If the terminal takes nothing for long, discard what it holds."""
+        self._queue.put(None)
+        timeout_s = STALL_S
+        while self.is_alive():
+            waiting = self._queue.qsize()
+            self.join(timeout_s)
+            if self.is_alive() and self._queue.qsize() == waiting:
+                timeout_s = FLUSH_EVERY_S
+                with suppress(termios.error):
+                    termios.tcflush(self.fileno(), termios.TCOFLUSH)
+                    for action in termios.TCOOFF, termios.TCOON:  # This wakes a blocked write.
+                        termios.tcflow(self.fileno(), action)
+
+
 class _InputDecoder(KeyDecoder):
     """A decoder that raises EOFError at the end of the input, where Textual would spin."""
 
@@ -127,10 +154,11 @@ class _InputDecoder(KeyDecoder):
 
 # Textual's decoder crashes on a key in another encoding, and takes an unknown answer for keys.
 vars(linux_driver)["getincrementaldecoder"] = lambda _: _InputDecoder
+vars(linux_driver)["WriterThread"] = _Writer
 
 
 class TerminalDriver(LinuxDriver):
-    """Textual's Linux driver, made tolerant of a closed terminal."""
+    """Textual's Linux driver, made tolerant of a closed or stalled terminal."""
 
     def start_application_mode(self) -> None:
         """Start application mode with the error-tolerant output stream."""

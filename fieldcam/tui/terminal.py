@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from queue import Queue
 from time import monotonic
 from typing import Self
 from unicodedata import normalize
@@ -37,6 +38,8 @@ SLOW_S, FAST_S = 0.9, 0.4
 PROBE, PROBE_EVERY_S = "\x1b[0m" * 10_000, 10.0
 """What is sent in place of pictures, to notice when the link has recovered."""
 MIN_TIMED_CHARS = 8_000
+MAX_WAITING_WRITES = 30
+"""With more, the terminal has stopped reading, and gets no frames until it has caught up."""
 
 _COERCED = ("C.UTF-8", "C.utf8", "UTF-8")
 """The values that Python itself gives LC_CTYPE in the C locale."""
@@ -89,6 +92,13 @@ class Link:
         """When each picture was sent, and its length."""
         self._picture_chars = 0
         self._arrived_s = 0.0
+        self.writes: Queue[str | None] = Queue()
+        """The text that the terminal has not taken yet. None ends the thread that writes it."""
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether the terminal has stopped reading, as when an ssh connection hangs."""
+        return self.writes.qsize() > MAX_WAITING_WRITES
 
     @property
     def needs_probe(self) -> bool:

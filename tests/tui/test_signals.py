@@ -1,10 +1,12 @@
 """When a signal ends the app, the terminal is restored and the captures are kept."""
 
+import asyncio
 import fcntl
 import os
 import signal
 import struct
 import termios
+from itertools import cycle
 from pathlib import Path
 from time import monotonic, sleep
 
@@ -12,11 +14,15 @@ import pytest
 from slow_walk import EXPOSED, walk_in
 from support.terminals import PATIENCE_S, Terminal
 from support.walks.stored import StoredWalk, small_store
+from textual.app import ComposeResult
+from textual.widgets import Static
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, StorageError
+from fieldcam.tui.base_app import BaseApp, run_to_answer
 from fieldcam.tui.dialogs.startup import confirm_recovery
 from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.terminal import LINK, MAX_WAITING_WRITES
 
 pytestmark = pytest.mark.integration
 
@@ -116,6 +122,47 @@ def test_closing_the_terminal_exits_the_app(
             pytest.fail("it never ended")
         sleep(0.05)
     assert os.waitstatus_to_exitcode(ended[1]) == 128 + signal.SIGHUP
+
+
+@pytest.mark.parametrize("reads_again", [False, True])
+def test_app_runs_and_ends_while_its_terminal_is_stalled(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reads_again: bool
+) -> None:
+    class App(BaseApp[None]):
+        def compose(self) -> ComposeResult:
+            yield Static("Started")
+
+        def key_x(self) -> None:
+            self.run_worker(self.flood())
+
+        async def flood(self) -> None:
+            """Go on changing the screen after the stall, and then report the backlog."""
+            stalled_frames = 0
+            for letter in cycle("ab"):
+                self.query_one(Static).update(letter * 1900)
+                await asyncio.sleep(0.02)
+                stalled_frames += LINK.is_stalled
+                if stalled_frames == 40:
+                    break
+            self.query_one(Static).update("The last frame")
+            await asyncio.sleep(0.1)
+            (tmp_path / str(LINK.writes.qsize())).touch()
+
+    monkeypatch.setattr("fieldcam.tui.posix_terminal.STALL_S", 0.2)
+    with Terminal(lambda: run_to_answer(App())) as terminal:
+        terminal.wait_for("Started")
+        terminal.press("x")
+        until_s = monotonic() + PATIENCE_S
+        while not (counts := [int(path.name) for path in tmp_path.glob("[0-9]*")]):
+            assert monotonic() < until_s, "The app is blocked."
+            sleep(0.05)
+        assert counts[0] < MAX_WAITING_WRITES + 10
+        if reads_again:
+            terminal.wait_for("The last frame")
+        os.kill(terminal.pid, signal.SIGTERM)
+        while os.waitid(os.P_PID, terminal.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is None:
+            assert monotonic() < until_s, "The app never ended."
+            sleep(0.05)
 
 
 def resize(terminal: Terminal, columns: int, rows: int) -> None:
