@@ -1,4 +1,4 @@
-"""The frame rate of the live preview. No frame is ever stored."""
+"""The frame rate of the live preview, and whether it has stopped. No frame is ever stored."""
 
 import math
 from time import monotonic
@@ -8,6 +8,8 @@ from fieldcam.types.aiming import Guide
 
 FRAME_S, IDLE_FRAME_S = 0.1, 1.0
 """The time between frames: normally, and when the camera is put down."""
+MAX_DELAY_S = 1.7
+"""If a frame is this late, the last one must no longer look live."""
 IDLE_AFTER_S = 120.0
 MAX_IDLE_PAN = 0.002
 """In image widths per frame. No hand holds a camera this still for long."""
@@ -23,6 +25,20 @@ class PreviewFeed:
         """When the camera last moved."""
         self._shown_guide: Guide | None = None
         """The guide of the last frame, or None if that was left out."""
+        self._awaited_since_s: float | None = None
+        """Since when a frame is expected. None until the first, which some rigs never send."""
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether a camera that has sent frames has stopped doing so."""
+        if self._awaited_since_s is None:
+            return False
+        return monotonic() - self._awaited_since_s > self.frame_s + MAX_DELAY_S
+
+    def excuse_delay(self) -> None:
+        """Expect the next frame only from now on, because the camera was not asked for one."""
+        if self._awaited_since_s is not None:
+            self._awaited_since_s = monotonic()
 
     @property
     def frame_s(self) -> float:
@@ -36,7 +52,7 @@ class PreviewFeed:
         analysis `is_behind`, every other frame is left out unless it has a new guide, because
         drawing it would delay the verdict.
         """
-        now_s = monotonic()
+        now_s = self._awaited_since_s = monotonic()
         motion = frame.cue.seen.motion
         # Without a motion, this frame has too little in common with the last one to compare them.
         may_have_moved = motion is None or math.hypot(*motion.pan) > MAX_IDLE_PAN

@@ -305,6 +305,7 @@ class ViewfinderServer:
     async def _send_updates(self, viewer: _Viewer) -> None:
         """Send the latest update whenever there is a new one and the browser is ready for it."""
         sent_frame = None
+        is_drawn = True
         with suppress(ConnectionError):
             while True:
                 await viewer.window.acquire()
@@ -314,9 +315,14 @@ class ViewfinderServer:
                 frame = self._update.frame
                 if frame is not None and frame is not sent_frame:
                     sent_frame = frame
-                    if (jpeg := await self._encode(frame, FRAME_QUALITY)) is not None:
+                    jpeg = await self._encode(frame, FRAME_QUALITY)
+                    is_drawn = jpeg is not None
+                    if jpeg is not None:
                         await viewer.websocket.send_bytes(jpeg)
-                await viewer.websocket.send_str(msgspec.json.encode(self._update.content).decode())
+                content = self._update.content
+                if not is_drawn:  # The page still has an older frame.
+                    content = replace(content, is_live=False)
+                await viewer.websocket.send_str(msgspec.json.encode(content).decode())
 
 
 async def _serve_static_file(request: web.Request) -> web.Response:

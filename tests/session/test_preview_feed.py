@@ -1,13 +1,17 @@
 """Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
+from threading import Event
 from time import monotonic, sleep
 from typing import Any
+from unittest.mock import patch
 
 import numpy as np
 import pytest
 from support.factories.cues import make_preview, seen, tag
+from support.factories.states import live_frame
 from support.requests import SHOOT, STOP_PREVIEW, ask
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
@@ -82,6 +86,44 @@ def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
         pass
     walk.camera.next_preview = PREVIEW
     assert wait_for_cue(walk).cue.seen.aimed == tag(11)
+
+
+@pytest.mark.parametrize("is_hung", [False, True])
+def test_picture_is_lost_until_frames_come_again(
+    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch, is_hung: bool
+) -> None:
+    now_s = [0.0]
+    monkeypatch.setattr(previews, "monotonic", lambda: now_s[0])
+    monkeypatch.setattr("fieldcam.session.walk.WATCH_EVERY_S", 0.01)
+    has_failed, is_repaired = Event(), Event()
+
+    def fail(deadline_s: float) -> None:
+        has_failed.set()
+        if is_hung:
+            is_repaired.wait()
+
+    walk.start()
+    walk.send(MANUAL)
+    wait_for_cue(walk)
+    with patch.object(walk.camera, "preview", fail):
+        has_failed.wait()
+        now_s[0] += 2.0
+        assert walk.listener.until(lambda state: state.is_picture_lost).camera is CameraState.READY
+    is_repaired.set()
+    walk.listener.until(lambda state: not state.is_picture_lost)
+
+
+def test_only_a_camera_that_owes_a_frame_is_overdue(monkeypatch: pytest.MonkeyPatch) -> None:
+    now_s = [0.0]
+    monkeypatch.setattr(previews, "monotonic", lambda: now_s[0])
+    feed = PreviewFeed(lambda frame: None)
+    answers = []
+    for step in feed.excuse_delay, partial(feed.show, live_frame()), feed.excuse_delay:
+        step()
+        answers.append(feed.is_overdue)
+        now_s[0] += 2.0
+        answers.append(feed.is_overdue)
+    assert answers == [False, False, False, True, False, True]
 
 
 def test_replugged_camera_is_found(walk: WalkHarness) -> None:

@@ -28,6 +28,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InputError, StorageFullError
 from fieldcam.session.messages import CorruptionFound, StorageFailed
 from fieldcam.tui.screens.walk_screen import WalkScreen
+from fieldcam.tui.sound import Tune
 from fieldcam.tui.viewfinder.control import Viewfinder
 from fieldcam.tui.viewfinder.link_dialog import LinkDialog, QrSketch
 from fieldcam.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
@@ -175,6 +176,23 @@ def test_pause_stops_the_preview_until_either_side_resumes() -> None:
         await wait_until(lambda: driven.walk.preview == "automatic")
 
     drive(SMALL, script)
+
+
+def test_picture_that_has_stopped_is_removed_and_heard_each_time() -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        for _ in range(2):
+            await driven.send(AIM, live_frame(Guide.HOLD))
+            assert phone.content.is_live
+            await driven.send(replace(AIM, is_picture_lost=True))
+            content = phone.content
+            assert (content.is_live, content.gauge, content.headline) == (
+                False,
+                None,
+                "✗ NO PICTURE",
+            )
+
+    assert drive(SMALL, script).sound.played == [Tune.TROUBLE] * 2
 
 
 def test_pause_moves_no_button_under_the_finger(tmp_path: Path) -> None:

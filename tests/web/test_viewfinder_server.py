@@ -4,6 +4,7 @@ import asyncio
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from http.client import HTTPConnection
 from pathlib import Path
 from unittest.mock import Mock, patch
@@ -207,9 +208,9 @@ def test_garbage_is_not_logged(server: ViewfinderServer, caplog: pytest.LogCaptu
 def test_band_arrives_although_its_frame_fails(server: ViewfinderServer) -> None:
     async def check() -> None:
         async with pair_client(server.link) as page:
-            update = PageUpdate(PageContent("#fff", "DONE", ""), frame=Mock(side_effect=KeyError))
-            server.publish(update)
-            assert await page.receive() == update.content and server.problem
+            content = PageContent("#fff", "DONE", "", is_live=True)
+            server.publish(PageUpdate(content, frame=Mock(side_effect=KeyError)))
+            assert await page.receive() == replace(content, is_live=False) and server.problem
 
     asyncio.run(check())
 

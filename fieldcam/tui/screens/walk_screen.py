@@ -143,11 +143,10 @@ class WalkScreen(RoutePage, CheckingPage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is None or _get_progress(self.state) != _get_progress(state):
             self._wants_check = None
-        was_lost = self.state is not None and self.state.camera is CameraState.LOST
-        if was_lost and state.camera is not CameraState.LOST:
+        if self.state is not None and _is_blind(self.state) and not _is_blind(state):
             self._heard = None  # A second loss must be heard too.
         super().show(state)
-        if state.camera is CameraState.LOST:
+        if _is_blind(state):
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
         loaded = self._loaded_for
@@ -334,6 +333,10 @@ class WalkScreen(RoutePage, CheckingPage):
     def _save_tag(self, text: str | None) -> None:
         if text:
             self.walk.do(captures.correct_tag, int(text))
+
+
+def _is_blind(state: WalkState) -> bool:
+    return state.camera is CameraState.LOST or state.is_picture_lost
 
 
 def _get_progress(state: WalkState) -> object:

@@ -162,6 +162,9 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline = "NO CAMERA"
         sentence = f"{cause} Press {get_key_label('M')} to use calipers."
+    elif state.is_picture_lost and state.camera is CameraState.READY:
+        headline = "NO PICTURE"
+        sentence = "The camera sends no usable frames. Check its cable, and use no hub."
     elif state.analysis.state is AnalysisState.STOPPED:
         headline = "NO ANALYSIS"
         sentence = f"The analysis stopped. {restart} Space saves photos."
