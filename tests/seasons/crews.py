@@ -250,7 +250,9 @@ class Crew:
         if is_doubted and on_tree and not self._shows_own_fruit(tag_id):
             return
         has_views = bool(self._load_list(tag_id).used)
-        is_asked = tag_id in self.walk.state.season.choose_clusters_to_count(self.day)
+        season = self.walk.state.season
+        is_sheet = season.get_scan(tag_id, self.day).is_calipered and not has_views
+        is_asked = tag_id in season.choose_clusters_to_count(self.day) and not is_sheet
         if (orchard.happens(Behavior.COUNT, 0.9) and is_asked) or not (on_tree or has_views):
             self.command(counts.enter_count, tag_id, self.day, on_tree)
             orchard.counted[tag_id, self.day] = on_tree
