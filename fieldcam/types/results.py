@@ -37,6 +37,8 @@ SURFACE_FRACTION = 0.7
 """
 TYPICAL_DIAMETER_MM = 8.0
 """The diameter that is assumed in placing a fruitlet that has no size."""
+MAX_OUTLINE_BOXES = 1.5
+"""The longest plausible outline of a fruit without a size, relative to its box."""
 TAP_RADIUS = 1.1
 """A tap means a ring if it is within this many of its radii."""
 
@@ -230,10 +232,14 @@ class Detection:
         return max(0.4 * math.sqrt(abs((x1 - x0) * (y1 - y0))), 2.0)
 
     def get_outline(self) -> Ellipse:
-        """Return its fitted outline, or a circle in its box if it has none."""
+        """Return its fitted outline, or a circle in its box if it has no plausible one."""
         x0, y0, x1, y1 = self.box_px
         side_px = max(x1 - x0, y1 - y0)
-        return self.outline or Ellipse(self.center_px, side_px, side_px, 0.0)
+        # An ellipse through a short arc can be many times larger than the fruit.
+        is_wild = self.outline is not None and self.outline.major_px > MAX_OUTLINE_BOXES * side_px
+        if self.outline is None or (is_wild and self.diameter_mm is None):
+            return Ellipse(self.center_px, side_px, side_px, 0.0)
+        return self.outline
 
     def strip_depth(self) -> "Detection":
         """Return the fruit without its size, 3D data and cluster, flagged as NO_DEPTH."""

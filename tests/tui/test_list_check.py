@@ -11,7 +11,7 @@ import pytest
 from support.checking import Checker, open_check
 from support.exchange import send_all
 from support.factories.clusters import FIRST_DAY, Pose, Sphere, later, made_view, ring, zigzag
-from support.factories.results import encoded
+from support.factories.results import encoded, made_fruitlet
 from support.requests import apply, do, on, one_more
 from support.walks.stored import StoredWalk, small_store
 
@@ -31,6 +31,7 @@ from fieldcam.types import (
     AnalysisResult,
     Detection,
     DetectionRef,
+    Ellipse,
     Flag,
     Presence,
     Reason,
@@ -39,7 +40,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.types.results import PointPx, SpanPx, find_tapped
 from fieldcam.types.scans import MOVES, Ambiguity, FruitletList, NextStep, ScanOutcome
 
 pytestmark = pytest.mark.integration
@@ -133,6 +134,12 @@ def test_gray_ring_joins_with_all_of_its_views(made: StoredWalk) -> None:
     assert check.listed.unaided == 6
     check.press(Control.CONFIRM)
     assert (check.listed.next_step, check.listed.unaided) == (NextStep.DONE, 6)
+
+
+def test_wild_outline_of_an_unsized_fruit_takes_no_tap_beside_it() -> None:
+    wild = replace(made_fruitlet(0, (100.0, 100.0), None), outline=Ellipse((130, 100), 200, 90, 0))
+    assert find_tapped([wild], (160.0, 100.0)) is None
+    assert find_tapped([wild], (102.0, 100.0)) is wild
 
 
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
