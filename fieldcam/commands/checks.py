@@ -19,7 +19,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.journal import events
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import Answer, Detection, DetectionRef, EntryId, Presence, cluster_name
-from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome
+from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
 
 LIST_CHANGED = "The list has just changed. Look at it again."
 
@@ -174,9 +174,11 @@ def call_bare(visit: OpenVisit, shown: ShownList) -> CommandOutcome:
     if visit.now.season.get_scan(shown.tag_id, shown.day).has_counted_fruit:
         raise CommandRefusedError("Somebody has counted fruit here. Correct that count first.")
     outcome = _record_confirmation(visit, shown, [], is_complete=True)
-    if remaining := visit.now.season.load_list(shown.tag_id, shown.day).present:
-        fruit = format_count(remaining, "fruitlet")
-        raise CommandRefusedError(f"The list has {fruit} from a person. Remove that first.")
+    rows = visit.now.season.load_list(shown.tag_id, shown.day).fruitlets
+    if remaining := [row for row in rows if row.is_present]:
+        raise CommandRefusedError(
+            f"First remove {format_numbers(remaining)}, which a person added."
+        )
     return outcome
 
 
@@ -266,11 +268,14 @@ def _describe_confirmation(visit: OpenVisit, shown: ShownList) -> CommandOutcome
     """Say what has followed from a confirmation, and end the scan if it is today's."""
     listed = visit.now.season.load_list(shown.tag_id, shown.day)
     name = cluster_name(shown.tag_id).capitalize()
+    fallen = [row for row in listed.missing if row.presence is Presence.FALLEN]
     message = f"{name}: confirmed {format_count(listed.present, 'fruitlet')}."
     if listed.outcome is ScanOutcome.BARE:
         message = f"{name} is bare."
+    elif listed.ambiguity is Ambiguity.UNLIKE_LATER_VISIT:
+        message += " It stays out of the forecast. If the later list is the wrong one, reopen that."
     elif listed.outcome is ScanOutcome.UNKNOWN and not listed.is_link_in_doubt:
         message += " The scan is still left out of the forecast."
-    elif fallen := [row for row in listed.missing if row.presence is Presence.FALLEN]:
+    elif listed.is_complete and fallen:
         message += f" {format_numbers(fallen).capitalize()} fell."
     return CommandOutcome(message, finished=shown.tag_id if shown.day == visit.now.day else None)

@@ -151,7 +151,7 @@ class ListCheck:
         self._capture: EntryId | None = None
         """The view on the screen, which changes only on request."""
         self._windows: dict[EntryId, Window] = {}
-        """The part of each view that was shown first. A tap must not move it."""
+        """The part of each view that is shown. A tap must not move the one on the screen."""
         self._step: _Step | None = None
         self._awaited_span: SpanPx | None = None
         """The circle that is being measured. Later ones wait for its answer."""
@@ -168,6 +168,9 @@ class ListCheck:
         self._is_at_tree = is_at_tree
         if photos is None or before is None or _get_rows(before) != _get_rows(photos):
             self._step = None
+            self._windows = {
+                key: kept for key, kept in self._windows.items() if key == self._capture
+            }
         ids = [photo.id for photo in photos.photos] if photos else []
         if photos is not None and self._capture not in ids:
             best = photos.shown.listed.best_view
@@ -251,15 +254,19 @@ class ListCheck:
         photo = self._photo
         gray = list_unlisted(photo, self._listed)
         numbered = [fruitlet for fruitlet in photo.target if fruitlet.id in photo.numbers]
+        gaps_px: dict[int | DetectionRef, float] = {}
         if (tapped := find_tapped([*numbered, *gray], point_px)) is not None:
-            return photo.numbers.get(tapped.id) or DetectionRef(photo.id, tapped.id)
+            target = photo.numbers.get(tapped.id) or DetectionRef(photo.id, tapped.id)
+            gaps_px[target] = math.dist(tapped.get_outline().center_px, point_px)
         for row in self._listed.fruitlets:
             outline = dict(row.expected).get(photo.id)
             if not row.refs or outline is None:
                 continue
-            if math.dist(outline.center_px, point_px) <= TAP_RADIUS * outline.major_px / 2:
-                return row.number
-        return None
+            gap_px = math.dist(outline.center_px, point_px)
+            # A detected fruit comes first, unless the tap was on this ring's label.
+            if gap_px <= (0.0 if tapped else TAP_RADIUS * outline.major_px / 2):
+                gaps_px[row.number] = gap_px
+        return min(gaps_px, key=gaps_px.__getitem__, default=None)
 
     def _select_next(self, by: int) -> None:
         listed = self._listed
@@ -361,7 +368,7 @@ class ListCheck:
             self._listed,
             PhotoSketch(photo, marks, self._window),
             subject=(_get_rows(self.photos), type(step), chosen),
-            tally=text.format_tally(self._listed),
+            tally=text.format_tally(self._listed.conclude()),
             caption=" ".join("●" if other is photo else "○" for other in photos),
             steps=turns if len(photos) > 1 else (),
         )
@@ -417,8 +424,10 @@ class ListCheck:
         earlier = sketch_photo(self.photos.earlier, Tone.BUSY)
         if earlier is not None and earlier.shown.result is not None:
             earlier = replace(earlier, window=frame_cluster(earlier.shown, earlier.marks.rings))
+        window = frame_cluster(self._photo, view.sketch.marks.rings)
         return replace(
             view,
+            sketch=replace(view.sketch, window=window),
             band=Band(Tone.ASK, "? SAME CLUSTER", text.LINK_QUESTION),
             tally="",
             earlier=earlier,
@@ -448,7 +457,7 @@ class ListCheck:
             )
             return replace(view, band=band, main=(bare,))
         choices = tuple(
-            Action(None, str(row.number), partial(self.select, row.number))
+            Action(None, text.format_missing(row), partial(self.select, row.number))
             for row in self._listed.missing
         )
         return replace(view, band=Band(Tone.ASK, "? HIDDEN", "Which one is hidden?"), main=choices)
@@ -462,7 +471,7 @@ class ListCheck:
         if self._listed.is_confirmed:
             sentence = "The list is confirmed."
         elif checks.can_remove(row):
-            sentence = "Remove it if it is not a fruitlet of this cluster."
+            sentence = text.format_choice(row, self._photo.id)
             actions.append(
                 Action(Control.REMOVE, "Remove", partial(self._send, checks.remove, pick))
             )
@@ -498,7 +507,9 @@ class ListCheck:
             use = partial(self._send, checks.add_outline, outline, step.pick)
             main = (Action(Control.CONFIRM, f"Use {size}", use),)
         elif step.measured is not None:
-            sentence = f"{step.measured.problem or 'It has no depth here.'} Try another view."
+            sentence = (
+                f"{step.measured.problem or 'It has no depth.'} Go back, and try another view."
+            )
         others = view.others
         if step.pick is None:
             no_size = partial(self._list_without_size, step.circle)

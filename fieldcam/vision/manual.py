@@ -107,8 +107,9 @@ def _measure_span(
     cloud = compute_cloud(mask, window, calibration, parameters.clouds)
     if size is None or cloud.centroid_mm is None:
         raise InputError(
-            f"There is no reliable depth between the edges at {x:.0f},{y:.0f}.",
-            "Both cameras must see the fruitlet. Check the marks, or retake the photo.",
+            "There is no reliable depth between these edges.",
+            f"Both cameras must see the fruitlet at {x:.0f},{y:.0f}. Check the marks, or retake the"
+            " photo.",
         )
     if not parameters.sizing.min_diameter_mm <= size[0] <= parameters.sizing.max_diameter_mm:
         raise InputError(

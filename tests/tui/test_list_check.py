@@ -142,6 +142,29 @@ def test_wild_outline_of_an_unsized_fruit_takes_no_tap_beside_it() -> None:
     assert find_tapped([wild], (102.0, 100.0)) is wild
 
 
+def test_label_of_a_covered_fruitlet_selects_it(made: StoredWalk) -> None:
+    """Its thin ring lies within the ring of the fruit in front of it."""
+    behind = Sphere(7, ring()[0].center_mm + np.array([1.0, 0, 14]), 5.0)
+    scan(made, 0, ring(), [0])
+    check = open_check(scan(made, 0, [*ring(), behind], [35, -35]))
+    while check.view.sketch.shown.id != check.listed.used[0]:
+        check.press(Control.RIGHT)
+    (thin,) = (mark for mark in check.view.sketch.marks.rings if mark.is_minor)
+    assert check.tap(thin.outline.center_px).chosen == int(thin.text)
+
+
+def test_question_about_the_link_shows_all_of_the_list(made: StoredWalk) -> None:
+    scan(made, 0, ring())
+    check = open_check(scan(made, 4, zigzag()))
+    with patch("fieldcam.tui.list_check.frame_cluster", return_value=((0.0, 0.0), 10.0)):
+        assert check.view.sketch.window == ((0.0, 0.0), 10.0)
+    sketch = check.press(Control.CONFIRM).sketch
+    assert sketch.window is not None
+    center_px, side_px = sketch.window
+    offsets_px = np.array([mark.outline.center_px for mark in sketch.marks.rings]) - center_px
+    assert np.abs(offsets_px).max() < side_px / 2
+
+
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
     check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
     with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
@@ -188,8 +211,10 @@ def test_falls_lapse_with_the_retake_of_a_confirmed_list(made: StoredWalk) -> No
     """All earlier fruitlets fell according to it, which must not leave the cluster bare."""
     scan(made, 0, ring())
     visit = scan(made, 4, zigzag(), [0])
-    open_check(visit).press(Control.CONFIRM, Control.CONFIRM)
+    check = open_check(visit)
+    check.press(Control.CONFIRM, Control.CONFIRM)
     assert visit.now.load_list(TAG).count(Presence.FALLEN)
+    check.press(Control.REOPEN)
     apply(visit, do(retake), confirmed=True)
     assert visit.now.route.get_state(TAG) is ScanState.TODO
     assert not visit.now.load_list(TAG).count(Presence.FALLEN)
@@ -265,7 +290,7 @@ def test_hidden_keeps_or_adds_a_fruitlet_and_asks_for_one_view(
     assert check.listed.next_step not in MOVES
     check.press(Control.HIDDEN)
     if numbers:
-        assert check.labels == numbers
+        assert [label.split()[0] for label in check.labels] == numbers
         check.select(6)
     assert check.listed.fruitlets[-1].presence is Presence.SEEN
     assert check.listed.present == shown + 1 and check.listed.next_step.is_move

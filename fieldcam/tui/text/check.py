@@ -1,8 +1,8 @@
 """The words of a check: why a list needs one, and what confirming it says."""
 
 from fieldcam.commands.checks import format_numbers
-from fieldcam.types import Presence
-from fieldcam.types.scans import Ambiguity, FruitletList
+from fieldcam.types import EntryId, Presence
+from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet
 
 AMBIGUITIES = {
     Ambiguity.WHICH_CLUSTER: "This may be a neighbor.",
@@ -11,7 +11,7 @@ AMBIGUITIES = {
     Ambiguity.UNLIKE_LATER_VISIT: "A later visit shows another cluster.",
 }
 TAP_HINT = "Tap a fruitlet to add or correct it."
-LINK_QUESTION = "Do both pictures show the same cluster?"
+LINK_QUESTION = "Is the ringed fruit in both pictures one cluster?"
 
 
 def format_reason(listed: FruitletList) -> str:
@@ -25,8 +25,12 @@ def format_reason(listed: FruitletList) -> str:
     for row in listed.fruitlets:
         if row.may_be is not None:
             return f"Number {row.number}, sized by hand, may be {row.may_be}. Remove it if so."
-    if listed.unsettled:
-        return f"{name_unsettled(listed)} no size. {TAP_HINT}"
+    if unsized := [row for row in listed.unsettled if row.is_present]:
+        verb = "have" if len(unsized) > 1 else "has"
+        return f"{format_numbers(unsized).capitalize()} {verb} no size. {TAP_HINT}"
+    if missing := listed.unsettled:
+        verb = "were" if len(missing) > 1 else "was"
+        return f"{format_numbers(missing).capitalize()} {verb} not found. {TAP_HINT}"
     if listed.is_changed:
         return "Confirm the list once it is right."
     return f"Few angles were usable, so one may be hidden. {TAP_HINT}"
@@ -36,6 +40,20 @@ def name_unsettled(listed: FruitletList) -> str:
     """Begin a sentence about the unsettled fruitlets, as in "Numbers 3 and 5 have"."""
     verb = "have" if len(listed.unsettled) > 1 else "has"
     return f"{format_numbers(listed.unsettled).capitalize()} {verb}"
+
+
+def format_choice(row: ListedFruitlet, view: EntryId) -> str:
+    """Say what can be done with a fruitlet that was selected in a view."""
+    if row.refs and all(ref.view != view for ref in row.refs):
+        return "Other views show it, and the thin ring is where it should be."
+    if row.refs and row.diameter_mm is None:
+        return "Measure it, or remove it if it is not this cluster's."
+    return "Remove it if it is not a fruitlet of this cluster."
+
+
+def format_missing(row: ListedFruitlet) -> str:
+    """Name a fruitlet of the last visit, with its size then."""
+    return f"{row.number}" if row.last_mm is None else f"{row.number} (was {row.last_mm:.1f})"
 
 
 def format_confirmation(listed: FruitletList, is_at_tree: bool) -> str:

@@ -51,7 +51,9 @@ Window = tuple[Point, float]
 """The center and the side of a square part of a photo, in image pixels."""
 CHECK_FIELD_MM = 100.0
 """A check's picture shows at least this much, so that it includes a fruit that has no ring."""
-CHECK_MARGIN = 1.25
+CHECK_MARGIN = 1.1
+STALK_MM = 20.0
+"""The room around each ring, in which the stalks show whether the fruit has one spur."""
 TYPICAL_MM = 8.0
 BADGE_ROUNDNESS = 0.22
 SAME_VIEW_DEG = 8.0
@@ -258,7 +260,9 @@ def frame_cluster(shown: DisplayedCapture, rings: Sequence[Ring]) -> Window:
     """Return the square of an analyzed photo that has some rings, its tag and room around them."""
     assert shown.result is not None
     camera = shown.result.calibration
-    points = list_extremes(rings)
+    reach_px = estimate_width_px(shown, STALK_MM)
+    centers_px = [ring.outline.center_px for ring in rings]
+    points = [(x + offset, y + offset) for x, y in centers_px for offset in (-reach_px, reach_px)]
     if shown.result.tag is not None:  # The tag tells which spur is meant.
         points.append(shown.result.tag.center_px)
     if not rings:
