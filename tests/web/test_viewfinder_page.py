@@ -148,6 +148,9 @@ def test_operator_adds_removes_measures_and_confirms_by_touch(walk: WalkHarness)
             await check_layout(page)
             await tap_photo(page, walk, NEIGHBOR)
             await wait_for_band(page, "6 of")
+            last_row, room = [await page.locator(e).last.bounding_box() for e in (".size", "main")]
+            assert last_row and room
+            assert last_row["y"] + last_row["height"] <= room["y"] + room["height"]
             assert walk.now.load_list(TAG).present == 6
             await tap_photo(page, walk, NEIGHBOR)
             await page.locator(".card img").nth(1).wait_for()

@@ -9,6 +9,7 @@ const TAP_GUARD_MS = 700;
 
 // A touch this near one of the circle's two handles resizes it. Any other moves it.
 const HANDLE_REACH_PX = 28;
+const MAX_ROOMY_ROWS = 4;
 
 const byId = (id) => document.getElementById(id);
 const clip = (fraction) => Math.min(Math.max(fraction, 0), 1);
@@ -205,6 +206,7 @@ function showContent(content) {
   showGauge(content.gauge);
   showDirections(content.directions);
   showList("rows", content.rows, createRow);
+  byId("rows").classList.toggle("crowded", content.rows.length > MAX_ROOMY_ROWS);
   showPhotos(content.photos);
   const [back, forth] = content.steps?.buttons ?? [];
   showList("steps", back ? [back, { caption: content.steps.caption }, forth] : [], createStep);
