@@ -11,29 +11,18 @@ from typing import NamedTuple, Self
 
 import cv2
 import numpy as np
-from numpy.lib.stride_tricks import sliding_window_view
 
 from fieldcam.phone.outlines import OutlinedView
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import ImageU8
 from fieldcam.types.passes import OutlineRef, Track
+from fieldcam.vision.templates import FRUIT_PX, Image, compare_template, cut_template, find_match
 
-Image = cv2.typing.MatLike
-FRUIT_PX = 14
-"""Frames in which a typical fruit is wider are reduced, because that is faster and no worse."""
-PATCH_RADIUS = 0.55
-"""In widths of the fruit, as are the next two. A smooth fruit has nothing to match but its rim."""
 SEARCH_RADIUS = 0.75
-"""How far from its predicted place a patch is searched for."""
+"""How far from its predicted place a patch is searched for, in widths of the fruit."""
 MAX_MATCH_DISTANCE = 0.35
-"""How near to an outline's center a patch must arrive."""
+"""How near to an outline's center a patch must arrive, in the same unit."""
 MAX_WIDTH_RATIO = 1.35
-MAX_DIFFERENCE = 30
-"""The cap on a pixel's difference, out of 255, so that a bright background cannot drag a patch."""
-LOST_DIFFERENCE = 0.6 * MAX_DIFFERENCE
-"""A patch is lost if its pixels differ by more on average."""
-CACHE_BYTES = 100_000
-"""The size of the patches compared in one step, chosen to fit the processor's cache."""
 TEMPLATE_MOMENTUM = 0.7
 """The weight of the earlier frames in a template. The fruit stays in it, and the rest fades."""
 
@@ -127,41 +116,16 @@ def _track_patches(
 
 def _find_patch(before: Image, after: Image, patch: _Patch, shift_px: F64) -> _Patch | None:
     """Find a patch in the next frame near its predicted shift, or return None if it is lost."""
-    side = 2 * max(round(PATCH_RADIUS * patch.width_px), 2) + 1
     reach = math.ceil(SEARCH_RADIUS * patch.width_px)
     expected_px = patch.center_px + shift_px
     if (expected_px < 0).any() or (expected_px >= after.shape[1::-1]).any():
         return None
-    template = cv2.getRectSubPix(before, (side, side), patch.center_px.tolist())
+    template = cut_template(before, patch.center_px, patch.width_px)
     if patch.template is not None:
         template = cv2.addWeighted(
             patch.template, TEMPLATE_MOMENTUM, template, 1 - TEMPLATE_MOMENTUM, 0
         )
-    window = cv2.getRectSubPix(after, (side + 2 * reach, side + 2 * reach), expected_px.tolist())
-    differences = _compare_patches(window, template)
-    least, _, (x, y), _ = cv2.minMaxLoc(differences)
-    is_at_edge = not (0 < x < 2 * reach and 0 < y < 2 * reach)
-    if is_at_edge or least > LOST_DIFFERENCE:
+    offset_px = find_match(compare_template(after, template, expected_px, reach))
+    if offset_px is None:
         return None
-    # The differences rise like a V around their minimum, which places it between the pixels.
-    low, _, high = np.array([differences[y, x - 1 : x + 2], differences[y - 1 : y + 2, x]]).T
-    fraction = (low - high) / (2 * (np.maximum(low, high) - least)).clip(min=1e-6)
-    return _Patch(expected_px + np.array([x, y]) - reach + fraction, patch.width_px, template)
-
-
-def _compare_patches(window: Image, template: Image) -> F64:
-    """Return a round template's mean absolute difference at each offset in a search window."""
-    side = len(template)
-    windows = sliding_window_view(window.reshape(len(window), -1), (side, 3 * side))[:, ::3]
-    is_in_patch = cv2.getStructuringElement(cv2.MORPH_ELLIPSE, (side, side)).repeat(3)
-    # A few rows of offsets at a time fit the processor's cache. Skipping any offset loses links.
-    rows = min(max(CACHE_BYTES // windows[0].size, 1), len(windows))
-    templates = np.tile(template.ravel(), (rows * windows.shape[1], 1))
-    caps = np.tile(MAX_DIFFERENCE * is_in_patch, (len(templates), 1))
-    sums = []
-    for first in range(0, len(windows), rows):
-        patches = windows[first : first + rows].reshape(-1, template.size)
-        differences = cv2.absdiff(patches, templates[: len(patches)])
-        capped = cv2.min(differences, caps[: len(patches)])
-        sums.append(cv2.reduce(capped, 1, cv2.REDUCE_SUM, dtype=cv2.CV_32S))
-    return np.asarray(np.vstack(sums) / np.count_nonzero(is_in_patch)).reshape(windows.shape[:2])
+    return _Patch(expected_px + offset_px - reach, patch.width_px, template)
