@@ -164,6 +164,20 @@ class CalibratedCamera:
         )
         return np.asarray(raw_px, np.float64).reshape(-1, 2)
 
+    def project_to_preview_px(self, points_mm: Floats) -> Floats:
+        """Map (N, 3) points in the rectified left frame to the first raw image, which is live."""
+        if self.rectifier is None:
+            return self.calibration.project(points_mm)
+        rig = self.rectifier.rig
+        lens = rig.left
+        if rig.is_swapped:
+            lens = rig.right
+            points_mm = points_mm - np.array([self.calibration.baseline_mm, 0, 0])
+        raw_px, _ = cv2.projectPoints(
+            points_mm @ lens.rotation, np.zeros(3), np.zeros(3), lens.camera_matrix, lens.distortion
+        )
+        return np.asarray(raw_px, np.float64).reshape(-1, 2)
+
     def from_raw_px(self, points_px: Floats) -> Floats:
         """Map (N, 2) x, y positions from the raw image to the rectified left image."""
         if self.rectifier is None:

@@ -1,12 +1,14 @@
 """What a live preview shows about the aim, and what the operator should do about it."""
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from typing import Self
 
 import numpy as np
 
-from fieldcam.types import Calibration, Floats, TagPose
+from fieldcam.types import Calibration, EntryId, Floats, TagPose
 from fieldcam.types.scans import FruitletList, NextStep
 
 AIM_MM = 80.0
@@ -81,6 +83,50 @@ class DirectionMap:
 
 
 @dataclass(frozen=True, slots=True)
+class RingFruitlet:
+    """A listed fruitlet as one view saw it, in that view's camera frame."""
+
+    number: int
+    center_mm: tuple[float, float, float]
+    diameter_mm: float | None
+    is_detected: bool
+    """Whether this view shows it, and not only others."""
+
+
+@dataclass(frozen=True, slots=True)
+class RingSource:
+    """The fruitlets of a list in its last view, from which their live rings start."""
+
+    time_s: float
+    """The time of the preview at which that view was taken."""
+    fruitlets: tuple[RingFruitlet, ...]
+
+    @classmethod
+    def from_list(cls, listed: FruitletList, times_s: Mapping[EntryId, float]) -> Self | None:
+        """Return the source, or None if the list has no fruit or its last view no time."""
+        if not listed.used or (view := listed.used[-1]) not in times_s:
+            return None
+        fruitlets = []
+        for row in listed.fruitlets:
+            if row.refs and row.place_mm is not None:
+                is_detected = any(ref.view == view for ref in row.refs)
+                fruitlets.append(
+                    RingFruitlet(row.number, row.place_mm, row.diameter_mm, is_detected)
+                )
+        return cls(times_s[view], tuple(fruitlets)) if fruitlets else None
+
+
+@dataclass(frozen=True, slots=True)
+class LiveRing:
+    """Where a listed fruitlet is in a live frame, in the pixels of the full, raw image."""
+
+    number: int
+    center_px: tuple[float, float]
+    width_px: float
+    diameter_mm: float | None
+
+
+@dataclass(frozen=True, slots=True)
 class PreviewResult:
     """The tags in a preview. Their image positions are in the pixels of the small image."""
 
@@ -89,6 +135,8 @@ class PreviewResult:
     """The calibration of the full image, or None if the camera has none."""
     motion: ImageMotion | None = None
     """The motion since the previous preview, or None if the two have too little in common."""
+    rings: tuple[LiveRing, ...] = ()
+    """They are only for display."""
 
     @property
     def aimed(self) -> TagPose | None:

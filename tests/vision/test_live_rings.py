@@ -1,0 +1,98 @@
+"""The live rings on drawn fruit that turns, shifts, and passes behind a leaf."""
+
+import math
+from collections.abc import Container
+from dataclasses import replace
+
+import cv2
+import numpy as np
+import pytest
+from support.factories.results import CAMERA
+
+from fieldcam.calibration.rectification import CalibratedCamera, Rectifier
+from fieldcam.calibration.rig import RigLens, StereoRig
+from fieldcam.types import Floats
+from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource
+from fieldcam.vision.live_rings import LiveFrame, RingFollower
+
+MIDDLE_MM = np.array([0.0, 0.0, 440.0])
+OFFSETS_MM = np.array([(-15.0, 0, -12), (0, -12, 14), (16, 4, 0), (-1, 13, -2)])
+DIAMETER_MM, STEP, TURN_DEG = 8.0, 2, 2.0
+WIDTH_PX = DIAMETER_MM * CAMERA.px_per_mm(440)
+SOURCE = RingSource(
+    0.0,
+    tuple(
+        RingFruitlet(number, tuple(MIDDLE_MM + offset_mm), DIAMETER_MM, is_detected=True)
+        for number, offset_mm in enumerate(OFFSETS_MM)
+    ),
+)
+
+
+def locate_px(index: int) -> Floats:
+    """Return the fruit's (4, 2) true centers in a frame."""
+    rotation, _ = cv2.Rodrigues(np.radians([0, index * TURN_DEG, 0]))
+    sway_px = 25 * np.array([math.sin(index / 3), math.cos(index / 4) - 1])
+    return np.asarray(CAMERA.project(OFFSETS_MM @ rotation.T + MIDDLE_MM) + sway_px)
+
+
+def draw_frame(index: int, hidden: Container[int] = ()) -> LiveFrame:
+    image = np.full((CAMERA.height_px // STEP, CAMERA.width_px // STEP, 3), 20, np.uint8)
+    for number, center_px in enumerate(locate_px(index) / STEP):
+        if number not in hidden:
+            center = (16 * center_px).round().astype(int).tolist()
+            radius = round(16 * WIDTH_PX / STEP / 2)
+            cv2.circle(image, center, radius, (120, 170, 90), -1, cv2.LINE_AA, shift=4)
+    return LiveFrame(index / 8, image, STEP, ImageMotion(turn_deg=(0, TURN_DEG, 0)))
+
+
+def check_rings(rings: tuple[LiveRing, ...], index: int) -> None:
+    assert len(rings) == len(OFFSETS_MM)
+    misses_px = np.array([ring.center_px for ring in rings]) - locate_px(index)
+    assert np.abs(misses_px).max() < WIDTH_PX / 4
+
+
+@pytest.mark.parametrize("delay_frames", [0, 12])
+@pytest.mark.parametrize("is_gray", [False, True])
+def test_rings_catch_up_and_stay_on_fruit_that_is_hidden_for_a_while(
+    delay_frames: int, is_gray: bool
+) -> None:
+    follower = RingFollower()
+    for index in range(20):
+        frame = draw_frame(index, hidden=[1] if 5 < index < 15 else [])
+        if is_gray:
+            frame = frame._replace(image=frame.image[..., 1])
+        source = SOURCE if index >= delay_frames else None
+        rings = follower.follow(frame, source, CalibratedCamera(CAMERA))
+        if source is None:
+            assert not rings
+        else:
+            check_rings(rings, index)
+
+
+@pytest.mark.parametrize(("hidden", "last_frame"), [((0, 1, 2, 3), 2), ((0, 1, 2), 8)])
+def test_rings_go_once_too_little_fruit_agrees(hidden: tuple[int, ...], last_frame: int) -> None:
+    follower = RingFollower()
+    frames = (draw_frame(index, hidden if index > 2 else ()) for index in range(12))
+    shown = [bool(follower.follow(frame, SOURCE, CalibratedCamera(CAMERA))) for frame in frames]
+    assert shown == [index <= last_frame for index in range(12)]
+
+
+def test_view_without_a_frame_gets_no_rings() -> None:
+    unknown = replace(SOURCE, time_s=-1.0)
+    assert not RingFollower().follow(draw_frame(0), unknown, CalibratedCamera(CAMERA))
+
+
+@pytest.mark.parametrize("is_swapped", [False, True])
+def test_point_is_projected_into_the_first_raw_image(is_swapped: bool) -> None:
+    rotation = np.asarray(cv2.Rodrigues(np.radians([1.0, -2.0, 0.5]))[0], np.float64)
+    matrix = np.array([[1700.0, 0, 710], [0, 1700, 550], [0, 0, 1]])
+    plain = RigLens(matrix, np.zeros(5), np.eye(3))
+    first = RigLens(matrix, np.array([-0.2, 0.05, 0, 0, 0]), rotation)
+    lenses = (plain, first) if is_swapped else (first, plain)
+    rectifier = Rectifier(StereoRig(*lenses, CAMERA, is_swapped))
+    x, y = 400, 180
+    ray = np.array([x - CAMERA.cx_px, y - CAMERA.cy_px, CAMERA.focal_px]) / CAMERA.focal_px
+    point_mm = 440 * ray + np.array([CAMERA.baseline_mm * is_swapped, 0, 0])
+    maps = rectifier.right_maps if is_swapped else rectifier.left_maps
+    (found_px,) = CalibratedCamera(CAMERA, rectifier).project_to_preview_px(point_mm[None])
+    assert found_px == pytest.approx([source[y, x] for source in maps], abs=0.01)
