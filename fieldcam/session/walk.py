@@ -57,7 +57,7 @@ from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
 from fieldcam.store.store import Store
 from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.aiming import PreviewResult, RingSource
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
@@ -136,6 +136,12 @@ class LiveWalk:
         """Why the camera was last lost, or an empty string if it never was."""
         self._camera_notes: tuple[str, ...] = ()
         self._is_picture_lost = False
+        self._frame_s: float | None = None
+        """The time of the last live frame, on the camera's clock."""
+        self._fired_s: float | None = None
+        """What that time was when the latest photo was ordered."""
+        self._view_times_s: dict[EntryId, float] = {}
+        """The same for each photo since the latest pass began."""
         self._season_in_tables: object = None
         """The season for which the tables were last updated."""
 
@@ -167,7 +173,7 @@ class LiveWalk:
             preview=lambda *answer: self._inbox.put(_AnalyzedPreview(*answer)),
             pressed=self.shoot,
         )
-        previews = previews or PreviewProcess(WorkerConfig(None))
+        previews = self._preview_analyzer = previews or PreviewProcess(WorkerConfig(None))
         position = self._gps.get_position
         self._shutter = Shutter(
             store, visit, open_camera, previews, callbacks, deadline_s, calibration, position
@@ -384,6 +390,7 @@ class LiveWalk:
             return
         self._is_stale |= self._is_picture_lost
         self._is_picture_lost = False
+        self._frame_s = preview.time_s
         was_at_cluster = self._machine.is_at_cluster
         cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
         self._is_stale |= self._machine.is_at_cluster != was_at_cluster
@@ -427,6 +434,7 @@ class LiveWalk:
                 return
             self._shutter.fire(replace(shot, is_followed=photo.is_followed))
             is_fired = True
+            self._fired_s = self._frame_s if self._machine.is_live else None
             if shot.tag_id is not None and shot.view == 1:
                 self._tables.prepare(self._visit.now.season, shot.tag_id)
         finally:
@@ -491,6 +499,10 @@ class LiveWalk:
             gps=self._gps.poll_status(),
         )
         self._notify(messages.Changed(published))
+        # After a loop, the operator waits for the list, and the analysis needs the cores.
+        is_circling = machine.passing is not None or published.fruitlets.next_step.is_move
+        source = RingSource.from_list(fruitlet_list, self._view_times_s) if is_circling else None
+        self._preview_analyzer.follow(source)
         is_scanning = machine.passing is not None or self._results.tags
         if state.season is not self._season_in_tables and not is_scanning:
             self._season_in_tables = state.season
@@ -511,6 +523,9 @@ class LiveWalk:
         assert photo is not None  # The camera thread answers each shot once.
         if isinstance(message, messages.Saved) and self._role is PhotoRole.STARTS_PASS:
             self._first_view = message.capture.key
+            self._view_times_s.clear()
+        if isinstance(message, messages.Saved) and self._fired_s is not None:
+            self._view_times_s[message.capture.key] = self._fired_s
         self._machine.on_photo_finished(isinstance(message, messages.Saved))
         self._handle_camera_message(message)
         if isinstance(message, messages.Saved):

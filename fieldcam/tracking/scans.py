@@ -86,7 +86,7 @@ def list_fruitlets(tracking: Tracking, day: date) -> FruitletList:
         row = _list_fruitlet(track, scan, dict(_predict_outlines(position, reconstruction)))
         if day in track.visits and (lookalike := track.visits[day].may_be) is not None:
             row = replace(row, may_be=numbers[lookalike])
-        place_mm = _locate_fruitlet_by_tag(position, reconstruction)
+        place_mm = _locate_in_last_view(position, reconstruction)
         rows.append(replace(row, place_mm=place_mm, found_as=found_as.get(track.number)))
 
     positions = list(position_estimates.values())
@@ -307,21 +307,15 @@ def _predict_outlines(
         yield view.id, Ellipse((x, y), width_px, width_px, 0.0)
 
 
-def _locate_fruitlet_by_tag(
+def _locate_in_last_view(
     position: PositionEstimate | None, reconstruction: Reconstruction
 ) -> tuple[float, float, float] | None:
-    """Return a fruitlet's center in mm, in the tag's frame as the latest view with a tag saw it.
-
-    The live preview marks the fruitlet by it. Returns None if `position` is None, or if no view has
-    the tag's pose.
-    """
-    if position is None:
+    """Return a fruitlet's center in mm, in the last usable view's camera frame, if it has both."""
+    if position is None or not reconstruction.poses:
         return None
-    for view, pose in reversed(reconstruction.poses):
-        tag = view.result.tag
-        if tag is not None and tag.rotation is not None:
-            return _to_tag_frame(pose.apply(position.center_mm), tag)
-    return None
+    _, pose = reconstruction.poses[-1]
+    x, y, z = pose.apply(position.center_mm).round(2).tolist()
+    return x, y, z
 
 
 def _choose_final_step(

@@ -78,7 +78,7 @@ class WalkView:
         if self.frame is None:
             return None
         is_busy = self.frame.cue.guide is Guide.CIRCLE or self.state.waiting > 0
-        return LiveSketch(self.frame, mark_live(self.frame, self.state), is_busy)
+        return LiveSketch(self.frame, mark_live(self.frame), is_busy)
 
     @property
     def photo(self) -> PhotoSketch | None:

@@ -103,7 +103,7 @@ class ListedFruitlet:
     expected: tuple[tuple[EntryId, Ellipse], ...] = ()
     """Where it should be in each of today's usable views that does not show it."""
     place_mm: tuple[float, float, float] | None = None
-    """Its center in the frame of the tag as last photographed, for marking it in a live preview."""
+    """Its center in the camera frame of the last usable view, where its live ring starts."""
     confidence: float = 1.0
     """The probability that it is the fruitlet that had this number before."""
     is_confirmed: bool = False

@@ -14,11 +14,12 @@ from PIL import Image
 from fieldcam._util import system
 from fieldcam._util.subprocesses import FunctionProcess, SubprocessExitedError
 from fieldcam.errors import AnalysisError
-from fieldcam.types import Calibration, ImageU8, Preview
-from fieldcam.types.aiming import ImageMotion, PreviewResult
+from fieldcam.types import Calibration, Preview
+from fieldcam.types.aiming import ImageMotion, PreviewResult, RingSource
 from fieldcam.types.state import WorkerConfig
 
 if TYPE_CHECKING:
+    from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
 NICENESS = 3
@@ -33,6 +34,9 @@ class PreviewAnalyzer(Protocol):
     def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
         """Return a preview's tags and motion. `calibration` overrides the configured one."""
 
+    def follow(self, source: RingSource | None) -> None:
+        """Give the next previews rings on a list's fruitlets, or none. Any thread may call this."""
+
     def close(self) -> None:
         """Release its resources."""
 
@@ -45,6 +49,14 @@ class PreviewProcess:
         self._process: FunctionProcess | None = None
         self._last: tuple[Preview, Calibration | Path | None, PreviewResult] | None = None
         """The last preview, with its calibration and its result."""
+        self._source: RingSource | None = None
+        self._keeps_frames = False
+        """Whether rings may be wanted, which start at an earlier frame."""
+
+    def follow(self, source: RingSource | None) -> None:
+        """Give the next previews rings on a list's fruitlets, or none. Any thread may call this."""
+        self._source = source
+        self._keeps_frames = True
 
     def analyze(self, preview: Preview, calibration: Calibration | Path | None) -> PreviewResult:
         """Return a preview's tags and its motion since the previous one.
@@ -57,10 +69,9 @@ class PreviewProcess:
             last_preview, last_calibration, result = self._last
             if preview is last_preview and calibration == last_calibration:  # A video is paused.
                 return replace(result, motion=ImageMotion())
-        gray = np.asarray(Image.fromarray(preview.left).convert("L"))
         camera = calibration or self._config.camera
         tag_size_mm = self._config.settings.tag_size_mm
-        arguments = gray, preview.downsample, preview.full_px, camera, tag_size_mm
+        arguments = preview, camera, tag_size_mm, self._keeps_frames, self._source
         try:
             self._process = self._process or FunctionProcess()
             result = self._process.call(_analyze, *arguments, timeout_s=TIMEOUT_S)
@@ -81,24 +92,33 @@ class PreviewProcess:
 
 
 def _analyze(
-    gray: ImageU8,
-    step: int,
-    full_px: tuple[int, int],
-    source: Calibration | Path | None,
+    preview: Preview,
+    calibration: Calibration | Path | None,
     tag_size_mm: float,
+    keeps_frames: bool,
+    source: RingSource | None,
 ) -> PreviewResult:
     from fieldcam.calibration.rectification import load_cached_camera
+    from fieldcam.vision.live_rings import LiveFrame
 
-    camera = load_cached_camera(source, full_px).calibration if isinstance(source, Path) else source
-    return _get_sequence().analyze(gray, step, camera, tag_size_mm)
+    sequence, follower = _get_state()
+    camera = None if calibration is None else load_cached_camera(calibration, preview.full_px)
+    gray = np.asarray(Image.fromarray(preview.left).convert("L"))
+    rectified = None if camera is None else camera.calibration
+    seen = sequence.analyze(gray, preview.downsample, rectified, tag_size_mm)
+    if not keeps_frames:
+        return seen
+    frame = LiveFrame(preview.time_s, preview.left, preview.downsample, seen.motion)
+    return replace(seen, rings=follower.follow(frame, source, camera))
 
 
 @cache
-def _get_sequence() -> "PreviewSequence":
+def _get_state() -> tuple["PreviewSequence", "RingFollower"]:
     import cv2
 
+    from fieldcam.vision.live_rings import RingFollower
     from fieldcam.vision.previews import PreviewSequence
 
     system.lower_priority(NICENESS)
     cv2.setNumThreads(1)  # The networks need the cores.
-    return PreviewSequence()
+    return PreviewSequence(), RingFollower()

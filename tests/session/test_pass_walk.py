@@ -76,6 +76,20 @@ def test_late_results_go_to_their_tag_and_leave_the_next_pass_alone(harness: Wal
     assert [each.cluster_mm is None for each in asked] == [True, False, True, False, False]
 
 
+def test_rings_start_at_the_last_analyzed_view_and_end_with_the_pass(harness: WalkHarness) -> None:
+    walk = start(harness)
+    walk.play(walk.hand.walk_to(11), walk.hand.hold(0.5), walk.hand.swing(40, 1))
+    sources = [harness.previews.source]
+    while walk.analyze():
+        sources.append(harness.previews.source)
+    unanalyzed, first, second, *_ = sources
+    assert unanalyzed is None and first is not None and second is not None
+    assert first.time_s < second.time_s <= walk.hand.time_s and len(second.fruitlets) == 6
+    walk.play(walk.hand.swing(40, 1), walk.hand.stay())
+    walk.analyze_all()
+    assert harness.previews.source is None
+
+
 @pytest.mark.integration
 def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) -> None:
     walk = start(harness)

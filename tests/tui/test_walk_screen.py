@@ -51,7 +51,7 @@ from fieldcam.types import (
     Status,
     Verdict,
 )
-from fieldcam.types.aiming import Guide
+from fieldcam.types.aiming import Guide, LiveRing
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
 
@@ -327,16 +327,14 @@ def test_switches_are_remembered() -> None:
 @pytest.mark.parametrize("style", [ImageStyle.BLOCKS, ImageStyle.KITTY], ids=["diagram", "photo"])
 def test_live_picture_has_rings_and_the_last_visit(tmp_path: Path, style: ImageStyle) -> None:
     async def script(driven: AppDriver) -> None:
-        await driven.send(state, live_frame(Guide.MOVE, TAG))
+        frame = live_frame(Guide.MOVE, TAG)
+        rings = LiveRing(1, (300.0, 220.0), 16.0, 9.94), LiveRing(3, (350.0, 260.0), 14.0, None)
+        cue = replace(frame.cue, seen=replace(frame.cue.seen, rings=rings))
+        await driven.send(state, replace(frame, cue=cue))
         if style is ImageStyle.BLOCKS:
             check_golden("walk-live-120x36", driven.text)
-        else:  # On video, rings would be misplaced at any angle but that of the last photo.
-            assert not driven.get_drawn("#main").placed
-            assert state.shown and state.shown.result and state.shown.result.tag
-            frame = live_frame(Guide.MOVE, TAG)
-            seen = replace(frame.cue.seen, tags=(state.shown.result.tag,))
-            await driven.send(replace(frame, cue=replace(frame.cue, seen=seen)))
-        assert "3?" in [placed.ring.text for placed in driven.get_drawn("#main").placed]
+        drawn = [placed.ring for placed in driven.get_drawn("#main").placed]
+        assert [(mark.text, mark.is_dashed) for mark in drawn] == [("9.9", False), ("?", True)]
         await driven.send(replace(AIM, season=state.season, tag_id=21))
         assert "Last visit" not in driven.text
 

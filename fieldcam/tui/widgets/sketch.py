@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 from statistics import median
 from typing import Protocol
 
 import numpy as np
 from PIL import Image
 
-from fieldcam.commands.state import DisplayedCapture, WalkState
+from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import measure_scale
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
@@ -36,11 +37,10 @@ from fieldcam.types import (
     Ellipse,
     ImageU8,
     PixelFormat,
-    Presence,
     Region,
     TagPose,
 )
-from fieldcam.types.aiming import compute_bearing, measure_angle_deg
+from fieldcam.types.aiming import Guide
 from fieldcam.types.images import BAYER_CELLS, as_rgb, brighten
 from fieldcam.types.scans import FruitletList
 
@@ -56,8 +56,8 @@ STALK_MM = 20.0
 """The room around each ring, in which the stalks show whether the fruit has one spur."""
 TYPICAL_MM = 8.0
 BADGE_ROUNDNESS = 0.22
-SAME_VIEW_DEG = 8.0
-"""Farther from the last photo, the card's swing puts the live rings beside the fruit."""
+FRAME_SIDE, FRAME_CORNER = 0.6, 0.08
+"""The frame in which to keep the cluster and its corners, as fractions of the shorter side."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,8 +69,20 @@ class Marks:
     badge: tuple[str, Tone] | None = None
     """A symbol and a word, in letters that can be read at arm's length."""
     crosshair_px: Point | None = None
-    is_rough: bool = False
-    """Whether the rings are good enough only for a diagram."""
+    has_frame: bool = False
+    """Whether to mark where the cluster should be kept."""
+
+    def draw_frame(self, canvas: Canvas, line_px: float) -> None:
+        """Draw the corners of the frame around the picture's center, if there is one."""
+        if not self.has_frame:
+            return
+        side_px = min(canvas.size)
+        arm_px = FRAME_CORNER * side_px
+        paths = []
+        for right, down in product((-1, 1), repeat=2):
+            x, y = np.array(canvas.size) / 2 + FRAME_SIDE * side_px / 2 * np.array([right, down])
+            paths.append([(x - right * arm_px, y), (x, y), (x, y - down * arm_px)])
+        canvas.draw_lines(paths, FILLS[Tone.PLAIN], line_px)
 
     def draw_pointer(self, canvas: Canvas, crop: Crop, line_px: float) -> None:
         """Draw the crosshair, if there is one."""
@@ -174,8 +186,9 @@ def draw_sketch(sketch: Sketch, size: Size, line_px: float) -> tuple[ImageU8, Cr
         ImageReadError: If it is corrupted.
     """
     image, crop = sketch.render(size)
-    rings = () if sketch.marks.is_rough else sketch.marks.rings
+    rings = sketch.marks.rings
     canvas = Canvas(image)
+    sketch.marks.draw_frame(canvas, line_px / 9)
     draw_rings(canvas, rings, crop, line_px / 9)
     sketch.marks.draw_pointer(canvas, crop, line_px / 9)
     placed = place_labels(rings, crop, size, 1.24 * line_px)
@@ -279,34 +292,22 @@ def estimate_width_px(shown: DisplayedCapture, width_mm: float | None = None) ->
     return width_mm * measure_scale(shown.result, shown.target)
 
 
-def mark_live(frame: Previewed, state: WalkState) -> Marks:
-    """Return the marks of a live frame. Its fruitlets are placed by their tag, and not detected."""
-    if (camera := frame.cue.seen.calibration) is None or (tag := frame.cue.seen.aimed) is None:
-        return Marks()
-    step = camera.width_px / frame.image.shape[1]
+def mark_live(frame: Previewed) -> Marks:
+    """Return the marks of a live frame: its rings with their sizes, its tag, and where to aim."""
+    seen = frame.cue.seen
     rings = []
-    if tag.id == state.tag_id:
-        for row in state.fruitlets.fruitlets:
-            refs = (*row.refs, *row.earlier_refs)
-            if row.place_mm is None or row.presence is Presence.FALLEN or not refs:
-                continue
-            center_mm = np.array(tag.rotation) @ row.place_mm + np.array(tag.translation_mm)
-            x, y = camera.project(center_mm).tolist()
-            width_px = (row.diameter_mm or row.last_mm or TYPICAL_MM) * camera.px_per_mm(
-                center_mm[2]
-            )
-            outline = Ellipse((x, y), width_px, width_px, 0.0)
-            is_sized = row.diameter_mm is not None
-            text, tone = (str(row.number), Tone.GOOD) if is_sized else (f"{row.number}?", Tone.ASK)
-            rings.append(Ring(outline, text, FILLS[tone], refs[0], is_dashed=not is_sized))
-    corners_px = tuple((step * x, step * y) for x, y in tag.corners_px)
-    last = state.shown.result.tag if state.shown and state.shown.result else None
-    is_exact = (
-        last is not None
-        and last.rotation is not None
-        and measure_angle_deg(compute_bearing(last), compute_bearing(tag)) < SAME_VIEW_DEG
-    )
-    return Marks(tuple(rings), replace(tag, corners_px=corners_px), is_rough=not is_exact)
+    for ring in seen.rings:
+        outline = Ellipse(ring.center_px, ring.width_px, ring.width_px, 0.0)
+        if ring.diameter_mm is None:
+            rings.append(Ring(outline, "?", FILLS[Tone.ASK], is_dashed=True))
+        else:
+            rings.append(Ring(outline, f"{ring.diameter_mm:.1f}", FILLS[Tone.GOOD]))
+    tag = seen.aimed
+    if tag is not None and seen.calibration is not None:
+        step = seen.calibration.width_px / frame.image.shape[1]
+        tag = replace(tag, corners_px=tuple((step * x, step * y) for x, y in tag.corners_px))
+    has_frame = frame.cue.guide in (Guide.HOLD, Guide.CIRCLE, Guide.MOVE)
+    return Marks(tuple(rings), tag, has_frame=has_frame)
 
 
 def sketch_photo(

@@ -34,7 +34,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types import Status as VerdictStatus
-from fieldcam.types.aiming import PreviewResult
+from fieldcam.types.aiming import PreviewResult, RingSource
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus
@@ -153,6 +153,10 @@ class ScriptedPreviews:
     def __init__(self) -> None:
         self.tags: tuple[TagPose, ...] | Exception = ()
         self.calibrations: list[Path | None] = []
+        self.source: RingSource | None = None
+
+    def follow(self, source: RingSource | None) -> None:
+        self.source = source
 
     def analyze(self, preview: Preview, calibration: Path | None) -> PreviewResult:
         self.calibrations.append(calibration)
