@@ -35,6 +35,7 @@ GROUPS = {
         "evaluate-frames": "evaluate.frames:evaluate_frames",
         "evaluate-passes": "evaluate.passes:evaluate_passes",
         "evaluate-phone": "evaluate.phone:evaluate_phone",
+        "evaluate-rings": "evaluate.live_rings:evaluate_rings",
     },
     "Compare with the paper": {
         "evaluate-methods": "evaluate.methods:evaluate_methods",
