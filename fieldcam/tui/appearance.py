@@ -93,9 +93,9 @@ class ImageStyle(StrEnum):
     FRAMEBUFFER = "framebuffer"
     """Pixels on the Linux console."""
     BLOCKS = "blocks"
-    """Diagrams, and two pixels per cell on the Photo screen."""
+    """Diagrams, and two pixels per cell where a fruit is measured by hand."""
     CELLS = "cells"
-    """Diagrams, and one pixel per cell on the Photo screen, which needs no special glyph."""
+    """Diagrams, and one pixel per cell to measure by hand, which needs no special glyph."""
     NONE = "none"
     """Diagrams only."""
 
