@@ -318,7 +318,8 @@ def _check_crop_load(orchard: Orchard, season: StoredSeason, forecast: Forecast)
         if not (lists[last_day].present or (earlier and earlier[-1].present)):
             continue  # It was bare before, and so needed no scan.
         bearing += 1
-        if last_day < forecast.end.first:
+        # Two visits may share a day, on which a cluster that was put off got only its first scan.
+        if last_day < forecast.end.first or last_day == min(lists):
             continue
         scanned += 1
         rates = {row.fruitlet.fruitlet: row.rate_mm_per_day for row in forecast.by_tag[tag_id]}
