@@ -9,6 +9,7 @@ withdrawing one leaves the scan as it was before. Each pass is compared with tho
    Single photos are the exception, because the first is no more reliable than the next. They are
    fused, and the majority decides.
 4. An interrupted pass replaces nothing, and a pass without a usable view changes nothing.
+5. No pass replaces an attempt that a person has confirmed since, even as bare.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -56,6 +57,8 @@ def choose_attempt(
         fitting = select_fitting_views(earlier_views, later_views, is_lenient=_is_single(later))
         outliers = [capture for capture in later_usable if views[capture.id] not in fitting]
         may_replace = is_conclusive and (_is_complete(later) or bool(outliers))
+        if _was_confirmed_since(scan, current, later[0]):
+            may_replace = False
         if may_replace and not is_measured(_restrict(scan, current)):
             current = later
             contradicting = 0
@@ -66,6 +69,15 @@ def choose_attempt(
             if is_conclusive:
                 contradicting += sum(bool(views[capture.id].target) for capture in outliers)
     return replace(_restrict(scan, current), contradicting_views=contradicting)
+
+
+def _was_confirmed_since(scan: Scan, attempt: Sequence[Capture], later: Capture) -> bool:
+    """Return whether a person confirmed an attempt's list when a later view already existed."""
+    view_ids = {capture.id for capture in attempt}
+    return any(
+        later.precedes(statement.entry) and not view_ids.isdisjoint(statement.event.captures)
+        for statement in scan.facts.select(events.ListConfirmed)
+    )
 
 
 def _restrict(scan: Scan, attempt: Sequence[Capture]) -> Scan:

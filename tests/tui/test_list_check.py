@@ -165,6 +165,18 @@ def test_question_about_the_link_shows_all_of_the_list(made: StoredWalk) -> None
     assert np.abs(offsets_px).max() < side_px / 2
 
 
+def test_view_that_was_set_aside_does_not_replace_a_list_that_is_called_bare(
+    made: StoredWalk,
+) -> None:
+    scan(made, 0, ring())
+    check = open_check(scan(made, 0, zigzag(), [10]))
+    assert check.listed.present == 6
+    check.press(Control.BARE, Control.CONFIRM)
+    assert check.listed.outcome is ScanOutcome.BARE
+    scan(made, 0, zigzag(), [-20])
+    assert check.listed.present == 4, "A photo that the person has not seen is a new attempt."
+
+
 def test_tap_does_not_fuse_the_views_again(made: StoredWalk) -> None:
     check = open_check(scan(made, 0, [*ring(), STRAGGLER]))
     with patch("fieldcam.tracking.fusion._fuse", side_effect=AssertionError):
