@@ -68,7 +68,10 @@ def test_other_buttons_do_nothing_and_rare_commands_are_in_the_menu(tmp_path: Pa
     async def script(driven: AppDriver) -> None:
         await driven.send(verdict(tmp_path, Status.ACCEPT))
         screen = driven.app.screen
-        await driven.press("b", "w", "full_stop", "f5", "escape", "tab", "left", "right", "up")
+        assert isinstance(screen, WalkScreen)
+        await driven.press("b", "w", "full_stop", "f5")
+        assert not screen.check.is_busy
+        await driven.press("escape", "tab", "left", "right", "up")  # Esc puts the check away.
         assert driven.app.screen is screen and not driven.walk.asked
         assert sum(bool(each.key) for each in list_key_commands(screen)) <= 15
         next(k for k in driven.app.get_system_commands(screen) if k.title == "Next tree").callback()

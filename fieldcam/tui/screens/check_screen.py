@@ -36,7 +36,7 @@ CHECK_KEYS = {
     Control.ADD: ("a", "Add", "Add the gray ring"),
     Control.REMOVE: ("x", "Remove", "Remove the fruitlet"),
     Control.MEASURE: ("z", "Measure", "Measure a fruit"),
-    Control.BARE: ("b", "Bare", "The cluster is bare"),
+    Control.BARE: ("0", "Bare", "The cluster is bare"),  # A presentation remote may send B.
     Control.REOPEN: ("l", "Reopen", "Reopen the list"),
     Control.CLOSE_UPS: ("v", "Close-ups", "Close-ups of both visits"),
     Control.LARGER: ("plus,equals_sign", "Larger", "Make the circle larger"),
