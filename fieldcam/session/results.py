@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from time import perf_counter
@@ -49,6 +50,9 @@ class AnalysisWorker(AnalysisService, Protocol):
     @property
     def is_responsive(self) -> bool:
         """Whether the worker is answering within its deadline."""
+
+    def preload(self, saved: SavedCapture) -> None:
+        """Hint that a capture will be submitted after the next one."""
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
@@ -119,12 +123,22 @@ class AnalysisQueue:
         If that fails, as without a calibration, forget all of the cluster's waiting views. They
         stay unanalyzed in the store, where `submit_pending` finds them.
         """
+        key, *later_keys = self._views[tag_id]
         is_submitted = False
         try:
-            is_submitted = self._submit(self._views[tag_id][0], urgent=True, is_next_view=True)
+            if later_keys:
+                self._preload(later_keys[0])
+            is_submitted = self._submit(key, urgent=True, is_next_view=True)
         finally:
             if not is_submitted:
                 self.in_progress.difference_update(self._views.pop(tag_id))
+
+    def _preload(self, key: EntryId) -> None:
+        """Have the worker decode a view that cannot be submitted before another has its result."""
+        season = self.visit.now.season
+        with suppress(CalibrationError):
+            request = plan_analysis(season, season.captures[key], self.calibration)
+            self.analysis.preload(request.saved)
 
     def _release_view(self, key: EntryId) -> None:
         """Remove the finished capture `key` from its cluster's queue, and submit the next view.

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import functools
+from collections import deque
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -38,6 +40,8 @@ from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.provider_selection import load_pipeline
 
 _WARM_UP_CALIBRATION = Calibration(320, 240, 380.0, 160.0, 120.0, 60.0)
+LoadedPair = tuple[StereoPair, Calibration]
+"""A checked and rectified pair, with its calibration."""
 
 
 class VisionBackend:
@@ -45,6 +49,9 @@ class VisionBackend:
 
     def __init__(self, setup: WorkerConfig) -> None:
         self._setup = setup
+        self._loader = ThreadPoolExecutor(1)
+        self._preloads: deque[tuple[SavedCapture, Future[LoadedPair]]] = deque(maxlen=2)
+        """The pair that is about to be analyzed, and the one after it."""
 
     def warm_up(self) -> None:
         """Load both networks by analyzing a small blank pair."""
@@ -58,7 +65,18 @@ class VisionBackend:
 
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnyResult:
         """Analyze a saved stereo pair, given the expected tag and fruitlet count."""
+        for preload in self._preloads:
+            preloaded, pair = preload
+            if preloaded == saved:
+                self._preloads.remove(preload)
+                return self.analyzer.analyze_pair(saved, pair.result(), expectation)
         return self.analyzer.analyze(saved, expectation)
+
+    def preload(self, saved: SavedCapture) -> None:
+        """Load a stereo pair in another thread. `analyze` raises any error of that."""
+        analyzer = self.analyzer
+        pair = self._loader.submit(lambda: analyzer.prepare(read_capture(saved), saved.calibration))
+        self._preloads.append((saved, pair))
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
@@ -119,12 +137,16 @@ class CaptureAnalyzer:
         saved = content.saved
         if saved.phone_pass is not None:
             return self._analyze_pass(content, saved.phone_pass)
+        return self.analyze_pair(saved, self.prepare(content, calibration), expectation)
+
+    def prepare(self, content: CaptureContent, calibration: Path | None) -> LoadedPair:
+        """Decode, check and rectify a stereo pair, which needs neither networks nor other views."""
         raw = content.decode_pair(decode_stored)
         pair = demosaic_pair(raw)
         is_yuyv = raw.pixel_format is PixelFormat.YUYV_SIDE_BY_SIDE
         files = {
-            "left": (Path(saved.left.name), pair.left if is_yuyv else raw.left),
-            "right": (Path(saved.right.name), pair.right if is_yuyv else raw.right),
+            "left": (Path(content.saved.left.name), pair.left if is_yuyv else raw.left),
+            "right": (Path(content.saved.right.name), pair.right if is_yuyv else raw.right),
         }
         camera = self._get_camera(calibration, pair.size_px)
         pair = replace(
@@ -134,10 +156,15 @@ class CaptureAnalyzer:
             has_flash=raw.has_flash,
             is_one_frame=raw.pixel_format.is_side_by_side,
         )
+        return camera.rectify(pair), camera.calibration
+
+    def analyze_pair(
+        self, saved: SavedCapture, loaded: LoadedPair, expectation: Expectation
+    ) -> AnalysisResult:
+        """Analyze a capture's pair as `prepare` returned it."""
+        pair, calibration = loaded
         settings = self._get_settings(saved.tag_size_mm)
-        return self._pipeline.analyze(
-            camera.rectify(pair), camera.calibration, expectation, settings
-        )
+        return self._pipeline.analyze(pair, calibration, expectation, settings)
 
     def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> PassResult:
         # A walk needs neither SciPy nor FFmpeg, which take as long to load as the networks.

@@ -46,6 +46,13 @@ class Analyze:
     expectation: Expectation
 
 
+@dataclass(frozen=True, slots=True)
+class Preload:
+    """A request to decode a saved pair while the one before it is analyzed. It never waits."""
+
+    saved: SavedCapture
+
+
 @dataclass(frozen=True, slots=True, eq=False)
 class MeasureManually:
     """A request to measure the fruit at a point or span of a pair that was already analyzed.
@@ -63,9 +70,9 @@ class Ping:
     """A health check."""
 
 
-Request = WarmUp | Analyze | MeasureManually | Ping
+Request = WarmUp | Analyze | Preload | MeasureManually | Ping
 Answer = AnyResult | FieldcamError | None
-"""The outcomes of `Analyze`, a failed request, and `WarmUp` or `Ping`."""
+"""The outcomes of `Analyze`, a failed request, and the requests that have no result."""
 Reply = EncodedResult | FieldcamError | None
 """An answer as the app receives it."""
 
@@ -140,6 +147,9 @@ class Backend(Protocol):
     def analyze(self, saved: SavedCapture, expectation: Expectation) -> AnyResult:
         """Analyze a saved capture, given the expected tag and fruitlet count."""
 
+    def preload(self, saved: SavedCapture) -> None:
+        """Begin to load a capture that will be analyzed after the next one, and return at once."""
+
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Detection | None:
@@ -167,7 +177,7 @@ class Service:
             return encode_reply(AnalysisError(message, hint))
 
     def _dispatch(self, request: Request) -> Answer:
-        """Carry out a request and return its result, or None for a warm-up or ping.
+        """Carry out a request and return its result, or None if it has none.
 
         A warm-up replaces the backend with one for the new configuration.
         """
@@ -178,6 +188,8 @@ class Service:
                 self._get_backend().warm_up()
             case Analyze(saved, expectation):
                 return self._get_backend().analyze(saved, expectation)
+            case Preload(saved):
+                self._get_backend().preload(saved)
             case MeasureManually(saved, result, at_px):
                 found = self._get_backend().measure_at(saved, result, at_px)
                 return replace(result, fruitlets=() if found is None else (found,), window=None)

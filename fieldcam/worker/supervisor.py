@@ -37,6 +37,7 @@ from fieldcam.worker.protocol import (
     Analyze,
     MeasureManually,
     Ping,
+    Preload,
     Reply,
     Request,
     WarmUp,
@@ -305,6 +306,8 @@ class Supervisor:
         self._queue = WorkQueue(self._wakeup, listener, limits.tries)
         self._lifecycle = threading.Lock()
         self._process: WorkerProcess | None = None
+        self._preloads: deque[Preload] = deque(maxlen=1)
+        """The latest hint, until it is sent. A retry after a crash therefore runs without it."""
         self._start()
 
     def submit(
@@ -323,6 +326,10 @@ class Supervisor:
         pair = Job(Analyze(saved, expectation))
         self._queue.submit(pair, urgent, again)
         return pair.future
+
+    def preload(self, saved: SavedCapture) -> None:
+        """Hint that a pair will follow the next one, so that a spare core decodes it meanwhile."""
+        self._preloads.append(Preload(saved))
 
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
@@ -433,6 +440,8 @@ class Supervisor:
         if (whole := pair.request.saved.phone_pass) is not None:
             deadline_s = max(deadline_s, len(whole.frames) * self._limits.pair_s)
         try:
+            if self._preloads:
+                process.ask(self._preloads.pop(), deadline_s)
             reply = process.ask(pair.request, deadline_s)
             if not isinstance(reply, EncodedResult | FieldcamError):
                 raise AnalysisError(INVALID_REPLY_MESSAGE, PHOTO_SAVED_HINT)

@@ -114,6 +114,9 @@ class Scripted:
         ACTIONS[saved.key.partition(" ")[0]]()
         return make_analysis_result([made_fruitlet(0, (100.0, 100.0))], expectation=expectation)
 
+    def preload(self, saved: SavedCapture) -> None:
+        ACTIONS[saved.key.partition(" ")[0]]()
+
     def measure_at(
         self, saved: SavedCapture, result: AnalysisResult, at_px: PointPx | SpanPx
     ) -> Detection | None:

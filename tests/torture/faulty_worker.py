@@ -36,6 +36,9 @@ class Treacherous:
         ACTIONS[fault_of(saved, self.one_in)]()
         return make_walk_result(expectation.tag_id or 0)
 
+    def preload(self, saved: SavedCapture) -> None:
+        pass
+
     def measure_at(self, *_: object) -> None:
         return None
 

@@ -55,6 +55,13 @@ def ends_within(pid: int, seconds: float) -> float | None:
     return perf_counter() - started if ended else None
 
 
+def test_crash_in_a_preload_does_not_fail_the_current_pair(watch: Watch) -> None:
+    watched = watch()
+    watched.supervisor.preload(pair("segfault"))
+    assert watched.reads()
+    assert watched.settled().restarts == 1
+
+
 def test_captures_are_analyzed_in_order_with_urgent_ones_first(watch: Watch, gate: Path) -> None:
     watched = watch("Waiting", data=gate)
     done: list[str] = []

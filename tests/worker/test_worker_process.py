@@ -13,7 +13,7 @@ from support.recorded_pairs import save
 from support.walks.stored import raw_pair, small_store
 from support.walks.stored import save as save_on_visit
 
-from fieldcam.errors import CalibrationError
+from fieldcam.errors import CalibrationError, StorageError
 from fieldcam.types import Expectation, Settings, StereoPair
 from fieldcam.types.images import REPLAY_SERIALS
 from fieldcam.types.serialization import dump_json
@@ -47,6 +47,23 @@ def test_calibration_folder_enables_rectification(tmp_path: Path, pipeline: Fake
     ((pair, rectified, *_),) = pipeline.asked
     assert rectified.baseline_mm == pytest.approx(60)
     np.testing.assert_array_equal(pair.left, image)
+
+
+def test_preloaded_pair_is_used_once(tmp_path: Path, pipeline: FakePipeline) -> None:
+    images = [np.full((CAMERA.height_px, CAMERA.width_px, 3), gray, np.uint8) for gray in (90, 140)]
+    first, second = (save(tmp_path, StereoPair(image, image)) for image in images)
+    backend = VisionBackend(WorkerConfig(CAMERA))
+    backend.preload(first)
+    backend.preload(second)
+    backend.analyze(second, Expectation(17))
+    first.left.unlink()
+    backend.analyze(first, Expectation(17))
+    assert [asked.pair.left.max() for asked in pipeline.asked] == [140, 90]
+    with pytest.raises(StorageError):
+        backend.analyze(first, Expectation(17))
+    backend.preload(first)
+    with pytest.raises(StorageError):
+        backend.analyze(first, Expectation(17))
 
 
 def test_invalid_calibration_is_reported_at_warm_up(tmp_path: Path, pipeline: FakePipeline) -> None:

@@ -113,7 +113,11 @@ class ScriptedAnalysis:
         self.outcomes: list[AnalysisResult | Exception] = []
         self.asked: list[tuple[SavedCapture, Expectation]] = []
         self.waiting: list[Future[EncodedResult]] = []
+        self.preloaded: list[SavedCapture] = []
         self.closed = False
+
+    def preload(self, saved: SavedCapture) -> None:
+        self.preloaded.append(saved)
 
     def submit(
         self,
