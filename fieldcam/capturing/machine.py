@@ -201,6 +201,18 @@ class CaptureMachine:
         return self._has_just_finished and not self._has_tag_poses
 
     @property
+    def is_waiting_for_list(self) -> bool:
+        """Whether the operator awaits a scan's results, and so has no use for the live picture.
+
+        It is over once the camera moves at that cluster, or sees a tag after it has left.
+        """
+        if self._pass is not None or self._tag_id not in self._analyzing:
+            return False
+        if self._orbit is None:
+            return not self._aim.seen.tags
+        return self._orbit.has_stopped and not self._orbit.has_panned
+
+    @property
     def is_busy(self) -> bool:
         """Whether a photo that the operator asked for is still waiting or being taken.
 

@@ -8,6 +8,8 @@ from fieldcam.types.aiming import Guide
 
 FRAME_S, IDLE_FRAME_S = 0.1, 1.0
 """The time between frames: normally, and when the camera is put down."""
+WAITING_SLOWDOWN = 3
+"""Frames are this much rarer while the operator waits for a list, which needs the cores."""
 MAX_DELAY_S = 1.7
 """If a frame is this late, the last one must no longer look live."""
 IDLE_AFTER_S = 120.0
@@ -21,6 +23,8 @@ class PreviewFeed:
     def __init__(self, notify: Listener, frame_s: float = FRAME_S) -> None:
         self._notify = notify
         self._frame_s = frame_s
+        self._interval_s = frame_s
+        """The time between the last frame and the next one."""
         self._moved_s = monotonic()
         """When the camera last moved."""
         self._shown_guide: Guide | None = None
@@ -33,17 +37,22 @@ class PreviewFeed:
         """Whether a camera that has sent frames has stopped doing so."""
         if self._awaited_since_s is None:
             return False
-        return monotonic() - self._awaited_since_s > self.frame_s + MAX_DELAY_S
+        return monotonic() - self._awaited_since_s > self._interval_s + MAX_DELAY_S
 
     def excuse_delay(self) -> None:
         """Expect the next frame only from now on, because the camera was not asked for one."""
         if self._awaited_since_s is not None:
             self._awaited_since_s = monotonic()
 
-    @property
-    def frame_s(self) -> float:
-        """The time between the starts of two frames, which is longer once the camera lies idle."""
-        return IDLE_FRAME_S if monotonic() - self._moved_s > IDLE_AFTER_S else self._frame_s
+    def choose_interval_s(self, is_waiting_for_list: bool = False) -> float:
+        """Return the time from the start of the last frame to that of the next one."""
+        if monotonic() - self._moved_s > IDLE_AFTER_S:
+            self._interval_s = IDLE_FRAME_S
+        elif is_waiting_for_list:
+            self._interval_s = WAITING_SLOWDOWN * self._frame_s
+        else:
+            self._interval_s = self._frame_s
+        return self._interval_s
 
     def show(self, frame: Previewed, is_behind: bool = False) -> None:
         """Send a frame to the screen.

@@ -401,7 +401,8 @@ class LiveWalk:
     def _execute_order(self, order: Order) -> None:
         """Execute one order of the capture machine. All but a preview change the walk's state."""
         if isinstance(order, TakePreview):
-            self._shutter.request_preview(self._previews.frame_s)
+            interval_s = self._previews.choose_interval_s(self._machine.is_waiting_for_list)
+            self._shutter.request_preview(interval_s)
             return
         self._is_stale = True
         match order:

@@ -90,6 +90,33 @@ def test_rings_start_at_the_last_analyzed_view_and_end_with_the_pass(harness: Wa
     assert harness.previews.source is None
 
 
+def test_previews_are_rarer_only_while_the_operator_waits(harness: WalkHarness) -> None:
+    walk = start(harness)
+    intervals_s = walk.shutter.intervals_s
+    walk.play(walk.hand.walk_to(11), walk.hand.hold(0.5), walk.hand.swing(80, 2))
+    (usual_s,) = set(intervals_s)
+    walk.play(walk.hand.stay())
+    assert intervals_s[-1] > 2 * usual_s
+    walk.play(walk.hand.walk_to(None, seconds=1.5))
+    assert intervals_s[-1] > 2 * usual_s
+    walk.play(walk.hand.walk_to(12))
+    first = len(intervals_s) - 1  # The first frame with the next tag.
+    walk.play(walk.hand.hold(0.5), walk.hand.swing(80, 2))
+    assert set(intervals_s[first:]) == {usual_s} and walk.subjects[-1][0] == 12
+    walk.play(walk.hand.stay())
+    walk.analyze_all()
+    walk.play(walk.hand.hold(0.125))
+    assert intervals_s[-1] == usual_s
+
+
+def test_waiting_view_is_preloaded_during_the_one_before(harness: WalkHarness) -> None:
+    walk = start(harness)
+    walk.scan(11)
+    walk.analyze_all()
+    # The second view did not exist yet when the first was submitted.
+    assert harness.analysis.preloaded == [saved for saved, _ in harness.analysis.asked[2:]]
+
+
 @pytest.mark.integration
 def test_restart_analyzes_the_views_of_a_pass_as_followed(harness: WalkHarness) -> None:
     walk = start(harness)

@@ -240,7 +240,7 @@ def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.Monke
     monkeypatch.setattr(previews, "monotonic", lambda: later_s)
     for pan, frame_s in ((0.0, previews.IDLE_FRAME_S), (0.05, previews.FRAME_S)):
         view.show(Previewed(PREVIEW.left, Cue(PreviewResult(motion=ImageMotion((pan, 0.0))))))
-        assert view.frame_s == frame_s
+        assert view.choose_interval_s() == frame_s
 
 
 def test_every_other_frame_is_left_out_while_the_analysis_is_behind() -> None:

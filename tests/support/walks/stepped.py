@@ -3,8 +3,10 @@
 from collections import deque
 from dataclasses import replace
 from queue import SimpleQueue
+from time import monotonic
 from unittest.mock import patch
 
+from fieldcam.capturing.machine import MAX_MISSED_PREVIEWS
 from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError
@@ -29,12 +31,15 @@ class SteppedShutter(Shutter):
     def _run(self) -> None:
         self.shots: deque[PhotoRequest] = deque()
         self.previews_due = 0
+        self.intervals_s: list[float] = []
+        """How long after the one before each preview was to be taken."""
 
     def fire(self, shot: PhotoRequest) -> None:
         self.shots.append(shot)
 
     def request_preview(self, interval_s: float) -> None:
         self.previews_due += 1
+        self.intervals_s.append(interval_s)
 
     def open(self) -> None:
         self._open()
@@ -46,7 +51,7 @@ class SteppedShutter(Shutter):
     def take(self) -> None:
         self._take(self.shots.popleft())
 
-    def show(self, preview: Preview, seen: PreviewResult) -> None:
+    def show(self, preview: Preview | None, seen: PreviewResult | None) -> None:
         self.previews_due -= 1
         self._report.preview(preview, seen)
 
@@ -125,6 +130,13 @@ class SteppedWalk:
                     self.shutter.show(replace(make_preview(), time_s=time_s), seen)
                     self.settle()
                 self.expose()
+
+    def withhold_frames(self) -> None:
+        """Let a camera that stays connected send no frame for a minute."""
+        with patch("fieldcam.session.previews.monotonic", return_value=monotonic() + 60):
+            for _ in range(MAX_MISSED_PREVIEWS):
+                self.shutter.show(None, None)
+                self.settle()
 
     def expose(self, has_flash: bool = True) -> None:
         """Take the shots that are waiting."""
