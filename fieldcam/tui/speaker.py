@@ -56,6 +56,8 @@ def _play_forever(backend: str, sounds: list[bytes]) -> None:
 
 def main() -> None:
     """Play through the miniaudio backend that the first argument names."""
+    # miniaudio would load NumPy if it could, which doubles the cost of each try for a device.
+    sys.modules["numpy"] = None  # type: ignore[assignment]
     sounds: list[bytes] = []
     threading.Thread(target=_play_forever, args=(sys.argv[1], sounds), daemon=True).start()
     while len(header := sys.stdin.buffer.read(HEADER.size)) == HEADER.size:
