@@ -484,6 +484,7 @@ class WalkingCrew(Crew):
         walk.send(ask("set_preview", True, is_automatic))
         walk.scene = scene
         walk.play(walk.hand.walk_to(scene.tag_id, seconds=0.25), walk.hand.hold(0.5))
+        assert not walk.state.is_picture_lost, "8: a live picture is called lost"
 
     def _glance(self, tag_id: int) -> None:
         self.tell(tag_id, "rests the aim on it for half a second")
@@ -557,7 +558,11 @@ class WalkingCrew(Crew):
                 self.tell(tag_id, f"a loop ends after 20 degrees: {cause.name}")
                 self._aim(some)
                 self.walk.play(self.walk.hand.swing(20, 0.25))
-                if cause is Behavior.UNPLUG:
+                if cause is Behavior.UNPLUG and tag_id % 2:
+                    self.tell(tag_id, "the camera stays connected, but its frames stop")
+                    self.walk.withhold_frames()
+                    assert self.walk.state.is_picture_lost, "8: a stale picture looks live"
+                elif cause is Behavior.UNPLUG:
                     self.walk.plug(False)
                     self.walk.plug(True)
                 elif tag_id % 2:

@@ -54,6 +54,7 @@ class Behavior(Enum):
     TYPO = auto()
     """A crew ends its day with a wrong caliper size, which the other corrects after the sync."""
     UNPLUG = auto()
+    """The camera is unplugged during a loop, or only stops sending frames."""
     FULL_DISK = auto()
     LAG = auto()
     FAILED_ANALYSIS = auto()
