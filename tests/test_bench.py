@@ -5,6 +5,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+from benchmarks import demo_walk
 from benchmarks.checkouts import CURRENT, Checkout, extract_commit, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 
@@ -19,6 +20,18 @@ VERDICT = Figure("verdict", goal=0.5)
 )
 def test_medians_are_compared(values: list[float], has_passed: bool) -> None:
     assert Outcome(VERDICT, values, [0.2, 1.0, 9.0]).has_passed is has_passed
+
+
+@pytest.mark.parametrize(("version", "has_passed"), [("0.8.0", False), ("0.9.0", True)])
+def test_verdict_must_come_sooner_than_in_080(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, has_passed: bool
+) -> None:
+    (tmp_path / "fieldcam").mkdir()
+    (tmp_path / "fieldcam/_version.py").write_text(f"__version__ = {version!r}")
+    measured = [Outcome(demo_walk.VERDICT, [0.71], [1.0])]
+    monkeypatch.setattr(demo_walk, "measure_by_turns", lambda *_: measured)
+    (outcome,) = demo_walk.compare_with(Checkout(tmp_path), 1)
+    assert outcome.has_passed is has_passed
 
 
 def test_fixed_limit_holds_whatever_the_base_does() -> None:

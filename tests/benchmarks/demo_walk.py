@@ -18,8 +18,8 @@ from typing import Any
 import psutil
 from support.terminals import Terminal
 
-from benchmarks.checkouts import ROOT, TERMINAL_SIZE, Checkout
-from benchmarks.figures import Figure, Run
+from benchmarks.checkouts import ROOT, TERMINAL_SIZE, Checkout, measure_by_turns
+from benchmarks.figures import Figure, Outcome, Run
 from benchmarks.workloads import ANSWER, KEY, log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
@@ -43,6 +43,8 @@ KEY_PRESS = Figure("key press to screen, 95th percentile", "ms", goal=50)
 PASS = Figure("length of a pass, which slow previews stretch")
 MEMORY_GROWTH = Figure("growth of memory from 200 to 1,000 views", "MB", limit=50)
 MEMORY = Figure("memory of all processes up to 500 views", "MB", goal=1200)
+RATIOS_TO_080 = {TOTAL_CPU: 1.05, VERDICT: 0.7}
+"""The live rings must cost little, and the list must come sooner than in version 0.8.0."""
 SIXEL, PATIENCE_S = b"\x1bP0;1q", 600.0
 PASS_S, TAGS = 9.5, 2
 KEY_EVERY_S, LOST_KEY_S = 0.4, 3.0
@@ -154,6 +156,15 @@ def time_demo(checkout: Checkout) -> Run:
         KEY_PRESS: 1000 * quantiles(key_delays_s, n=20)[-1],
         PASS: median(pass_times_s),
     }
+
+
+def compare_with(base: Checkout, run_count: int) -> list[Outcome]:
+    """Play the demo with the base and with this checkout by turns."""
+    ratios = RATIOS_TO_080 if base.version == "0.8.0" else {}
+    return [
+        replace(outcome, max_ratio=ratios.get(outcome.figure, outcome.max_ratio))
+        for outcome in measure_by_turns(time_demo, base, run_count)
+    ]
 
 
 class EndlessRow(RecordedCamera):

@@ -31,13 +31,14 @@ class Outcome:
     figure: Figure
     values: Sequence[float]
     base_values: Sequence[float] = ()
+    max_ratio: float = MAX_RATIO
 
     @property
     def has_passed(self) -> bool:
-        """Whether the median is within the fixed limit, and within 20% of the base's."""
+        """Whether the median is within the fixed limit, and within `max_ratio` of the base's."""
         limit = self.figure.limit
         if self.base_values:
-            limit = min(limit, MAX_RATIO * median(self.base_values))
+            limit = min(limit, self.max_ratio * median(self.base_values))
         return median(self.values) <= limit
 
     def format_line(self) -> str:
@@ -48,6 +49,8 @@ class Outcome:
         if self.base_values:
             parts.append(f"base {_format_median(self.base_values)}")
             parts.append(f"ratio {value / median(self.base_values):.2f}")
+        if self.max_ratio != MAX_RATIO:
+            parts.append(f"limit of the ratio {self.max_ratio:g}")
         if figure.goal is not None:
             parts.append(f"goal {figure.goal:g} {'met' if value <= figure.goal else 'missed'}")
         if math.isfinite(figure.limit):

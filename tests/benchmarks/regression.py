@@ -22,7 +22,7 @@ def measure_part(part: str, base: Checkout, run_count: int) -> list[Outcome]:
     if part == "pair":
         return measure_by_turns(demo_walk.time_pair, base, run_count)
     if part == "walk":
-        return measure_by_turns(demo_walk.time_demo, base, run_count)
+        return demo_walk.compare_with(base, run_count)
     if part == "season":
         return farm_season.compare_with(base, run_count)
     if part == "viewfinder":
