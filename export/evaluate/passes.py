@@ -7,7 +7,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass, replace
 from functools import partial
-from itertools import product
 from pathlib import Path
 from typing import Annotated
 
@@ -152,8 +151,18 @@ def measure_in_view(
     return next(iter(outlines), None)
 
 
-def format_operators(checked: Mapping[Operator, Sequence[PassedCluster]]) -> Iterator[str]:
+def check_by_all(
+    folder: Path, block: BlockPlan, shape: PassShape, path: Path
+) -> dict[Operator, PassedCluster]:
+    """Return the cluster in a file of `analyze_cluster` as each operator leaves it."""
+    cluster = load_cluster(path, block)
+    measure = partial(measure_in_view, folder, block, shape, int(path.name[:2]))
+    return {operator: check_cluster(cluster, operator, measure) for operator in Operator}
+
+
+def format_operators(outcomes: Sequence[Mapping[Operator, PassedCluster]]) -> Iterator[str]:
     """Yield a Markdown table with each operator's figures, and then their forecasts."""
+    checked = {operator: [outcome[operator] for outcome in outcomes] for operator in Operator}
     figures = [compute_figures(list(map(score_cluster, clusters))) for clusters in checked.values()]
     yield f"| figure (90% interval) | {' | '.join(checked)} |"
     yield f"| --- |{' ---: |' * len(checked)}"
@@ -195,6 +204,7 @@ def evaluate_passes(
     seed: Count,
     clusters: ClusterCount = 40,
     camera: CameraPreset = CameraPreset.FLASH_RIG,
+    daylight_seed: Count | None = None,
     shape: PassShape = PassShape.LOOP,
     uncached: Switch = False,
     results: Path | None = None,
@@ -215,33 +225,37 @@ def evaluate_passes(
         seed: The seed of the block. The tracker was tuned on 101, 721 and 722.
         clusters: The number of clusters.
         camera: The simulated camera.
+        daylight_seed: Also scan as many clusters of this seed with a ZED Mini, and score the
+            operators on both blocks together.
         shape: The camera's path. The arc has five views over 80°, and is for comparison.
         uncached: Analyze the views as a walk does.
         results: A folder with this seed's results, such as tests/samples/loops/flash. Only the
             views in which an operator measures are then rendered.
         processes: The number of processes.
     """
-    block = plan_block(seed, camera)
-    folder = FOLDER / f"{camera}-{shape}-{seed}"
-    indices = range(clusters)
-    with ProcessPoolExecutor(processes) as pool:
-        if results is None:
-            paths = pool.map(partial(analyze_cluster, folder, block, shape, uncached), indices)
-        else:
-            paths = iter(sorted(results.glob("*.json.gz"))[:clusters])
-        loaded = []
-        for done, path in enumerate(paths, start=1):
-            loaded.append(load_cluster(path, block))
-            print(f"Analyzed cluster {done} of {clusters}.", file=sys.stderr)
-    checked: dict[Operator, list[PassedCluster]] = {operator: [] for operator in Operator}
-    for operator, (index, cluster) in product(Operator, enumerate(loaded)):
-        measure = partial(measure_in_view, folder, block, shape, index)
-        checked[operator].append(check_cluster(cluster, operator, measure))
-    analysis = "uncached" if uncached else "cached"
-    print(
-        f"Seed {seed}, {camera}, {shape}, {analysis}:",
-        *format_report(loaded),
-        "",
-        *format_operators(checked),
-        sep="\n",
-    )
+    if results is not None and daylight_seed is not None:
+        raise InputError("--results holds only one block.", "Leave out --daylight-seed.")
+    blocks = [(seed, camera)]
+    if daylight_seed is not None:
+        blocks.append((daylight_seed, CameraPreset.ZED_MINI))
+    pooled = []
+    for block_seed, preset in blocks:
+        block = plan_block(block_seed, preset)
+        folder = FOLDER / f"{preset}-{shape}-{block_seed}"
+        with ProcessPoolExecutor(processes) as pool:
+            if results is None:
+                analyze = partial(analyze_cluster, folder, block, shape, uncached)
+                analyzed = pool.map(analyze, range(clusters))
+            else:
+                analyzed = iter(sorted(results.glob("*.json.gz"))[:clusters])
+            paths = []
+            for path in analyzed:
+                paths.append(path)
+                print(f"Analyzed cluster {len(paths)} of {clusters}.", file=sys.stderr)
+            outcomes = list(pool.map(partial(check_by_all, folder, block, shape), paths))
+        print(f"Seed {block_seed}, {preset}, {shape}, {'uncached' if uncached else 'cached'}:")
+        print(*format_report([load_cluster(path, block) for path in paths]), "", sep="\n")
+        print(*format_operators(outcomes), "", sep="\n", flush=True)
+        pooled += outcomes
+    if daylight_seed is not None:
+        print("Both blocks:", *format_operators(pooled), sep="\n")

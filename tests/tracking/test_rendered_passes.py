@@ -128,7 +128,10 @@ def test_operators_differ_in_their_taps(clusters: list[PassedCluster]) -> None:
     }
     assert 0 == taps[Operator.WALKS_ON] < taps[Operator.PROMPTED] < taps[Operator.ATTENTIVE]
     assert len(DAYS) * len(clusters) <= taps[Operator.HASTY] < taps[Operator.ATTENTIVE]
-    (row,) = (line for line in format_operators(checked) if line.startswith("| taps_per_scan"))
+    outcomes = [
+        dict(zip(Operator, row, strict=True)) for row in zip(*checked.values(), strict=True)
+    ]
+    (row,) = (line for line in format_operators(outcomes) if line.startswith("| taps_per_scan"))
     assert f"| {taps[Operator.HASTY] / len(DAYS) / len(clusters):.2f} (" in row
 
 
