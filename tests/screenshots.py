@@ -26,7 +26,7 @@ from support.viewfinder import PORTRAIT, open_chromium
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.images import load_rectified_pair
-from fieldcam.demo.app import HOLD_S, TURN_S
+from fieldcam.demo.app import TURN_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
 from fieldcam.store.store import open_read_only
@@ -99,7 +99,7 @@ def save_screens(folder: Path) -> None:
 
     def has_scanned(visit: int, clusters: int) -> bool:
         state = load_state(folder, visit)
-        stops = state.route.stops[:clusters] if state else ()
+        stops = state.route.stops[:clusters] if state and not state.waiting else ()
         return sum(stop.state is ScanState.MEASURED for stop in stops) >= clusters
 
     sleep(5)
@@ -107,8 +107,8 @@ def save_screens(folder: Path) -> None:
         sleep(0.5)
     sleep(2)
     frames = record(lambda: has_scanned(1, RECORDED))
-    # The demo holds the check for a moment before it goes on to the forecast.
-    end_s = monotonic() + HOLD_S
+    # The demo holds the last check, whose picture takes a moment to load.
+    end_s = monotonic() + TURN_S / 3
     frames += record(lambda: monotonic() > end_s)
     save("walk.jpg", frames[-1][1])
     sleep(TURN_S + 12)
