@@ -176,8 +176,6 @@ class WalkState:
     camera: CameraState = CameraState.READY
     camera_error: str = ""
     """The camera's error message if the connection is lost."""
-    is_picture_lost: bool = False
-    """Whether the camera is connected, but its live frames have stopped."""
     summary: WalkSummary | None = None
     """The totals, once no cluster is left."""
     camera_notes: tuple[str, ...] = ()

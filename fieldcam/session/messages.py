@@ -1,5 +1,6 @@
 """Messages that a live walk sends to its listener from background threads."""
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -165,6 +166,8 @@ class Previewed:
     image: ImageU8
     """(h, w) grayscale or (h, w, 3) RGB, a few hundred pixels wide."""
     cue: Cue
+    expires_s: float = math.inf
+    """The time on the monotonic clock after which it must no longer look live."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,7 @@
-"""The frame rate of the live preview, and whether it has stopped. No frame is ever stored."""
+"""The frame rate of the live preview. No frame is ever stored."""
 
 import math
+from dataclasses import replace
 from time import monotonic
 
 from fieldcam.session.messages import Listener, Previewed
@@ -10,8 +11,8 @@ FRAME_S, IDLE_FRAME_S = 0.1, 1.0
 """The time between frames: normally, and when the camera is put down."""
 WAITING_SLOWDOWN = 3
 """Frames are this much rarer while the operator waits for a list, which needs the cores."""
-MAX_DELAY_S = 1.7
-"""If a frame is this late, the last one must no longer look live."""
+LIVE_S = 1.8
+"""How long a frame may look live. It is longer than any time between frames."""
 IDLE_AFTER_S = 120.0
 MAX_IDLE_PAN = 0.002
 """In image widths per frame. No hand holds a camera this still for long."""
@@ -23,45 +24,27 @@ class PreviewFeed:
     def __init__(self, notify: Listener, frame_s: float = FRAME_S) -> None:
         self._notify = notify
         self._frame_s = frame_s
-        self._interval_s = frame_s
-        """The time between the last frame and the next one."""
         self._moved_s = monotonic()
         """When the camera last moved."""
         self._shown_guide: Guide | None = None
         """The guide of the last frame, or None if that was left out."""
-        self._awaited_since_s: float | None = None
-        """Since when a frame is expected. None until the first, which some rigs never send."""
-
-    @property
-    def is_overdue(self) -> bool:
-        """Whether a camera that has sent frames has stopped doing so."""
-        if self._awaited_since_s is None:
-            return False
-        return monotonic() - self._awaited_since_s > self._interval_s + MAX_DELAY_S
-
-    def excuse_delay(self) -> None:
-        """Expect the next frame only from now on, because the camera was not asked for one."""
-        if self._awaited_since_s is not None:
-            self._awaited_since_s = monotonic()
 
     def choose_interval_s(self, is_waiting_for_list: bool = False) -> float:
         """Return the time from the start of the last frame to that of the next one."""
         if monotonic() - self._moved_s > IDLE_AFTER_S:
-            self._interval_s = IDLE_FRAME_S
-        elif is_waiting_for_list:
-            self._interval_s = WAITING_SLOWDOWN * self._frame_s
-        else:
-            self._interval_s = self._frame_s
-        return self._interval_s
+            return IDLE_FRAME_S
+        if is_waiting_for_list:
+            return WAITING_SLOWDOWN * self._frame_s
+        return self._frame_s
 
     def show(self, frame: Previewed, is_behind: bool = False) -> None:
-        """Send a frame to the screen.
+        """Send a frame to the screen, with the time at which it stops being live.
 
         Also note whether the camera has moved, which keeps up the full frame rate. While the
         analysis `is_behind`, every other frame is left out unless it has a new guide, because
         drawing it would delay the verdict.
         """
-        now_s = self._awaited_since_s = monotonic()
+        now_s = monotonic()
         motion = frame.cue.seen.motion
         # Without a motion, this frame has too little in common with the last one to compare them.
         may_have_moved = motion is None or math.hypot(*motion.pan) > MAX_IDLE_PAN
@@ -70,7 +53,7 @@ class PreviewFeed:
         is_due = not is_behind or frame.cue.guide is not self._shown_guide
         self._shown_guide = frame.cue.guide if is_due else None
         if is_due:
-            self._notify(frame)
+            self._notify(replace(frame, expires_s=now_s + LIVE_S))
 
     def wake(self) -> None:
         """Return to the full frame rate."""

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from queue import Empty, SimpleQueue
+from queue import SimpleQueue
 from typing import Concatenate, ParamSpec
 
 from fieldcam._util import system
@@ -66,8 +66,6 @@ from fieldcam.worker.supervisor import DEFAULT_LIMITS
 _Params = ParamSpec("_Params")
 MAX_WAITING_VIEWS = 2
 """With more views awaiting analysis, the preview drops every other frame."""
-WATCH_EVERY_S = 0.25
-"""How often a walk with nothing to do checks that its live picture is current."""
 
 
 def _same_day() -> None:
@@ -135,7 +133,6 @@ class LiveWalk:
         self._camera_error = ""
         """Why the camera was last lost, or an empty string if it never was."""
         self._camera_notes: tuple[str, ...] = ()
-        self._is_picture_lost = False
         self._frame_s: float | None = None
         """The time of the last live frame, on the camera's clock."""
         self._fired_s: float | None = None
@@ -345,7 +342,7 @@ class LiveWalk:
         the walk.
         """
         try:
-            while (task := self._take_task()) is not None:
+            while (task := self._inbox.get()) is not None:
                 if isinstance(task, threading.Event):
                     task.set()  # This tells the sender that all earlier tasks have run.
                 elif isinstance(task, _AnalyzedPreview):
@@ -363,33 +360,12 @@ class LiveWalk:
         except Exception as error:
             self._notify(messages.WalkCrashed(as_fieldcam_error(error)))
 
-    def _take_task(self) -> _Task | None:
-        """Wait for the next task, and return early to report that the live picture has stopped."""
-        machine = self._machine
-        while machine.is_live and machine.camera is CameraState.READY:
-            try:
-                return self._inbox.get(timeout=WATCH_EVERY_S)
-            except Empty:  # The camera thread or the preview's analysis may hang.
-                if self._previews.is_overdue and not self._is_picture_lost:
-                    return self._lose_picture
-        task = self._inbox.get()
-        self._previews.excuse_delay()
-        return task
-
-    def _lose_picture(self) -> None:
-        self._is_picture_lost = True
-        self._is_stale = True
-
     def _handle_preview(self, answer: _AnalyzedPreview) -> None:
         """Pass a preview to the machine, and show its frame if the machine returns a cue."""
         preview = answer.preview
         if preview is None:
             self._machine.on_preview(None)
-            if self._previews.is_overdue and not self._is_picture_lost:
-                self._lose_picture()
             return
-        self._is_stale |= self._is_picture_lost
-        self._is_picture_lost = False
         self._frame_s = preview.time_s
         was_at_cluster = self._machine.is_at_cluster
         cue = self._machine.on_preview(answer.seen, preview.time_s, preview.flash_ready)
@@ -492,7 +468,6 @@ class LiveWalk:
             is_at_tree=machine.is_at_cluster,
             camera=machine.camera,
             camera_error=self._camera_error,
-            is_picture_lost=self._is_picture_lost and machine.is_live,
             camera_notes=self._camera_notes,
             analysis=self._analysis.status,
             sync=self._sync.state,

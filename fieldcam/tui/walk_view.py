@@ -29,6 +29,8 @@ class WalkView:
     is_paused: bool = False
     last: DisplayedCapture | None = None
     """The photo of the cluster's last visit."""
+    is_picture_lost: bool = False
+    """Whether the camera is connected, but its live frames have stopped."""
 
     @property
     def cue(self) -> Cue | None:
@@ -38,7 +40,7 @@ class WalkView:
     @cached_property
     def band(self) -> Band:
         """The state and the next action."""
-        return build_band(self.state, self.cue, self.unsaved, self.is_paused)
+        return build_band(self.state, self.cue, self.unsaved, self.is_paused, self.is_picture_lost)
 
     @property
     def is_aiming(self) -> bool:

@@ -10,7 +10,6 @@ Each message starts with the number of its invariant:
 6. Walking on, a restart, a sync, an unusable photo and a withdrawn pass change no list.
    Walking on from an unknown scan stores none of its numbers.
 7. A confirmation changes no member and no count, and a stray touch can be taken back.
-8. The live picture is called lost while its frames have stopped, and only then.
 
 If the views alone cannot prevent a breach of the first three, it is counted as a `TrackerError`.
 """

@@ -484,7 +484,6 @@ class WalkingCrew(Crew):
         walk.send(ask("set_preview", True, is_automatic))
         walk.scene = scene
         walk.play(walk.hand.walk_to(scene.tag_id, seconds=0.25), walk.hand.hold(0.5))
-        assert not walk.state.is_picture_lost, "8: a live picture is called lost"
 
     def _glance(self, tag_id: int) -> None:
         self.tell(tag_id, "rests the aim on it for half a second")
@@ -561,7 +560,6 @@ class WalkingCrew(Crew):
                 if cause is Behavior.UNPLUG and tag_id % 2:
                     self.tell(tag_id, "the camera stays connected, but its frames stop")
                     self.walk.withhold_frames()
-                    assert self.walk.state.is_picture_lost, "8: a stale picture looks live"
                 elif cause is Behavior.UNPLUG:
                     self.walk.plug(False)
                     self.walk.plug(True)

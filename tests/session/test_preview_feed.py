@@ -1,17 +1,13 @@
 """Previews while aiming, camera reconnection, and the camera's own shutter button."""
 
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
-from threading import Event
 from time import monotonic, sleep
 from typing import Any
-from unittest.mock import patch
 
 import numpy as np
 import pytest
 from support.factories.cues import make_preview, seen, tag
-from support.factories.states import live_frame
 from support.requests import SHOOT, STOP_PREVIEW, ask
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
@@ -88,42 +84,12 @@ def test_preview_is_retried_when_camera_has_no_frame(walk: WalkHarness) -> None:
     assert wait_for_cue(walk).cue.seen.aimed == tag(11)
 
 
-@pytest.mark.parametrize("is_hung", [False, True])
-def test_picture_is_lost_until_frames_come_again(
-    walk: WalkHarness, monkeypatch: pytest.MonkeyPatch, is_hung: bool
-) -> None:
-    now_s = [0.0]
-    monkeypatch.setattr(previews, "monotonic", lambda: now_s[0])
-    monkeypatch.setattr("fieldcam.session.walk.WATCH_EVERY_S", 0.01)
-    has_failed, is_repaired = Event(), Event()
-
-    def fail(deadline_s: float) -> None:
-        has_failed.set()
-        if is_hung:
-            is_repaired.wait()
-
+def test_frames_expire_but_not_before_the_next_is_due(walk: WalkHarness) -> None:
     walk.start()
+    started_s = monotonic()
     walk.send(MANUAL)
-    wait_for_cue(walk)
-    with patch.object(walk.camera, "preview", fail):
-        has_failed.wait()
-        now_s[0] += 2.0
-        assert walk.listener.until(lambda state: state.is_picture_lost).camera is CameraState.READY
-    is_repaired.set()
-    walk.listener.until(lambda state: not state.is_picture_lost)
-
-
-def test_only_a_camera_that_owes_a_frame_is_overdue(monkeypatch: pytest.MonkeyPatch) -> None:
-    now_s = [0.0]
-    monkeypatch.setattr(previews, "monotonic", lambda: now_s[0])
-    feed = PreviewFeed(lambda frame: None)
-    answers = []
-    for step in feed.excuse_delay, partial(feed.show, live_frame()), feed.excuse_delay:
-        step()
-        answers.append(feed.is_overdue)
-        now_s[0] += 2.0
-        answers.append(feed.is_overdue)
-    assert answers == [False, False, False, True, False, True]
+    expires_s = wait_for_cue(walk).expires_s
+    assert started_s + previews.IDLE_FRAME_S < expires_s < monotonic() + 2
 
 
 def test_replugged_camera_is_found(walk: WalkHarness) -> None:
@@ -244,10 +210,10 @@ def test_video_slows_down_while_the_camera_is_put_down(monkeypatch: pytest.Monke
 
 
 def test_every_other_frame_is_left_out_while_the_analysis_is_behind() -> None:
-    shown: list[object] = []
+    shown: list[Any] = []
     feed = PreviewFeed(shown.append)
     guides = [*[Guide.CIRCLE] * 5, Guide.CLOSER, Guide.NOTHING]
     frames = [Previewed(PREVIEW.left, Cue(PreviewResult(), each)) for each in guides]
     for frame in frames:
         feed.show(frame, is_behind=True)
-    assert shown == [frames[k] for k in (0, 2, 4, 5, 6)]
+    assert [frame.cue for frame in shown] == [frames[k].cue for k in (0, 2, 4, 5, 6)]

@@ -34,6 +34,7 @@ from fieldcam.tui.viewfinder.link_dialog import LinkDialog, QrSketch
 from fieldcam.tui.viewfinder.presenter import PagePresenter, WalkPresenter, name_buttons
 from fieldcam.types import ReasonCode, Status
 from fieldcam.types.aiming import Guide
+from fieldcam.types.state import CameraState
 from fieldcam.web.addresses import LOOPBACK, ListenAddress
 from fieldcam.web.pairing import BrowserPairing
 from fieldcam.web.protocol import PageContent, Tap
@@ -178,21 +179,43 @@ def test_pause_stops_the_preview_until_either_side_resumes() -> None:
     drive(SMALL, script)
 
 
-def test_picture_that_has_stopped_is_removed_and_heard_each_time() -> None:
+@pytest.fixture
+def clock_s(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """The time on the Walk screen's clock, which stands still."""
+    now_s = [0.0]
+    monkeypatch.setattr("fieldcam.tui.screens.walk_screen.monotonic", lambda: now_s[0])
+    monkeypatch.setattr("fieldcam.tui.screens.walk_screen.WATCH_EVERY_S", 0.01)
+    return now_s
+
+
+def test_picture_that_has_stopped_is_removed_and_heard_each_time(clock_s: list[float]) -> None:
+    """The walk sends nothing at all, as when its own thread hangs."""
+
     async def script(driven: AppDriver) -> None:
         phone = Phone(driven)
         for _ in range(2):
-            await driven.send(AIM, live_frame(Guide.HOLD))
+            await driven.send(AIM, replace(live_frame(Guide.HOLD), expires_s=clock_s[0] + 2))
             assert phone.content.is_live
-            await driven.send(replace(AIM, is_picture_lost=True))
-            content = phone.content
-            assert (content.is_live, content.gauge, content.headline) == (
-                False,
-                None,
-                "✗ NO PICTURE",
-            )
+            clock_s[0] += 3
+            await wait_until(lambda: not phone.content.is_live)
+            assert (phone.content.gauge, phone.content.headline) == (None, "✗ NO PICTURE")
 
     assert drive(SMALL, script).sound.played == [Tune.TROUBLE] * 2
+
+
+def test_slow_photo_removes_the_picture_without_an_alarm(clock_s: list[float]) -> None:
+    async def script(driven: AppDriver) -> None:
+        phone = Phone(driven)
+        exposing = replace(AIM, camera=CameraState.EXPOSING)
+        await driven.send(exposing, replace(live_frame(Guide.HOLD), expires_s=2))
+        clock_s[0] = 3
+        await wait_until(lambda: not phone.content.is_live)
+        await driven.send(AIM)
+        assert Tune.TROUBLE not in driven.sound.played
+        clock_s[0] = 6
+        await wait_until(lambda: phone.content.headline == "✗ NO PICTURE")
+
+    drive(SMALL, script)
 
 
 def test_pause_moves_no_button_under_the_finger(tmp_path: Path) -> None:

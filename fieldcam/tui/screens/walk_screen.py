@@ -16,6 +16,7 @@ from fieldcam.dataset.checks import ListPhotos, load_list_photos
 from fieldcam.dataset.history import load_last_photo
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import ConfirmationRequested, Listener, Previewed
+from fieldcam.session.previews import LIVE_S
 from fieldcam.tui.appearance import Switch, Tone
 from fieldcam.tui.base_app import BaseApp
 from fieldcam.tui.dialogs.basic import PresetDialog, TextDialog
@@ -35,6 +36,8 @@ from fieldcam.types.scans import FruitletList, NextStep
 from fieldcam.types.state import CameraState
 
 PROBLEM_S = 10.0
+WATCH_EVERY_S = 0.2
+"""How often the screen checks that its live picture is current."""
 NEED_A_PHOTO = ("retake", "correct_tag", "finish")
 
 
@@ -98,6 +101,9 @@ class WalkScreen(RoutePage, CheckingPage):
         self._wants_preview = True
         self._unsaved = ""
         self._frame: Previewed | None = None
+        self._frame_due_s = math.inf
+        """When the next frame is overdue. Some rigs never send one, so the first has no limit."""
+        self._is_picture_lost = False
         self._last: DisplayedCapture | None = None
         """The photo of the last visit, possibly of the previous cluster."""
         self._loaded_for: WalkState | None = None
@@ -119,6 +125,24 @@ class WalkScreen(RoutePage, CheckingPage):
         yield CheckPanel(self.appearance)
         yield self._viewfinder_line
         yield PlainText(id="message")
+
+    def on_mount(self) -> None:
+        """Watch the live picture here, because any of the walk's threads may hang."""
+        self.set_interval(WATCH_EVERY_S, self._watch_picture)
+
+    def _watch_picture(self) -> None:
+        """Remove a frame that has expired, and report it if the camera owes another."""
+        now_s = monotonic()
+        is_ready = self.state is not None and self.state.camera is CameraState.READY
+        if not (is_ready and self._wants_preview and self.is_active):
+            self._frame_due_s = max(self._frame_due_s, now_s + LIVE_S)
+        has_expired = self._frame is not None and now_s > self._frame.expires_s
+        if has_expired:
+            self._frame = None
+        is_lost = now_s > self._frame_due_s
+        if has_expired or is_lost != self._is_picture_lost:
+            self._is_picture_lost = is_lost
+            self.redraw()
 
     def on_screen_resume(self) -> None:
         """Start the live preview, and with it the hands-free walk."""
@@ -143,10 +167,10 @@ class WalkScreen(RoutePage, CheckingPage):
         """Display a new state, and load the photo of the cluster's last visit."""
         if self.state is None or _get_progress(self.state) != _get_progress(state):
             self._wants_check = None
-        if self.state is not None and _is_blind(self.state) and not _is_blind(state):
+        if self.state is not None and _is_lost(self.state) and not _is_lost(state):
             self._heard = None  # A second loss must be heard too.
         super().show(state)
-        if _is_blind(state):
+        if _is_lost(state):
             self._frame = None  # An old frame must not appear to be live.
         self.redraw()
         loaded = self._loaded_for
@@ -160,7 +184,11 @@ class WalkScreen(RoutePage, CheckingPage):
         if monotonic() > self._expiry_s:
             super().show_notice(Notice(""))
             self._expiry_s = math.inf
+        if self._is_picture_lost:
+            self._is_picture_lost = False
+            self._heard = None  # A second loss must be heard too.
         self._frame = frame if self._wants_preview else None
+        self._frame_due_s = frame.expires_s
         self.redraw(is_frame=True)
 
     def show_notice(self, notice: Notice) -> None:
@@ -226,7 +254,9 @@ class WalkScreen(RoutePage, CheckingPage):
         """
         if (state := self.state) is None or not self.children:
             return
-        view = WalkView(state, self._frame, self._unsaved, self.is_paused, self.last)
+        view = WalkView(
+            state, self._frame, self._unsaved, self.is_paused, self.last, self._is_picture_lost
+        )
         self.view = view
         self._update_check(view, is_frame)
         self._report_change()
@@ -335,8 +365,8 @@ class WalkScreen(RoutePage, CheckingPage):
             self.walk.do(captures.correct_tag, int(text))
 
 
-def _is_blind(state: WalkState) -> bool:
-    return state.camera is CameraState.LOST or state.is_picture_lost
+def _is_lost(state: WalkState) -> bool:
+    return state.camera is CameraState.LOST
 
 
 def _get_progress(state: WalkState) -> object:

@@ -37,10 +37,14 @@ NO_WALK = Band(Tone.PLAIN, "○ WAITING", "The walk appears here once it has sta
 
 
 def build_band(
-    state: WalkState, cue: Cue | None, unsaved: str = "", is_paused: bool = False
+    state: WalkState,
+    cue: Cue | None,
+    unsaved: str = "",
+    is_paused: bool = False,
+    is_picture_lost: bool = False,
 ) -> Band:
     """Return a walk's band. `cue` is None without a preview, and `unsaved` is a write error."""
-    if (trouble := _find_trouble(state, unsaved)) is not None:
+    if (trouble := _find_trouble(state, unsaved, is_picture_lost)) is not None:
         return trouble
     band = _describe_scan(state, cue)
     if not is_paused:
@@ -152,7 +156,7 @@ def build_end_band(state: WalkState) -> Band:
     return Band(Tone.GOOD, "✓ ALL DONE", sentence)
 
 
-def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
+def _find_trouble(state: WalkState, unsaved: str, is_picture_lost: bool) -> Band | None:
     """Return the band for whatever stops the walk, or None."""
     restart = f"{format_menu_hint('Device')}, then R to restart it."
     if unsaved:
@@ -162,7 +166,7 @@ def _find_trouble(state: WalkState, unsaved: str) -> Band | None:
         cause = state.camera_error or "The camera is not responding. Check its cable."
         headline = "NO CAMERA"
         sentence = f"{cause} Press {get_key_label('M')} to use calipers."
-    elif state.is_picture_lost and state.camera is CameraState.READY:
+    elif is_picture_lost:
         headline = "NO PICTURE"
         sentence = "The camera sends no usable frames. Check its cable, and use no hub."
     elif state.analysis.state is AnalysisState.STOPPED:

@@ -3,7 +3,6 @@
 from collections import deque
 from dataclasses import replace
 from queue import SimpleQueue
-from time import monotonic
 from unittest.mock import patch
 
 from fieldcam.capturing.machine import MAX_MISSED_PREVIEWS
@@ -132,11 +131,10 @@ class SteppedWalk:
                 self.expose()
 
     def withhold_frames(self) -> None:
-        """Let a camera that stays connected send no frame for a minute."""
-        with patch("fieldcam.session.previews.monotonic", return_value=monotonic() + 60):
-            for _ in range(MAX_MISSED_PREVIEWS):
-                self.shutter.show(None, None)
-                self.settle()
+        """Let a camera that stays connected send no frame for some seconds."""
+        for _ in range(MAX_MISSED_PREVIEWS):
+            self.shutter.show(None, None)
+            self.settle()
 
     def expose(self, has_flash: bool = True) -> None:
         """Take the shots that are waiting."""
