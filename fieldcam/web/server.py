@@ -223,13 +223,13 @@ class ViewfinderServer:
         return await handler(request)
 
     def _is_paired(self, request: web.Request) -> bool:
-        return self._pairing.is_paired(self._read_cookie(request))
+        return bool(self._read_cookie(request))
 
     def _read_cookie(self, request: web.Request) -> str:
-        """Return our cookie, or "". The library gives up at another program's malformed one."""
-        for cookie in request.headers.get("Cookie", "").split(";"):
+        """Return our valid cookie, or "". The library gives up at another's malformed one."""
+        for cookie in ";".join(request.headers.getall("Cookie", ())).split(";"):
             name, _, value = cookie.strip().partition("=")
-            if name == self._pairing.cookie_name:
+            if name == self._pairing.cookie_name and self._pairing.is_paired(value):
                 return value
         return ""
 

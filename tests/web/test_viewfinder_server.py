@@ -120,6 +120,18 @@ def test_cookies_of_other_programs_do_not_lock_the_browser_out(
         assert (answer.status, b"private window" in answer.read()) == (status, status == 400)
 
 
+def test_valid_cookie_counts_behind_a_stale_one(
+    server: ViewfinderServer, pairing: BrowserPairing
+) -> None:
+    cookie = pairing.redeem(pairing.secret, server.address)
+    with closing(HTTPConnection(LOOPBACK, server.address.port, PATIENCE_S)) as connection:
+        connection.putrequest("GET", "/")
+        for value in "stale", cookie:
+            connection.putheader("Cookie", f"{pairing.cookie_name}={value}")
+        connection.endheaders()
+        assert connection.getresponse().status == 200
+
+
 def test_only_the_chosen_address_is_served(server: ViewfinderServer) -> None:
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.2", server.address.port))
