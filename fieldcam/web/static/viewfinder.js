@@ -2,6 +2,7 @@
 
 const HEARTBEAT_TIMEOUT_MS = 2000;
 const RECONNECT_MS = 500;
+const PAIRING_TIMEOUT_MS = 5000;
 // The close code for the oldest of too many tabs. If it came back, it would displace the next.
 const DISPLACED = 4000;
 // A tap this soon after a control changed was meant for the control that it replaced.
@@ -229,10 +230,11 @@ function restartWatchdog() {
   watchdog = setTimeout(reconnect, HEARTBEAT_TIMEOUT_MS);
 }
 
-// Only a page that somebody looks at uses the link up. A preview of the link does not.
+// Only a visible page uses the link up. A preview that fetches or prerenders it does not.
 async function pair() {
   try {
-    const response = await fetch(location.pathname, { method: "POST" });
+    const signal = AbortSignal.timeout(PAIRING_TIMEOUT_MS);
+    const response = await fetch(location.pathname, { method: "POST", signal });
     if (response.ok) history.replaceState(null, "", "/");
     else return setText("reason", await response.text());
   } catch {
