@@ -93,6 +93,14 @@ async def wait_for_band(page: Page, text: str) -> None:
 
 async def check_layout(page: Page) -> None:
     """Check that the band and all buttons are in view and apart, and large enough for gloves."""
+    for width, height in (320, 450), (360, 330):
+        await page.set_viewport_size({"width": width, "height": height})
+        cut_off = await page.locator("footer button").evaluate_all(
+            "all => all.filter(b => b.scrollWidth > b.clientWidth).map(b => b.textContent)"
+        )
+        assert cut_off == []
+        photo = await page.locator("#stage").bounding_box()
+        assert photo is None or photo["width"] >= 150
     for width, height in LAPTOP, LANDSCAPE, (640, 280), (600, 215), PORTRAIT:
         await page.set_viewport_size({"width": width, "height": height})
         boxes = await page.locator("#band, #sentence, footer button").evaluate_all(
