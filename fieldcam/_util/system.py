@@ -297,8 +297,8 @@ def measure_free_memory_bytes() -> int:
     free_bytes = int(psutil.virtual_memory().available)
     for group in _list_control_groups("memory"):
         for limit_name, usage_name in _MEMORY_FILES:
-            if found := _read_numbers(group / limit_name, group / usage_name):
-                limit_bytes, used_bytes = found
+            for limit_bytes in _read_numbers(group / limit_name):
+                used_bytes = sum(_read_numbers(group / usage_name))  # Some sandboxes hide it.
                 free_bytes = min(free_bytes, limit_bytes - used_bytes + _read_cache_bytes(group))
     return max(free_bytes, 0)
 
@@ -317,8 +317,10 @@ def _list_control_groups(controller: str) -> list[Path]:
         _, controllers, name = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
             own = Path(name.lstrip("/"))
-            root = CONTROL_GROUPS / controller if controllers else CONTROL_GROUPS
-            folders += [root / group for group in (own, *own.parents)]
+            # Version 1 mounts each group of controllers. Beside those, version 2 is in "unified".
+            mounts = (controller, controllers) if controllers else ("", "unified")
+            for mount in mounts:
+                folders += [CONTROL_GROUPS / mount / group for group in (own, *own.parents)]
     return folders
 
 
@@ -335,7 +337,8 @@ def _read_cache_bytes(group: Path) -> int:
     with suppress(OSError, ValueError):
         lines = (group / "memory.stat").read_text("ascii").splitlines()
         counts = {name: int(count) for name, count in map(str.split, lines)}
-        return counts.get("total_inactive_file", counts.get("inactive_file", 0))
+        names = "active_file", "inactive_file"
+        return sum(counts.get(f"total_{name}", counts.get(name, 0)) for name in names)
     return 0
 
 

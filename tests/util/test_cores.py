@@ -86,6 +86,20 @@ def test_invalid_variable_is_refused(monkeypatch: pytest.MonkeyPatch, value: str
             4,
             0,
         ),
+        (
+            "0::/",
+            {"memory.max": "400", "memory.current": "390", "memory.stat": "active_file 300"},
+            32,
+            310,
+        ),
+        ("0::/", {"memory.max": "400"}, 32, 400),
+        ("0::/a", {"unified/a/cpu.max": "200000 100000"}, 2, 900),
+        (
+            "3:cpu,cpuacct:/",
+            {"cpu,cpuacct/cpu.cfs_quota_us": "200000", "cpu,cpuacct/cpu.cfs_period_us": "100000"},
+            2,
+            900,
+        ),
         ("3:cpu:/", {"cpu/cpu.cfs_quota_us": "-1", "cpu/cpu.cfs_period_us": "100000"}, 32, 900),
     ],
 )
