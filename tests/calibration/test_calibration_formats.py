@@ -269,6 +269,7 @@ KNOWN_NAMES = "K1 K2 D1 D2"
     [
         "cameraMatrixL cameraMatrixR distCoeffsL distCoeffsR",
         "mtxL mtxR distL distR",
+        "left_camera_intrinsics right_camera_intrinsics left_dist right_dist",
         "K_l K_r D_l D_r",
         "LEFT_K RIGHT_K LEFT_D RIGHT_D",
         "left_camera_matrix right_camera_matrix left_distortion right_distortion",
@@ -280,6 +281,14 @@ def test_keys_that_name_a_side_are_read(tmp_path: Path, names: str) -> None:
         (tmp_path / "stereo.yml").write_text(text)
         rigs.append(load_stereo_rig(tmp_path / "stereo.yml", (1440, 1080)))
     assert rigs[0].rectified == rigs[1].rectified
+
+
+@pytest.mark.parametrize("keys", [("rot", "trans"), ("rotation_matrix", "translation_vector")])
+def test_pose_is_read_under_its_usual_keys(tmp_path: Path, keys: tuple[str, str]) -> None:
+    text = opencv(KNOWN_NAMES).replace("\nR:", f"\n{keys[0]}:").replace("\nT:", f"\n{keys[1]}:")
+    (tmp_path / "stereo.yml").write_text(text)
+    rig = load_stereo_rig(tmp_path / "stereo.yml", (1440, 1080))
+    assert rig.rectified.baseline_mm == pytest.approx(60.18)
 
 
 @pytest.mark.parametrize(

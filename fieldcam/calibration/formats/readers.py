@@ -49,8 +49,11 @@ NO_ENTRY = ("", "null", "none", "~")
 MATRICES = ("M{}", "K{}", "cameraMatrix{}", "CM{}")
 COEFFICIENTS = ("D{}", "distCoeffs{}", "dist{}")
 """The keys that programs use for cameras 1 and 2."""
+ROTATION = ("R", "r", "rot", "Rot", "rotation", "rotation_matrix", "rotationMatrix")
+TRANSLATION = ("T", "t", "trans", "Trans", "translation", "translation_vector", "translationVector")
+"""The keys that they use for the pose of camera 2."""
 _WORDS = {
-    MATRICES: "m|k|cm|mtx|(camera|cam|intrinsic)?matrix|intrinsics?",
+    MATRICES: "m|k|cm|mtx|(camera|cam|intrinsic)?matrix|(camera|cam)?intrinsics?",
     COEFFICIENTS: "d|dist(ortion)?(coeffs?|coefs?|coefficients)?",
 }
 """The words that, with a side and without punctuation or case, also name those entries."""
@@ -406,7 +409,7 @@ def _opencv_rig(document: CalibrationDocument, size_px: tuple[int, int] | None) 
         )
     size = _require_size(document, size_px)
     left, right = (_opencv_lens(document, side) for side in "12")
-    translation = document.matrix((3,), "T")
+    translation = document.matrix((3,), *TRANSLATION)
     check_translation(document, translation)
     if document.has("P1") and document.has("P2"):
         rotations = document.rotation("R1"), document.rotation("R2")
@@ -438,7 +441,7 @@ def _compute_rectification(
     """
     import cv2  # Imported lazily so that the UI process does not load OpenCV.
 
-    rotation = document.rotation("R")
+    rotation = document.rotation(*ROTATION)
     shift = translation.reshape(3, 1)
     try:
         found = cv2.stereoRectify(*left, *right, size_px, rotation, shift, alpha=0)
