@@ -19,7 +19,7 @@ from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import measure_scale
 from fieldcam.dataset.decoder import demosaic_region, load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
-from fieldcam.report.canvas import Canvas, Point, Size, measure_pill_px
+from fieldcam.report.canvas import INK, Canvas, Point, Size, measure_pill_px
 from fieldcam.report.photos import (
     Crop,
     Placed,
@@ -78,11 +78,11 @@ class Marks:
             return
         side_px = min(canvas.size)
         arm_px = FRAME_CORNER * side_px
-        paths = []
         for right, down in product((-1, 1), repeat=2):
             x, y = np.array(canvas.size) / 2 + FRAME_SIDE * side_px / 2 * np.array([right, down])
-            paths.append([(x - right * arm_px, y), (x, y), (x, y - down * arm_px)])
-        canvas.draw_lines(paths, FILLS[Tone.PLAIN], line_px)
+            corner = [(x - right * arm_px, y), (x, y), (x, y - down * arm_px)]
+            canvas.draw_lines([corner], INK, 2.5 * line_px)  # This shows on a white card.
+            canvas.draw_lines([corner], FILLS[Tone.PLAIN], line_px)
 
     def draw_pointer(self, canvas: Canvas, crop: Crop, line_px: float) -> None:
         """Draw the crosshair, if there is one."""
