@@ -180,12 +180,18 @@ class BoardSizeCheck:
                 self._refuse(squares)
 
     def _refuse(self, squares: tuple[int, int]) -> NoReturn:
+        columns, rows = squares
+        hint = (
+            f"If it is all in view, add --squares {columns}x{rows}, and --square-mm with the"
+            " measured side of a square."
+        )
+        if columns == rows:
+            hint = "Its orientation is ambiguous. Cover one row, or print ours with --print-board."
+        named_columns, named_rows = self._expected
         raise CalibrationError(
-            "The board in the images has {} x {} squares, and not {} x {}.".format(
-                *squares, *self._expected
-            ),
-            "If it is all in view, add --squares {}x{}, and --square-mm with the measured side of"
-            " a square.".format(*squares),
+            f"The board in the images has {columns} x {rows} squares, and not"
+            f" {named_columns} x {named_rows}.",
+            hint,
         )
 
 

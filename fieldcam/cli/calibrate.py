@@ -203,6 +203,11 @@ def calibrate_camera(
     if out is None:
         narrate("The app will use this calibration from now on.")
     _print_result(result, target, as_json)
+    if square_mm is None:  # The images cannot tell our board from a larger one of the same pattern.
+        narrate(
+            f"Warning: This assumes squares of {OWN_SQUARE_MM:g} mm, and every diameter depends on"
+            " that. Measure yours. If they differ, calibrate again with --square-mm."
+        )
 
 
 def _is_calibration(path: Path) -> bool:

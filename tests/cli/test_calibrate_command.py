@@ -104,6 +104,15 @@ def test_folder_becomes_active_calibration(
     assert read_image(in_use.parent / "coverage.png").shape[1] == 1200
 
 
+def test_assumed_size_of_the_squares_is_stated(
+    tmp_path: Path, folder: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("fieldcam.cli.calibrate.OWN_SQUARES", (6, 4))
+    argv = ["calibrate", str(folder), "--out", str(tmp_path / "out"), *OPTIONS[:-2]]
+    assert main(argv) == ExitCode.OK
+    assert "--square-mm" in capsys.readouterr().err
+
+
 def test_json_output_matches_saved_report(tmp_path: Path, folder: Path, capsys: Capture) -> None:
     out = tmp_path / "new" / "calibration"
     assert main(["calibrate", str(folder), "--out", str(out), "--json", *OPTIONS]) == ExitCode.OK
@@ -248,6 +257,7 @@ def test_unusable_pairs_write_no_files(
     [
         ((12, 9), [], "--squares 12x9"),
         ((7, 5), [], "--squares 7x5"),
+        ((8, 8), [], "--print-board"),
         ((12, 9), ["--squares", "11x8", "--square-mm", "24"], "--squares 12x9"),
         ((12, 9), ["--squares", "12x9"], "--square-mm"),
     ],
