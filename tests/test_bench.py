@@ -59,9 +59,14 @@ def test_checkouts_take_turns(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_base_runs_its_own_code(tmp_path: Path) -> None:
-    (tmp_path / "fieldcam.py").write_text("print('base'); raise SystemExit")
-    assert Checkout(tmp_path).run_workload("time_pair", tmp_path) == "base\n"
+def test_base_runs_its_own_code_and_workloads(tmp_path: Path) -> None:
+    (tmp_path / "fieldcam.py").write_text("LAYOUT = 'old'")
+    (tmp_path / "tests/benchmarks").mkdir(parents=True)
+    (tmp_path / "tests/benchmarks/__init__.py").touch()
+    (tmp_path / "tests/benchmarks/workloads.py").write_text(
+        "import fieldcam; print(fieldcam.LAYOUT)"
+    )
+    assert Checkout(tmp_path).run_workload("time_pair", tmp_path) == "old\n"
 
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="needs git")

@@ -31,8 +31,8 @@ class Checkout:
 
     @property
     def environment(self) -> dict[str, str]:
-        """The variables with which Python finds this fieldcam, and the current workloads."""
-        return os.environ | {"PYTHONPATH": f"{self.root}{os.pathsep}{ROOT / 'tests'}"}
+        """The variables with which Python finds this fieldcam and its own workloads."""
+        return os.environ | {"PYTHONPATH": f"{self.root}{os.pathsep}{self.root / 'tests'}"}
 
     def start_in_terminal(self, *arguments: str | Path) -> Terminal:
         """Start Python with some arguments in a pseudo-terminal."""
@@ -49,10 +49,10 @@ CURRENT = Checkout(ROOT)
 
 
 def extract_commit(commit: str, folder: Path) -> Checkout:
-    """Write a commit's application to a new folder, or raise InputError if this clone lacks it."""
+    """Write a commit's app and workloads to a new folder, or raise InputError if it is missing."""
     if shutil.which("git") is None:
         raise InputError("The base commit cannot be read without git.", "Install git.")
-    command = "git", "archive", commit, "fieldcam", "models_onnx"
+    command = "git", "archive", commit, "fieldcam", "models_onnx", "tests/benchmarks"
     archive = subprocess.run(command, cwd=ROOT, capture_output=True)
     if archive.returncode:
         raise InputError(

@@ -1,6 +1,7 @@
 """The work that `make bench` runs with both versions: `-m benchmarks.workloads NAME PATH...`.
 
-It may use only those parts of fieldcam that the last release has too.
+The base runs its own copy of this file, because modules move between releases. So a workload must
+keep its name, its arguments and its output.
 """
 
 import json
