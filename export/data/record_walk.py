@@ -19,10 +19,10 @@ from export.simulator.passes import PASS_S, SimulatedPass
 from export.simulator.plan import FIRST_TAG_ID
 from fieldcam._util.atomic import make_temp_path, write_durably
 from fieldcam._util.command_line import Count, parse_count, parse_with
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.demo.truth import TrueFruitlet, TruePass, TrueWalk
 from fieldcam.errors import InputError
 from fieldcam.io.images import encode_png
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 FRAMES_PER_S = 8
 TIMES_S = [frame / FRAMES_PER_S for frame in range(round(PASS_S * FRAMES_PER_S))]

@@ -22,8 +22,8 @@ from export.simulator.capture import (
 )
 from export.simulator.render import Renderer
 from fieldcam._util.atomic import write_durably
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.types import ImageU8
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 DAYS = (0.0, 2.0, 4.0)
 PAIRS = Path("export/.cache/pairs-2")

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
-from fieldcam.calibration.formats.readers import load_rectified
 from fieldcam.io.images import read_pair
 from fieldcam.types import Calibration, StereoPair
+from fieldcam.vision.calibration.formats.readers import load_rectified
 
 Json = dict[str, Any]
 

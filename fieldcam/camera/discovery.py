@@ -9,9 +9,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.formats.sources import read_serials
-from fieldcam.calibration.history import find_current_calibration
 from fieldcam.camera.interface import StereoCamera
 from fieldcam.camera.rig.device import UsbStereoRig
 from fieldcam.camera.rig.opening import OpenRig, Usb, choose_cameras, open_rig
@@ -26,6 +23,9 @@ from fieldcam.errors import (
     CameraUnpluggedError,
     UsbLibraryError,
 )
+from fieldcam.vision.calibration.formats.readers import load_camera
+from fieldcam.vision.calibration.formats.sources import read_serials
+from fieldcam.vision.calibration.history import find_current_calibration
 
 SYSTEM_USB = Usb()
 

@@ -55,8 +55,8 @@ def grab_pairs(
         DeviceError: If the camera fails.
         StorageError: If a pair cannot be written.
     """
-    from fieldcam.calibration.rectification import demosaic_pair
     from fieldcam.io.images import decode_capture
+    from fieldcam.vision.calibration.rectification import demosaic_pair
 
     for _ in range(count):
         started_s = perf_counter()
@@ -83,7 +83,7 @@ def _measure_brightness(image: ImageU8) -> Brightness:
 
 def _check_pairing(pair: StereoPair) -> ReasonCode | None:
     """Return the reason code if the images look swapped or do not match, or else None."""
-    from fieldcam.calibration.rectification import as_gray
+    from fieldcam.vision.calibration.rectification import as_gray
     from fieldcam.vision.quality import get_central_region, match_patches
     from fieldcam.vision.verdict import judge_pairing
 

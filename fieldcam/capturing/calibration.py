@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.formats.sources import read_serials
-from fieldcam.calibration.history import find_current_calibration
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.errors import CalibrationError, FieldcamError, StorageError
 from fieldcam.journal.events import StoredFile
 from fieldcam.store.store import Store
 from fieldcam.types import Calibration, SavedCapture
+from fieldcam.vision.calibration.formats.readers import load_camera
+from fieldcam.vision.calibration.formats.sources import read_serials
+from fieldcam.vision.calibration.history import find_current_calibration
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 UNCALIBRATED_MESSAGE = (
     "The camera is not calibrated yet. Photos are saved and will be analyzed after you"

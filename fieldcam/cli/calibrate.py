@@ -20,10 +20,10 @@ from fieldcam.errors import CaptureTimeoutError, IncompleteFrameError, InputErro
 from fieldcam.types.plausibility import BOARD_SQUARE_MM
 
 if TYPE_CHECKING:
-    from fieldcam.calibration.boards import Board
-    from fieldcam.calibration.procedure import BoardPair, CalibrationResult
     from fieldcam.camera.interface import StereoCamera
     from fieldcam.io.capture_folders import PairFolder
+    from fieldcam.vision.calibration.boards import Board
+    from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
 
 CAPTURE_TIMEOUT_S = 5.0
 OWN_SQUARES, OWN_SQUARE_MM = (9, 6), 20.0
@@ -75,8 +75,8 @@ def _create_folder(folder: Path) -> None:
 
 def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough: int) -> None:
     """Capture and save calibration board images until the coverage guide has enough."""
-    from fieldcam.calibration.coverage import BoardGuide
-    from fieldcam.calibration.procedure import BoardSizeCheck, FailedDetection, detect_board
+    from fieldcam.vision.calibration.coverage import BoardGuide
+    from fieldcam.vision.calibration.procedure import BoardSizeCheck, FailedDetection, detect_board
 
     size_check = BoardSizeCheck(board)
     guide: BoardGuide | None = None
@@ -99,9 +99,9 @@ def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough
 
 
 def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
-    from fieldcam.calibration.procedure import BoardPair
-    from fieldcam.calibration.rectification import demosaic_pair
     from fieldcam.io.images import decode_capture
+    from fieldcam.vision.calibration.procedure import BoardPair
+    from fieldcam.vision.calibration.rectification import demosaic_pair
 
     pair = demosaic_pair(decode_capture(camera.capture(CAPTURE_TIMEOUT_S)))
     return BoardPair(name, pair.left, pair.right)
@@ -160,10 +160,10 @@ def calibrate_camera(
         views: The number of pairs to capture.
         print_board: Write the board to this PDF file for printing, without calibrating.
     """
-    from fieldcam.calibration.boards import Board, BoardKind
-    from fieldcam.calibration.procedure import calibrate, detect_boards
     from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
     from fieldcam.store.folder import resolve_data_path
+    from fieldcam.vision.calibration.boards import Board, BoardKind
+    from fieldcam.vision.calibration.procedure import calibrate, detect_boards
 
     columns, rows = squares
     pattern = Board(BoardKind(board), columns, rows, square_mm or OWN_SQUARE_MM)
@@ -212,8 +212,8 @@ def calibrate_camera(
 
 def _is_calibration(path: Path) -> bool:
     """Return whether a path is a file, or a folder that has calibration files but no images."""
-    from fieldcam.calibration.formats.tarball import STEMS, SUFFIXES
     from fieldcam.io.capture_folders import IMAGE_SUFFIXES
+    from fieldcam.vision.calibration.formats.tarball import STEMS, SUFFIXES
 
     if path.is_file():
         return True
@@ -240,13 +240,13 @@ def _print_board(board: Board, out: Path, paper_name: str, as_json: bool) -> Non
 def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool) -> None:
     """Convert an existing calibration for the attached camera's resolution, and install it."""
     from fieldcam._util.atomic import write_folder_durably
-    from fieldcam.calibration.formats.document import CALIBRATION_NAMES
-    from fieldcam.calibration.formats.readers import load_raw_camera
-    from fieldcam.calibration.formats.sources import read_serials
-    from fieldcam.calibration.procedure import format_calibration_files
-    from fieldcam.calibration.rig import StereoRig, format_rectified_calibration
     from fieldcam.camera.discovery import find_full_resolution
     from fieldcam.store.folder import find_data_path
+    from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
+    from fieldcam.vision.calibration.formats.readers import load_raw_camera
+    from fieldcam.vision.calibration.formats.sources import read_serials
+    from fieldcam.vision.calibration.procedure import format_calibration_files
+    from fieldcam.vision.calibration.rig import StereoRig, format_rectified_calibration
 
     attached = None if out else find_full_resolution(find_data_path(data))
     found, warnings = load_raw_camera(path, attached)
@@ -283,9 +283,9 @@ def _check_new(out: Path) -> None:
 
 def _get_default_output(data: Path | None) -> Path:
     """Return the folder for a new calibration that the app will use."""
-    from fieldcam.calibration.history import get_next_calibration_path
     from fieldcam.store.folder import open_data_folder, resolve_data_path
     from fieldcam.types import DataKind
+    from fieldcam.vision.calibration.history import get_next_calibration_path
 
     folder = open_data_folder(resolve_data_path(data), DataKind.FIELD)
     return get_next_calibration_path(folder.path, datetime.now(UTC).astimezone().date())
@@ -293,8 +293,8 @@ def _get_default_output(data: Path | None) -> Path:
 
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     """Load and yield each stereo pair of calibration board images in a scanned folder."""
-    from fieldcam.calibration.procedure import BoardPair
     from fieldcam.io.images import read_views
+    from fieldcam.vision.calibration.procedure import BoardPair
 
     for paths in found.pairs:
         yield BoardPair(paths.name, *read_views(paths))
@@ -305,10 +305,10 @@ def _write_calibration(
 ) -> None:
     """Write the calibration files, JSON report and coverage plot to the folder `out`."""
     from fieldcam._util.atomic import write_folder_durably
-    from fieldcam.calibration.procedure import format_calibration_files
     from fieldcam.io.images import encode_png
     from fieldcam.report.coverage_plot import draw_coverage
     from fieldcam.report.documents.calibration import calibration_report
+    from fieldcam.vision.calibration.procedure import format_calibration_files
 
     report = json.dumps(calibration_report(result), indent=1, allow_nan=False)
     files = {

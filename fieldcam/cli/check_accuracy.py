@@ -53,11 +53,11 @@ def check_accuracy(
         side_by_side: Each image in the folder holds both sides.
         plot: The PNG file for the plot.
     """
-    from fieldcam.calibration.history import find_current_calibration
     from fieldcam.io.capture_folders import read_pair_folder
     from fieldcam.io.images import check_png_target, write_png
     from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
     from fieldcam.vision.accuracy import compute_accuracy
+    from fieldcam.vision.calibration.history import find_current_calibration
 
     if plot is not None:
         check_png_target(plot)
@@ -126,9 +126,9 @@ def _measure_photos(
     photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
-    from fieldcam.calibration.rectification import load_calibrated_camera
     from fieldcam.io.images import find_damaged_sides, read_views
     from fieldcam.vision.accuracy import measure_balls
+    from fieldcam.vision.calibration.rectification import load_calibrated_camera
     from fieldcam.vision.provider_selection import load_pipeline
 
     pipeline = load_pipeline(load_verified_models(data))

@@ -205,8 +205,8 @@ def _run_self_test(models: Models) -> Iterator[Check]:
 
 def check_calibration(data: Path) -> Check:
     """Check that the data folder has a current calibration and that it can be loaded."""
-    from fieldcam.calibration.formats.readers import load_camera
-    from fieldcam.calibration.history import find_current_calibration
+    from fieldcam.vision.calibration.formats.readers import load_camera
+    from fieldcam.vision.calibration.history import find_current_calibration
 
     try:
         path = find_current_calibration(data)
@@ -229,9 +229,9 @@ def check_calibration(data: Path) -> Check:
 
 def check_accuracy(data: Path) -> Check:
     """Report the result of `fieldcam check-accuracy` for the current calibration."""
-    from fieldcam.calibration.history import find_current_calibration
     from fieldcam.store.folder import CALIBRATION_SUFFIX, find_database
     from fieldcam.store.store import open_read_only
+    from fieldcam.vision.calibration.history import find_current_calibration
 
     found = None
     try:

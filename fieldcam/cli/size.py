@@ -302,8 +302,8 @@ def _open_matcher(stereo: Matcher, data: Path | None) -> StereoMatcher:
 
 def _load_calibration(image: ImageU8, path: Path | None) -> Calibration | None:
     """Load the rectified calibration and check that it fits the image; None if no path."""
-    from fieldcam.calibration.formats.readers import load_rectified
     from fieldcam.io.images import check_matches_calibration
+    from fieldcam.vision.calibration.formats.readers import load_rectified
 
     if path is None:
         return None

@@ -8,7 +8,6 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Self
 
-from fieldcam.calibration.history import find_current_calibration
 from fieldcam.errors import CorruptResultError, StorageError
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
@@ -25,6 +24,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.scans import FruitletList
 from fieldcam.types.state import AnalysisStatus, CameraState
+from fieldcam.vision.calibration.history import find_current_calibration
 
 
 class Stage(StrEnum):

@@ -124,7 +124,7 @@ def _load_source_pixels(calibration: Path, width: int, height: int) -> SourcePix
 def _compute_source_pixels(calibration: Path, width: int, height: int) -> SourcePixels | None:
     """Lower this process's priority and round the left camera's rectification maps."""
     system.lower_priority(NICENESS)
-    from fieldcam.calibration.rectification import load_calibrated_camera
+    from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
     try:
         rectifier = load_calibrated_camera(calibration, (width, height)).rectifier

@@ -17,9 +17,6 @@ import msgspec
 import numpy as np
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam.calibration.formats.readers import load_camera
-from fieldcam.calibration.formats.sources import read_serials
-from fieldcam.calibration.rectification import CalibratedCamera, Rectifier, load_cached_camera
 from fieldcam.capturing.analysis import plan_analysis
 from fieldcam.dataset.reprocess import (
     STALL_TIMEOUT_S,
@@ -56,6 +53,13 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx, SpanPx, find_detection
 from fieldcam.types.warps import PixelWarp
+from fieldcam.vision.calibration.formats.readers import load_camera
+from fieldcam.vision.calibration.formats.sources import read_serials
+from fieldcam.vision.calibration.rectification import (
+    CalibratedCamera,
+    Rectifier,
+    load_cached_camera,
+)
 from fieldcam.vision.pipeline import INVALID_STEREO_REASONS
 from fieldcam.worker.batch import Pool
 

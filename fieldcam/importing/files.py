@@ -10,12 +10,12 @@ from datetime import date, datetime, time, timedelta
 from hashlib import file_digest
 from pathlib import Path
 
-from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.errors import CalibrationError, InputError, VideoError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.importing.requests import HoldCode, HoldReason, Outcome
 from fieldcam.io.capture_folders import IMAGE_SUFFIXES, recording_day
 from fieldcam.types.videos import VideoInfo
+from fieldcam.vision.calibration.formats.readers import load_camera
 
 VIDEO_SUFFIXES = frozenset(
     {".3gp", ".asf", ".avi", ".flv", ".m2ts", ".m4v", ".mkv", ".mov", ".mp4", ".mts", ".ts"}

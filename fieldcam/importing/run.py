@@ -16,7 +16,6 @@ from typing import TypeVar
 from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
-from fieldcam.calibration.history import find_current_calibration
 from fieldcam.capturing import analysis
 from fieldcam.capturing.analysis import AnalysisService
 from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, find_season
@@ -71,7 +70,6 @@ from fieldcam.io.capture_folders import CaptureFile, CaptureFolder, recording_da
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.journal.entries import IMPORT_OPERATOR
 from fieldcam.journal.season import Capture, Season, group_by_pass
-from fieldcam.phone.passes import REMEDIES
 from fieldcam.report.growth_warnings import format_warning
 from fieldcam.store.folder import CALIBRATION_SUFFIX
 from fieldcam.store.seasons import StoredSeason
@@ -89,7 +87,9 @@ from fieldcam.types import (
 )
 from fieldcam.types.state import WorkerConfig
 from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoContents
+from fieldcam.vision.calibration.history import find_current_calibration
 from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.monocular.view_selection import REMEDIES
 
 _Result = TypeVar("_Result")
 _PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]

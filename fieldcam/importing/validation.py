@@ -8,7 +8,6 @@ from datetime import date
 from functools import cache
 from operator import attrgetter
 
-from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.commands.blocks import is_out_of_season
 from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
@@ -18,6 +17,7 @@ from fieldcam.journal.events import Footage
 from fieldcam.journal.season import Capture
 from fieldcam.store.seasons import StoredSeason
 from fieldcam.types import TAG_SIZE_MM, Calibration, Status
+from fieldcam.vision.calibration.formats.readers import load_camera
 
 FORCE_HINT = "To insist, add --force."
 EXCLUDED = "It was left out, withdrawn or retaken. To use it after all, add --replace."

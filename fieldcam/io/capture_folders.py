@@ -25,9 +25,9 @@ import msgspec
 
 from fieldcam._util.limits import RIG_FILE, read_untrusted
 from fieldcam._util.text import format_count
-from fieldcam.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.errors import InputError
 from fieldcam.types import HIGHEST_TAG_ID
+from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 
 _Shared = TypeVar("_Shared")
 DAY_FOLDER = re.compile(r"[12]\d{3}-\d{2}-\d{2}", re.ASCII)

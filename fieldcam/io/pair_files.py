@@ -5,12 +5,12 @@ from functools import lru_cache
 from pathlib import Path
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam.calibration.formats.readers import load_camera
 from fieldcam.errors import InputError, PairMismatchError
 from fieldcam.io.capture_folders import CaptureFile
 from fieldcam.io.images_raw import ImageFile, check_same_size, read_image_file
 from fieldcam.types import PixelFormat
 from fieldcam.types.images import check_size
+from fieldcam.vision.calibration.formats.readers import load_camera
 
 
 @dataclass(frozen=True, slots=True, eq=False)

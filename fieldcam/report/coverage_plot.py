@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from fieldcam.calibration.coverage import COLUMN_EDGES, ROW_EDGES
-from fieldcam.calibration.procedure import CalibrationResult, ViewReport
 from fieldcam.report.canvas import Canvas, Color, Rect, trace_circle
 from fieldcam.types import ImageU8, WorkingRange
+from fieldcam.vision.calibration.coverage import COLUMN_EDGES, ROW_EDGES
+from fieldcam.vision.calibration.procedure import CalibrationResult, ViewReport
 
 WIDTH_PX = 1200
 MARGIN_PX, TITLE_PX, LOWER_PX = 30, 40, 250

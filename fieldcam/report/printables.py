@@ -12,9 +12,9 @@ from itertools import groupby, product
 
 import numpy as np
 
-from fieldcam.calibration.boards import SQUARE_CELLS, Board, BoardKind
 from fieldcam.errors import InputError
 from fieldcam.types import ImageU8
+from fieldcam.vision.calibration.boards import SQUARE_CELLS, Board, BoardKind
 from fieldcam.vision.tags import CELLS, render_tag_cells
 
 MARGIN_MM = 10.0

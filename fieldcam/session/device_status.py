@@ -5,7 +5,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from fieldcam.calibration.drift import TagSizes, collect_tag_sizes
 from fieldcam.commands.visit import estimate_capture_bytes
 from fieldcam.errors import CorruptResultError
 from fieldcam.journal import events
@@ -13,6 +12,7 @@ from fieldcam.session.background import SyncSummary, summarize_sync
 from fieldcam.store.captures import read_result
 from fieldcam.store.store import open_read_only
 from fieldcam.types import Exposure
+from fieldcam.vision.calibration.drift import TagSizes, collect_tag_sizes
 
 SEARCHED_CAPTURES = 200
 MAX_CHECKED_RESULTS = 10

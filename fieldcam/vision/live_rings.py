@@ -14,11 +14,11 @@ from typing import NamedTuple
 import cv2
 import numpy as np
 
-from fieldcam.calibration.rectification import CalibratedCamera
 from fieldcam.types import Floats, ImageU8
 from fieldcam.types.aiming import ImageMotion, LiveRing, RingSource
 from fieldcam.types.images import as_rgb
 from fieldcam.types.results import TYPICAL_DIAMETER_MM
+from fieldcam.vision.calibration.rectification import CalibratedCamera
 from fieldcam.vision.templates import (
     FRUIT_PX,
     LOST_DIFFERENCE,

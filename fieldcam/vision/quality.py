@@ -20,8 +20,6 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.calibration.drift import compute_tag_size_error
-from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import (
     Calibration,
     Detection,
@@ -34,6 +32,8 @@ from fieldcam.types import (
     StereoPair,
     TagPose,
 )
+from fieldcam.vision.calibration.drift import compute_tag_size_error
+from fieldcam.vision.calibration.rectification import as_gray
 
 COARSE_FACTOR = 4
 """The downsampling factor of the first search."""

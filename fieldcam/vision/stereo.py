@@ -14,7 +14,6 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import (
     BoolMask,
     Calibration,
@@ -24,6 +23,7 @@ from fieldcam.types import (
     Region,
     StereoPair,
 )
+from fieldcam.vision.calibration.rectification import as_gray
 from fieldcam.vision.model_registry import StereoModel
 from fieldcam.vision.onnx_session import Network, OnnxModel, Signature, to_network_input
 

@@ -17,9 +17,9 @@ import cv2
 import numpy as np
 from pupil_apriltags import Detection, Detector
 
-from fieldcam.calibration.boards import count_markers
-from fieldcam.calibration.rectification import as_gray
 from fieldcam.types import TAG_SIZE_MM, Calibration, FloatMap, Floats, ImageU8, Region, TagPose
+from fieldcam.vision.calibration.boards import count_markers
+from fieldcam.vision.calibration.rectification import as_gray
 
 REACH_PX = 3.0
 """The search distance on either side of a coarse edge."""

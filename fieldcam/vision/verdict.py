@@ -16,14 +16,6 @@ from statistics import median
 
 import numpy as np
 
-from fieldcam.calibration.drift import (
-    DRIFT_SIZE,
-    TagMatch,
-    compute_excess_size_error,
-    remove_size_bias,
-    row_disagreement_px,
-    tag_disparity_px,
-)
 from fieldcam.types import (
     Calibration,
     Detection,
@@ -37,6 +29,14 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx
 from fieldcam.vision.backbone import USUAL_PX_PER_MM
+from fieldcam.vision.calibration.drift import (
+    DRIFT_SIZE,
+    TagMatch,
+    compute_excess_size_error,
+    remove_size_bias,
+    row_disagreement_px,
+    tag_disparity_px,
+)
 from fieldcam.vision.quality import MIN_FOUND, PatchMatches, PhotoEvidence, Quality
 
 Finding = tuple[Status, Reason]

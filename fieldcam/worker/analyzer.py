@@ -12,12 +12,6 @@ import cv2
 import numpy as np
 
 from fieldcam._util.cores import count_opencv_threads, count_threads
-from fieldcam.calibration.rectification import (
-    CalibratedCamera,
-    demosaic_pair,
-    load_cached_camera,
-    load_calibrated_camera,
-)
 from fieldcam.errors import CalibrationError, InputError
 from fieldcam.io.images import decode_stored, find_damaged_sides
 from fieldcam.store.captures import CaptureContent, load_raw, read_capture
@@ -35,6 +29,12 @@ from fieldcam.types.images import SavedPass
 from fieldcam.types.passes import AnyResult, PassResult
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import WorkerConfig
+from fieldcam.vision.calibration.rectification import (
+    CalibratedCamera,
+    demosaic_pair,
+    load_cached_camera,
+    load_calibrated_camera,
+)
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.provider_selection import load_pipeline
@@ -169,7 +169,7 @@ class CaptureAnalyzer:
     def _analyze_pass(self, content: CaptureContent, saved: SavedPass) -> PassResult:
         # A walk needs neither SciPy nor FFmpeg, which take as long to load as the networks.
         from fieldcam.io.loops import decode_loop
-        from fieldcam.phone.analysis import analyze_pass
+        from fieldcam.vision.monocular.analysis import analyze_pass
 
         read = content.get_pass_file
         images = [decode_stored(read(frame.image), frame.image.name) for frame in saved.frames]

@@ -17,12 +17,10 @@ import cv2
 import numpy as np
 
 from fieldcam._util.atomic import translate_disk_errors
-from fieldcam.calibration.rectification import as_gray
 from fieldcam.errors import VideoError
 from fieldcam.io.images import read_image
 from fieldcam.io.loops import LoopEncoder
 from fieldcam.io.video import Burst, VideoReader
-from fieldcam.phone.passes import MAX_UNREAD_S, ViewSelection, find_passes, guess_camera
 from fieldcam.store.folder import Objects
 from fieldcam.types import PixelFormat
 from fieldcam.types.aiming import PreviewResult
@@ -33,6 +31,13 @@ from fieldcam.types.videos import (
     VideoContents,
     VideoInfo,
     make_trajectory_point,
+)
+from fieldcam.vision.calibration.rectification import as_gray
+from fieldcam.vision.monocular.view_selection import (
+    MAX_UNREAD_S,
+    ViewSelection,
+    find_passes,
+    guess_camera,
 )
 from fieldcam.vision.previews import PreviewSequence
 from fieldcam.vision.tags import detect_tags

@@ -98,7 +98,7 @@ def _analyze(
     keeps_frames: bool,
     source: RingSource | None,
 ) -> PreviewResult:
-    from fieldcam.calibration.rectification import load_cached_camera
+    from fieldcam.vision.calibration.rectification import load_cached_camera
     from fieldcam.vision.live_rings import LiveFrame
 
     sequence, follower = _get_state()

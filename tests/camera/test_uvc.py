@@ -30,7 +30,6 @@ from support.uvc_app import App
 from support.walks.stored import save
 
 from fieldcam._util.subprocesses import FunctionProcess
-from fieldcam.calibration.rectification import demosaic_pair
 from fieldcam.camera.discovery import check_camera_present
 from fieldcam.cli import main
 from fieldcam.errors import (
@@ -45,6 +44,7 @@ from fieldcam.io.images import decode_capture, decode_stored
 from fieldcam.store.captures import load_raw
 from fieldcam.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
+from fieldcam.vision.calibration.rectification import demosaic_pair
 
 pytestmark = pytest.mark.integration
 

@@ -19,9 +19,6 @@ from support.calibration_boards import (
     random_rig,
 )
 
-from fieldcam.calibration.formats.readers import load_stereo_rig
-from fieldcam.calibration.formats.sources import WHOLE, open_documents
-from fieldcam.calibration.history import find_current_calibration
 from fieldcam.camera import discovery
 from fieldcam.cli import main
 from fieldcam.cli.doctor import Health, check_calibration
@@ -29,6 +26,9 @@ from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
 from fieldcam.io.capture_folders import read_pair_folder
 from fieldcam.io.images import read_image
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
+from fieldcam.vision.calibration.formats.readers import load_stereo_rig
+from fieldcam.vision.calibration.formats.sources import WHOLE, open_documents
+from fieldcam.vision.calibration.history import find_current_calibration
 
 pytestmark = pytest.mark.integration
 
@@ -392,7 +392,7 @@ def test_camera_captures_until_disconnected(
 def test_enough_views_are_solved_immediately(
     tmp_path: Path, pairs: list[Pair], monkeypatch: pytest.MonkeyPatch, capsys: Capture
 ) -> None:
-    from fieldcam.calibration import coverage
+    from fieldcam.vision.calibration import coverage
 
     monkeypatch.setattr(discovery, "open_camera", lambda data: BoardCamera(pairs, mosaic=True))
     monkeypatch.setattr(coverage.BoardGuide, "done", property(lambda self: self.kept >= VIEWS))

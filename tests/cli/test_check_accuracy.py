@@ -9,11 +9,11 @@ import pytest
 from support.balls import render_balls
 from support.cli import Capture, assert_one_line_error, run
 
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.doctor import Health, check_accuracy
 from fieldcam.errors import ExitCode
 from fieldcam.io.images import read_image, write_png
 from fieldcam.types import Calibration
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 pytestmark = pytest.mark.integration
 

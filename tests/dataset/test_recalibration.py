@@ -19,7 +19,6 @@ from support.walks.reanalyzed import NEW, threads
 from support.walks.stored import FIRST_DAY, StoredWalk, raw_pair, select, small_store
 
 from fieldcam._version import __version__
-from fieldcam.calibration.rectification import load_calibrated_camera
 from fieldcam.commands.checks import Outline, add_outline, remove
 from fieldcam.commands.fruitlets import Pick, enter_size, mark_king
 from fieldcam.commands.scans import locate_detection, store_shown_numbers
@@ -46,6 +45,7 @@ from fieldcam.types import (
 )
 from fieldcam.types.results import PointPx, SpanPx, find_detection, get_center_px
 from fieldcam.types.serialization import dump_json
+from fieldcam.vision.calibration.rectification import load_calibrated_camera
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.batch import Pool
 

@@ -12,14 +12,14 @@ from support.walks.grown import DAYS, LATER_DAYS, grown_field, photograph
 from support.walks.stored import StoredWalk, raw_pair, small_store
 
 from export.simulator.plan import BlockPlan as PlannedBlock
-from fieldcam.calibration.formats.document import CALIBRATION_NAMES
-from fieldcam.calibration.history import get_next_calibration_path
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.journal.events import BlockCreated
 from fieldcam.report.wide_table import format_wide_table
 from fieldcam.types import SizeSource
+from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.vision.calibration.history import get_next_calibration_path
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 
 pytestmark = pytest.mark.integration
 

@@ -18,7 +18,6 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SHARP_MM
 from export.train import adapt
 from export.train.segmentation_trainer import Schedule
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.commands.scans import to_pixel
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
@@ -26,6 +25,7 @@ from fieldcam.io.images import write_png
 from fieldcam.journal.events import Kept, Struck
 from fieldcam.store.store import open_read_only, open_store
 from fieldcam.vision.backbone import Backbone
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,
     NetworkRole,

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 from support.cli import Capture, run
 
-from fieldcam.calibration.formats.readers import load_rectified
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import CalibrationError, ExitCode
+from fieldcam.vision.calibration.formats.readers import load_rectified
 from fieldcam.vision.tags import detect_tags
 
 CAMERA = load_rectified(CALIBRATION)

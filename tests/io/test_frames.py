@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 from support.recorded_pairs import HEIGHT, WIDTH, write_calibration, write_image
 
-from fieldcam.calibration.rectification import demosaic
 from fieldcam.dataset.decoder import demosaic_region
 from fieldcam.errors import ImageReadError, InputError
 from fieldcam.io.capture_folders import read_capture_folder
 from fieldcam.io.images import read_image, read_views
 from fieldcam.io.pair_files import read_pair_files
 from fieldcam.types import PixelFormat, Region
+from fieldcam.vision.calibration.rectification import demosaic
 
 IMAGE = np.random.default_rng(0).integers(0, 256, (24, 32, 3), np.uint8)
 

@@ -19,12 +19,10 @@ from support.fake_clips import Loop, Phone, read_clip
 from support.walks.live import WalkHarness
 from support.walks.stepped import SteppedWalk
 
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.errors import AnalysisError, AnalysisTimeoutError
 from fieldcam.importing.files import Video
 from fieldcam.importing.requests import ImportRequest
 from fieldcam.importing.view_selection import PassExtractor
-from fieldcam.phone.adjustment import CORNERS
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,
@@ -41,6 +39,8 @@ from fieldcam.types import (
 from fieldcam.types.passes import CameraPose, OutlineRef, PassFruit, PassResult, PassView
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot, VideoContents, VideoInfo
+from fieldcam.vision.calibration.rig import format_rectified_calibration
+from fieldcam.vision.monocular.adjustment import CORNERS
 from fieldcam.vision.providers import CPU
 from seasons.orchard import Fruit
 

@@ -13,12 +13,12 @@ from support.requests import SHOOT, START_PREVIEW, do
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam._util.limits import CALIBRATION
-from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.commands.scans import finish_scan
 from fieldcam.session.messages import CameraReady, Previewed, Saved
 from fieldcam.types.state import CameraState
+from fieldcam.vision.calibration.history import get_next_calibration_path
 
 
 def calibrate(walk: WalkHarness, comment: str = "") -> bytes:

@@ -336,7 +336,7 @@ class VideoBus:
 def main() -> int:
     from export.simulator import BlockPlan, render_capture
     from export.simulator.cameras import DAYLIGHT_CALIBRATIONS, CameraPreset
-    from fieldcam.calibration.rig import format_rectified_calibration
+    from fieldcam.vision.calibration.rig import format_rectified_calibration
 
     parser = argparse.ArgumentParser(prog="python -m tests.support.emulated_uvc")
     parser.add_argument(

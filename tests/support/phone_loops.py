@@ -8,15 +8,15 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from fieldcam.phone import analysis
-from fieldcam.phone.adjustment import CORNERS
-from fieldcam.phone.outlines import FruitOutline, OutlinedView, estimate_tag_pose
-from fieldcam.phone.passes import guess_camera
 from fieldcam.tracking.tracks import F64
 from fieldcam.types import TAG_SIZE_MM, Calibration, ImageU8, Instance, Mask, Settings, TagPose
 from fieldcam.types.images import SavedPass
 from fieldcam.types.passes import PassResult
 from fieldcam.vision.model_registry import find_models
+from fieldcam.vision.monocular import analysis
+from fieldcam.vision.monocular.adjustment import CORNERS
+from fieldcam.vision.monocular.outlines import FruitOutline, OutlinedView, estimate_tag_pose
+from fieldcam.vision.monocular.view_selection import guess_camera
 from fieldcam.vision.pipeline import Pipeline
 from fieldcam.vision.sizing import EllipseFit, SizedOutline
 

@@ -5,8 +5,8 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from fieldcam.calibration.rig import make_camera_matrix
 from fieldcam.types import Calibration
+from fieldcam.vision.calibration.rig import make_camera_matrix
 
 
 def write_rig(

@@ -9,7 +9,6 @@ import numpy as np
 
 from export.simulator.capture import FIRST_DAY, get_calibration
 from export.simulator.plan import BlockPlan, ClusterPlan, FruitletPlan, Variety
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.commands.blocks import import_route
 from fieldcam.commands.scans import to_pixel
 from fieldcam.demo.block import CROP_PLAN, OPERATOR
@@ -42,6 +41,7 @@ from fieldcam.types import (
     SizeSource,
 )
 from fieldcam.types.serialization import parse_result
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 from support.sketched_captures import (
     ClusterSketch,
     SketchedVisit,

@@ -10,7 +10,6 @@ from support.requests import RESTART, ask
 from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.calibration.drift import TagSizes
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.session.device_status import Battery, Disk
@@ -24,6 +23,7 @@ from fieldcam.tui.text.device import (
     describe_worker,
 )
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
+from fieldcam.vision.calibration.drift import TagSizes
 
 pytestmark = pytest.mark.integration
 

@@ -10,7 +10,6 @@ from support.walks.live import make_walk_result
 from textual.color import Color
 from textual.theme import Theme
 
-from fieldcam.calibration.rectification import load_calibrated_camera
 from fieldcam.dataset.decoder import demosaic_region, load_rectified_region
 from fieldcam.io.images_raw import encode_raw
 from fieldcam.report.canvas import Canvas
@@ -24,6 +23,7 @@ from fieldcam.types import (
     StereoPair,
 )
 from fieldcam.types.images import BAYER_CELLS, to_bayer
+from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
 MIN_CONTRAST = 7.0
 

@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 from support.factories.results import CAMERA
 
-from fieldcam.calibration.rectification import CalibratedCamera, Rectifier
-from fieldcam.calibration.rig import RigLens, StereoRig
 from fieldcam.types import Floats
 from fieldcam.types.aiming import ImageMotion, LiveRing, RingFruitlet, RingSource
+from fieldcam.vision.calibration.rectification import CalibratedCamera, Rectifier
+from fieldcam.vision.calibration.rig import RigLens, StereoRig
 from fieldcam.vision.live_rings import LiveFrame, RingFollower
 
 MIDDLE_MM = np.array([0.0, 0.0, 440.0])

@@ -7,9 +7,9 @@ import numpy as np
 import pytest
 from support.synthetic_tags import draw_tag
 
-from fieldcam.calibration.boards import MARKER_FAMILIES
 from fieldcam.io.images import read_image
 from fieldcam.types import ImageU8
+from fieldcam.vision.calibration.boards import MARKER_FAMILIES
 from fieldcam.vision.tags import IGNORED_FAMILIES, detect_other_family
 
 GRAY = np.full((400, 500), 120, np.uint8)

@@ -2,11 +2,11 @@
 
 import numpy as np
 
-from fieldcam.calibration.boards import Board
-from fieldcam.calibration.coverage import BoardCoverage
-from fieldcam.calibration.procedure import CalibrationResult, ViewReport
-from fieldcam.calibration.solver import Lens
 from fieldcam.io.output import Json, round_all
+from fieldcam.vision.calibration.boards import Board
+from fieldcam.vision.calibration.coverage import BoardCoverage
+from fieldcam.vision.calibration.procedure import CalibrationResult, ViewReport
+from fieldcam.vision.calibration.solver import Lens
 
 SCHEMA_VERSION = 1
 

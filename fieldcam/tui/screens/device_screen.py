@@ -11,7 +11,6 @@ from textual.binding import Binding, BindingType
 from textual.containers import VerticalScroll
 
 from fieldcam._util.system import MEDIA_FOLDERS
-from fieldcam.calibration.drift import TagSizes
 from fieldcam.commands.state import WalkState
 from fieldcam.session.device_status import (
     EquipmentStatus,
@@ -34,6 +33,7 @@ from fieldcam.tui.text.device import (
     describe_worker,
 )
 from fieldcam.tui.widgets.basic import PlainText, titled
+from fieldcam.vision.calibration.drift import TagSizes
 from fieldcam.vision.model_registry import Models
 
 GPS_REFRESH_S = 2.0

@@ -6,7 +6,6 @@ from pathlib import Path
 
 import numpy as np
 
-from fieldcam.calibration.rig import format_rectified_calibration
 from fieldcam.commands.checks import remove
 from fieldcam.commands.fruitlets import enter_size, mark_king
 from fieldcam.commands.navigation import go_to
@@ -22,6 +21,7 @@ from fieldcam.types import (
     RawPair,
     Region,
 )
+from fieldcam.vision.calibration.rig import format_rectified_calibration
 from support.factories.results import CAMERA, encoded, made_fruitlet, make_analysis_result
 from support.requests import apply, do, on, one_more
 from support.walks.stored import NEAR_TAG, START, StoredWalk, small_store

@@ -6,8 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam._version import __version__
-from fieldcam.calibration.formats.document import CALIBRATION_NAMES
-from fieldcam.calibration.history import get_next_calibration_path
 from fieldcam.dataset.reprocess import AnalysisConfig
 from fieldcam.errors import AnalysisError, FieldcamError
 from fieldcam.journal.events import Analyzed
@@ -15,6 +13,8 @@ from fieldcam.store.captures import read_result
 from fieldcam.store.store import open_read_only
 from fieldcam.types import Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import dump_json
+from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
+from fieldcam.vision.calibration.history import get_next_calibration_path
 from fieldcam.vision.model_registry import find_models
 from fieldcam.worker.batch import Pool
 from support.recorded_pairs import write_calibration

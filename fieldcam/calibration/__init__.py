@@ -1,1 +1,0 @@
-"""Stereo calibration: file formats, board detection, solving, rectification and drift."""
