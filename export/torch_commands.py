@@ -100,7 +100,7 @@ def adapt(
     """
     from export.train.adapt import RATE, update_network
     from export.train.segmentation_trainer import Schedule
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.storage.store.folder import resolve_data_path
 
     schedule = Schedule(steps, RATE, device=device)
     update_network(resolve_data_path(data), start, schedule, threads, is_undo=undo)

@@ -67,8 +67,8 @@ if TYPE_CHECKING:
     from fieldcam.dataset.forecast import Progress
     from fieldcam.importing.scans import VideoScan
     from fieldcam.report.summary import ForecastSummary
-    from fieldcam.spreadsheets.calipers import CaliperTable
-    from fieldcam.store.store import StoreReader
+    from fieldcam.storage.spreadsheets.calipers import CaliperTable
+    from fieldcam.storage.store.store import StoreReader
     from fieldcam.vision.pipeline import Pipeline
 
 StrPath = str | os.PathLike[str]
@@ -149,7 +149,7 @@ class SizeResult:
 
     def _repr_html_(self) -> str:
         """Return the annotated image as an HTML element for display in Jupyter."""
-        from fieldcam.io.images import encode_png
+        from fieldcam.storage.formats.images import encode_png
 
         png = b64encode(encode_png(self.overlay())).decode()
         return f'<img alt="{escape(repr(self))}" width="720" src="data:image/png;base64,{png}">'
@@ -562,7 +562,7 @@ class Scan:
 
     def to_dict(self) -> Record:
         """Return the cluster's entry in the document that `fieldcam scan --json` prints."""
-        from fieldcam.io.output import round_optional
+        from fieldcam.storage.formats.output import round_optional
 
         fruitlets = [
             {
@@ -588,8 +588,8 @@ class Scan:
         The fullest view is above, and every row in its own best view is below. Returns
         None for any other scan, and for one without a view.
         """
-        from fieldcam.io.images import decode_stored
         from fieldcam.report.overlay import Banner, draw_close_ups, draw_overlay
+        from fieldcam.storage.formats.images import decode_stored
 
         if self._filmed is None or self._filmed.photo is None:
             return None
@@ -695,7 +695,7 @@ def scan_video(
     """
     from fieldcam.importing.requests import ImportRequest
     from fieldcam.importing.scans import scan_clusters
-    from fieldcam.store.folder import find_data_path
+    from fieldcam.storage.store.folder import find_data_path
 
     if phone not in (True, False) or phone == (calibration is not None):
         raise InputError(
@@ -947,7 +947,7 @@ def read_calipers(
         >>> list(calipers.to_records()[0])
         ['tree', 'cluster', 'fruit', 'date', 'state', 'diameter_mm']
     """
-    from fieldcam.spreadsheets import calipers
+    from fieldcam.storage.spreadsheets import calipers
 
     table = calipers.read_calipers(
         _check_path("path", path),
@@ -1104,8 +1104,8 @@ def open(path: StrPath | None = None) -> DataFolder:
         (<Block 'Hollow'>,)
         'thin_again'
     """
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.store import open_read_only
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.store.store import open_read_only
 
     folder = resolve_data_path(None if path is None else _check_path("path", path))
     return DataFolder(folder, open_read_only(folder))
@@ -1125,7 +1125,7 @@ def _measure_at(
 
 
 def _find_networks(models: StrPath | None, data: StrPath | None) -> Models:
-    from fieldcam.store.folder import find_data_path
+    from fieldcam.storage.store.folder import find_data_path
 
     return find_models(
         find_data_path(None if data is None else _check_path("data", data)),
@@ -1137,7 +1137,7 @@ def _load_pair(
     left: StrPath | ImageU8, right: StrPath | ImageU8 | None, calibration: Path, rectify: bool
 ) -> tuple[StereoPair, Calibration]:
     """Return the rectified pair and its camera. Without `right`, `left` holds both sides."""
-    from fieldcam.io.images import check_matches_calibration, find_damaged_sides
+    from fieldcam.storage.formats.images import check_matches_calibration, find_damaged_sides
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
 
     sides = {"left": _load_image("left", left)}
@@ -1168,7 +1168,7 @@ def _load_pair(
 
 def _load_image(name: str, source: StrPath | ImageU8) -> tuple[Path, ImageU8]:
     """Return an image's path and RGB pixels. For an array, the path is `name`."""
-    from fieldcam.io.images import read_image, to_8_bits
+    from fieldcam.storage.formats.images import read_image, to_8_bits
     from fieldcam.types.images import as_rgb
 
     if not isinstance(source, np.ndarray):

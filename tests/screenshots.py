@@ -29,7 +29,7 @@ from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.demo.app import TURN_S
 from fieldcam.demo.block import VISITS
 from fieldcam.report.overlay import draw_overlay
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import ScanState
 from fieldcam.vision.model_registry import find_models
 

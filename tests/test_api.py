@@ -21,7 +21,7 @@ from support.walks.grown import grown_field
 
 import fieldcam
 from fieldcam import api
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.images import read_image
 from fieldcam.vision.pipeline import Pipeline
 
 ROOT = Path(__file__).parents[1]

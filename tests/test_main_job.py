@@ -12,7 +12,7 @@ from support.recordings import LOOP, read_frames
 from fieldcam.demo.block import CALIBRATION, DAYS, VISITS
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.store import open_read_only
 
 FRAMES = LOOP.start, LOOP.start + 12
 """Two views of the demo's first cluster."""

@@ -17,7 +17,7 @@ from export.simulator import BlockPlan, Variety, render_capture
 from export.simulator.cameras import PASS_YAWS_DEG, CameraPreset
 from export.simulator.capture import Stance
 from fieldcam._util.atomic import write_durably
-from fieldcam.io.images import encode_png
+from fieldcam.storage.formats.images import encode_png
 from fieldcam.types.serialization import dump_json
 
 DAYS = (0, 4)

@@ -22,9 +22,9 @@ from fieldcam.evaluation.calipers import read_caliper_table
 from fieldcam.growth.assumptions import Question
 from fieldcam.report.growth_text import unread_lines
 from fieldcam.report.growth_warnings import format_warnings
-from fieldcam.store.folder import find_data_path, resolve_data_path
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.folder import find_data_path, resolve_data_path
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Matcher, Settings
 from fieldcam.vision.model_registry import find_models, verify_model
 from fieldcam.vision.pipeline import Pipeline

@@ -14,7 +14,7 @@ from export.evaluate.study_captures import load_pipeline
 from fieldcam.camera.recording import PREVIEW_STEP
 from fieldcam.demo.block import VISITS
 from fieldcam.demo.truth import TrueFruitlet, TruePass, TrueWalk, load_truth
-from fieldcam.io.video import VideoReader
+from fieldcam.storage.formats.video import VideoReader
 from fieldcam.tracking.corrections import CorrectedScans
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import TAG_SIZE_MM, DetectionRef, Expectation, StereoPair

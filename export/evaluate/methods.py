@@ -23,7 +23,7 @@ from export.evaluate.study_captures import load_pipeline, to_study_date
 from export.simulator import BlockPlan, get_calibration
 from export.simulator.cameras import CameraPreset
 from fieldcam._util.command_line import Count
-from fieldcam.io.images import read_pair
+from fieldcam.storage.formats.images import read_pair
 from fieldcam.tracking.tracks import Association, ScanInput, View
 from fieldcam.types import Expectation, Method, Settings, StereoPair
 

@@ -39,7 +39,7 @@ from export.simulator.cameras import CameraPreset
 from fieldcam._util.atomic import write_durably
 from fieldcam._util.command_line import Count, PositiveCount, Switch, parse_count, parse_with
 from fieldcam.errors import InputError
-from fieldcam.io.images import read_pair
+from fieldcam.storage.formats.images import read_pair
 from fieldcam.tracking.tracks import ScanInput, View
 from fieldcam.types import AnalysisResult, Detection, Expectation, Mask, StereoPair
 from fieldcam.types.results import PointPx, SpanPx

@@ -26,8 +26,8 @@ from fieldcam._util.command_line import Count, PositiveCount
 from fieldcam.errors import InputError
 from fieldcam.importing.requests import ImportRequest, Outcome
 from fieldcam.importing.run import run_import
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.types import TAG_SIZE_MM
 

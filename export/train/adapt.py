@@ -26,9 +26,9 @@ from fieldcam._util.text import format_count
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.dataset.images import load_rectified_pair
 from fieldcam.errors import FieldcamError, InputError, StorageError
-from fieldcam.journal.season import Capture
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.model_registry import (
     BACKBONE_PATH,

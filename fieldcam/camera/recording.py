@@ -20,7 +20,7 @@ from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, SideBySid
 from fieldcam.types.videos import VideoInfo
 
 if TYPE_CHECKING:
-    from fieldcam.io.video import VideoReader
+    from fieldcam.storage.formats.video import VideoReader
 
 PREVIEW_STEP = 2
 NICENESS = 3
@@ -181,7 +181,7 @@ def _open(path: Path) -> VideoInfo:
     system.limit_resources(MEMORY_BYTES)
     system.lower_priority(NICENESS)
     system.reuse_large_buffers()
-    from fieldcam.io.video import VideoReader
+    from fieldcam.storage.formats.video import VideoReader
 
     _readers[:] = [VideoReader(path)]
     return _readers[0].info

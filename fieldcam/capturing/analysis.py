@@ -15,10 +15,10 @@ from fieldcam.errors import (
     FieldcamError,
     WorkerStoppedError,
 )
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Expectation, SavedCapture, Verdict
 from fieldcam.types.scans import NextStep
 from fieldcam.types.serialization import EncodedResult

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam.errors import CalibrationError, FieldcamError, StorageError
-from fieldcam.journal.events import StoredFile
-from fieldcam.store.store import Store
+from fieldcam.storage.journal.events import StoredFile
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Calibration, SavedCapture
 from fieldcam.vision.calibration.formats.readers import load_camera
 from fieldcam.vision.calibration.formats.sources import read_serials

@@ -13,11 +13,11 @@ from fieldcam._util.text import format_table
 from fieldcam.cli.common import open_data
 from fieldcam.cli.console import emit, emit_either
 from fieldcam.cli.options import DataFolder, Name
-from fieldcam.store.folder import resolve_data_path
+from fieldcam.storage.store.folder import resolve_data_path
 
 if TYPE_CHECKING:
-    from fieldcam.journal.season import Catalog
-    from fieldcam.store.store import Store
+    from fieldcam.storage.journal.season import Catalog
+    from fieldcam.storage.store.store import Store
 
 UNDO_HINT = "`fieldcam block undo` reverses this."
 
@@ -121,6 +121,6 @@ def undo(*, data: DataFolder = None) -> None:
 
 
 def _open(data: Path | None) -> AbstractContextManager[Store]:
-    from fieldcam.store.tables import open_with_tables
+    from fieldcam.storage.store.tables import open_with_tables
 
     return open_with_tables(resolve_data_path(data))

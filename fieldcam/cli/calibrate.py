@@ -21,7 +21,7 @@ from fieldcam.types.plausibility import BOARD_SQUARE_MM
 
 if TYPE_CHECKING:
     from fieldcam.camera.interface import StereoCamera
-    from fieldcam.io.capture_folders import PairFolder
+    from fieldcam.storage.formats.capture_folders import PairFolder
     from fieldcam.vision.calibration.boards import Board
     from fieldcam.vision.calibration.procedure import BoardPair, CalibrationResult
 
@@ -99,7 +99,7 @@ def _capture_until_done(camera: StereoCamera, folder: Path, board: Board, enough
 
 
 def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
-    from fieldcam.io.images import decode_capture
+    from fieldcam.storage.formats.images import decode_capture
     from fieldcam.vision.calibration.procedure import BoardPair
     from fieldcam.vision.calibration.rectification import demosaic_pair
 
@@ -110,8 +110,8 @@ def _capture_pair(camera: StereoCamera, name: str) -> BoardPair:
 def _save_pair(folder: Path, pair: BoardPair, serials: tuple[str, str]) -> None:
     """Write a pair as two PNG files, plus the camera serial numbers if not yet saved."""
     from fieldcam._util.atomic import write_durably
-    from fieldcam.io.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
-    from fieldcam.io.images import encode_png
+    from fieldcam.storage.formats.capture_folders import SERIALS_FILE_NAME, encode_rig_serials
+    from fieldcam.storage.formats.images import encode_png
 
     if not (rig_file := folder / SERIALS_FILE_NAME).exists():
         write_durably(rig_file, encode_rig_serials(serials))
@@ -160,8 +160,8 @@ def calibrate_camera(
         views: The number of pairs to capture.
         print_board: Write the board to this PDF file for printing, without calibrating.
     """
-    from fieldcam.io.capture_folders import read_pair_folder, read_rig_serials
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.storage.formats.capture_folders import read_pair_folder, read_rig_serials
+    from fieldcam.storage.store.folder import resolve_data_path
     from fieldcam.vision.calibration.boards import Board, BoardKind
     from fieldcam.vision.calibration.procedure import calibrate, detect_boards
 
@@ -212,7 +212,7 @@ def calibrate_camera(
 
 def _is_calibration(path: Path) -> bool:
     """Return whether a path is a file, or a folder that has calibration files but no images."""
-    from fieldcam.io.capture_folders import IMAGE_SUFFIXES
+    from fieldcam.storage.formats.capture_folders import IMAGE_SUFFIXES
     from fieldcam.vision.calibration.formats.tarball import STEMS, SUFFIXES
 
     if path.is_file():
@@ -241,7 +241,7 @@ def _install_file(path: Path, out: Path | None, data: Path | None, as_json: bool
     """Convert an existing calibration for the attached camera's resolution, and install it."""
     from fieldcam._util.atomic import write_folder_durably
     from fieldcam.camera.discovery import find_full_resolution
-    from fieldcam.store.folder import find_data_path
+    from fieldcam.storage.store.folder import find_data_path
     from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
     from fieldcam.vision.calibration.formats.readers import load_raw_camera
     from fieldcam.vision.calibration.formats.sources import read_serials
@@ -283,7 +283,7 @@ def _check_new(out: Path) -> None:
 
 def _get_default_output(data: Path | None) -> Path:
     """Return the folder for a new calibration that the app will use."""
-    from fieldcam.store.folder import open_data_folder, resolve_data_path
+    from fieldcam.storage.store.folder import open_data_folder, resolve_data_path
     from fieldcam.types import DataKind
     from fieldcam.vision.calibration.history import get_next_calibration_path
 
@@ -293,7 +293,7 @@ def _get_default_output(data: Path | None) -> Path:
 
 def _read_pairs(found: PairFolder) -> Iterator[BoardPair]:
     """Load and yield each stereo pair of calibration board images in a scanned folder."""
-    from fieldcam.io.images import read_views
+    from fieldcam.storage.formats.images import read_views
     from fieldcam.vision.calibration.procedure import BoardPair
 
     for paths in found.pairs:
@@ -305,9 +305,9 @@ def _write_calibration(
 ) -> None:
     """Write the calibration files, JSON report and coverage plot to the folder `out`."""
     from fieldcam._util.atomic import write_folder_durably
-    from fieldcam.io.images import encode_png
     from fieldcam.report.coverage_plot import draw_coverage
     from fieldcam.report.documents.calibration import calibration_report
+    from fieldcam.storage.formats.images import encode_png
     from fieldcam.vision.calibration.procedure import format_calibration_files
 
     report = json.dumps(calibration_report(result), indent=1, allow_nan=False)

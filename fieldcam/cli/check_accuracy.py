@@ -14,13 +14,13 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit_either, narrate
 from fieldcam.cli.options import DataFolder, parse_plausible
 from fieldcam.errors import CalibrationError, CheckFailedError, ImageReadError, IncompleteFrameError
-from fieldcam.store.folder import find_data_path, resolve_data_path
+from fieldcam.storage.store.folder import find_data_path, resolve_data_path
 from fieldcam.types import DataKind, StereoPair
 from fieldcam.types.accuracy import MIN_MEASUREMENTS, AccuracyOutcome, AccuracyResult, BallSize
 from fieldcam.types.plausibility import BALL_DIAMETER_MM
 
 if TYPE_CHECKING:
-    from fieldcam.io.capture_folders import PairPaths
+    from fieldcam.storage.formats.capture_folders import PairPaths
 
 FOLDER_NAME = "accuracy"
 """The subfolder of the data folder for the photos and plots of the checks."""
@@ -53,9 +53,9 @@ def check_accuracy(
         side_by_side: Each image in the folder holds both sides.
         plot: The PNG file for the plot.
     """
-    from fieldcam.io.capture_folders import read_pair_folder
-    from fieldcam.io.images import check_png_target, write_png
     from fieldcam.report.accuracy import accuracy_document, draw_accuracy, format_accuracy
+    from fieldcam.storage.formats.capture_folders import read_pair_folder
+    from fieldcam.storage.formats.images import check_png_target, write_png
     from fieldcam.vision.accuracy import compute_accuracy
     from fieldcam.vision.calibration.history import find_current_calibration
 
@@ -103,7 +103,7 @@ def _take_photos(data: Path, name: str) -> Iterator[PairPaths]:
     """Take a photo for each line of input, and yield its files once they are saved."""
     from fieldcam.camera.discovery import open_camera
     from fieldcam.camera.grab import grab_pairs
-    from fieldcam.io.capture_folders import PairPaths
+    from fieldcam.storage.formats.capture_folders import PairPaths
 
     with open_camera(data) as camera:
         for line in (*camera.notes, INSTRUCTIONS, PROMPT):
@@ -126,7 +126,7 @@ def _measure_photos(
     photos: Iterator[PairPaths], calibration: Path, is_raw: bool | None, data: Path | None
 ) -> list[BallSize]:
     """Measure the round objects in each photo, reporting the progress on stderr."""
-    from fieldcam.io.images import find_damaged_sides, read_views
+    from fieldcam.storage.formats.images import find_damaged_sides, read_views
     from fieldcam.vision.accuracy import measure_balls
     from fieldcam.vision.calibration.rectification import load_calibrated_camera
     from fieldcam.vision.provider_selection import load_pipeline
@@ -164,8 +164,8 @@ def _is_same_file(path: Path, current: Path) -> bool:
 def _store_result(data: Path, calibration: Path, result: AccuracyResult) -> None:
     """Record the result in the journal, so that it reaches the office with the captures."""
     from fieldcam._util.limits import CALIBRATION, read_untrusted
-    from fieldcam.journal.events import AccuracyChecked
-    from fieldcam.store.store import open_store
+    from fieldcam.storage.journal.events import AccuracyChecked
+    from fieldcam.storage.store.store import open_store
 
     with open_store(data, DataKind.FIELD) as store:
         name = store.save_calibration(read_untrusted(calibration, CALIBRATION)).name

@@ -12,14 +12,14 @@ from fieldcam._util.atomic import to_storage_error
 from fieldcam._util.cores import count_usable_cores
 from fieldcam.cli.console import narrate, show_progress
 from fieldcam.errors import ModelError
-from fieldcam.store.folder import find_data_path
+from fieldcam.storage.store.folder import find_data_path
 from fieldcam.types import TAG_SIZE_MM, Matcher
 from fieldcam.vision.model_registry import ModelFile, Models, find_models, verify_model
 from fieldcam.vision.providers import check_providers
 
 if TYPE_CHECKING:
-    from fieldcam.store.seasons import StoredSeason
-    from fieldcam.store.store import StoreReader
+    from fieldcam.storage.store.seasons import StoredSeason
+    from fieldcam.storage.store.store import StoreReader
     from fieldcam.types import StereoPair
     from fieldcam.vision.segmentation import Segmenter
     from fieldcam.vision.stereo import StereoMatcher
@@ -48,8 +48,8 @@ def announce_default_block(name: str, block_count: int) -> None:
 
 def open_data(data: Path | None) -> StoreReader:
     """Open the `--data` folder read-only."""
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.store import open_read_only
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.store.store import open_read_only
 
     return open_read_only(resolve_data_path(data))
 

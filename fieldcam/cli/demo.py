@@ -19,7 +19,7 @@ from fieldcam.cli.console import emit, emit_either, is_terminal, narrate
 from fieldcam.cli.launcher import launch
 from fieldcam.cli.options import DataFolder
 from fieldcam.errors import DatabaseVersionError, InputError
-from fieldcam.store.folder import find_database, read_data_kind, resolve_data_path
+from fieldcam.storage.store.folder import find_database, read_data_kind, resolve_data_path
 from fieldcam.types import DataKind, Presence
 from fieldcam.web.addresses import ListenAddress
 
@@ -91,7 +91,7 @@ def _run_headless(data: Path | None, as_json: bool) -> None:
     from fieldcam.dataset.forecast import forecast_block
     from fieldcam.demo.block import count_sample_clusters, create_block
     from fieldcam.demo.headless import walk_block
-    from fieldcam.store.tables import open_with_tables
+    from fieldcam.storage.store.tables import open_with_tables
 
     models = load_verified_models(data)
     scans = []

@@ -24,7 +24,7 @@ from fieldcam.cli.camera.devices import SLOW_LINK_HINT, SPEED_LABELS
 from fieldcam.cli.console import emit_either
 from fieldcam.cli.options import DataFolder
 from fieldcam.errors import FieldcamError, UsbLibraryError
-from fieldcam.store.folder import check_not_in_cloud, resolve_data_path
+from fieldcam.storage.store.folder import check_not_in_cloud, resolve_data_path
 from fieldcam.types import Calibration
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.vision.model_registry import Models, find_models, verify_model
@@ -103,7 +103,7 @@ def _check_machine() -> Check:
 def check_clock() -> Check:
     """Check that the system date is plausible."""
     from fieldcam.session.setup import format_clock_warning, to_visit_date
-    from fieldcam.store.store import now
+    from fieldcam.storage.store.store import now
 
     day = to_visit_date(now())
     warning = format_clock_warning(day, ())
@@ -137,8 +137,8 @@ def check_sleep() -> Check:
 
 def check_data_folder(data: Path) -> Check:
     """Check that the data folder supports durable files and a database."""
-    from fieldcam.store.connection import check_disk
-    from fieldcam.store.folder import read_data_kind
+    from fieldcam.storage.store.connection import check_disk
+    from fieldcam.storage.store.folder import read_data_kind
 
     probe = data / f".probe-{uuid4().hex}"
     started = perf_counter()
@@ -229,8 +229,8 @@ def check_calibration(data: Path) -> Check:
 
 def check_accuracy(data: Path) -> Check:
     """Report the result of `fieldcam check-accuracy` for the current calibration."""
-    from fieldcam.store.folder import CALIBRATION_SUFFIX, find_database
-    from fieldcam.store.store import open_read_only
+    from fieldcam.storage.store.folder import CALIBRATION_SUFFIX, find_database
+    from fieldcam.storage.store.store import open_read_only
     from fieldcam.vision.calibration.history import find_current_calibration
 
     found = None

@@ -13,8 +13,8 @@ from fieldcam.growth.assumptions import Question
 
 if TYPE_CHECKING:
     from fieldcam.evaluation.comparison import CaliperComparison
-    from fieldcam.spreadsheets.calipers import CaliperTable
-    from fieldcam.store.seasons import StoredSeason
+    from fieldcam.storage.spreadsheets.calipers import CaliperTable
+    from fieldcam.storage.store.seasons import StoredSeason
 
 HTML_REASON = "the report is an HTML page"
 CSV_REASON = "the table is written as CSV"

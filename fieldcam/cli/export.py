@@ -16,10 +16,10 @@ from fieldcam.cli.options import DataFolder, Name
 from fieldcam.errors import FieldcamError, InputError
 
 if TYPE_CHECKING:
-    from fieldcam.io.reviewed import ReviewedCapture
-    from fieldcam.journal.season import Capture
-    from fieldcam.store.seasons import StoredSeason
-    from fieldcam.store.tables import Row
+    from fieldcam.storage.formats.reviewed import ReviewedCapture
+    from fieldcam.storage.journal.season import Capture
+    from fieldcam.storage.store.seasons import StoredSeason
+    from fieldcam.storage.store.tables import Row
     from fieldcam.types import ImageU8
 
     FileBuilder = Callable[[Iterable[tuple[ReviewedCapture, ImageU8]]], Iterator[tuple[str, bytes]]]
@@ -55,7 +55,7 @@ def export_csv(
     """
     from fieldcam._util.atomic import check_new_targets, write_target
     from fieldcam.dataset import export
-    from fieldcam.io.output import format_csv_table
+    from fieldcam.storage.formats.output import format_csv_table
 
     targets = [out, annotations, captures]
     check_new_targets((path for path in targets if path is not None), ".csv", CSV_REASON)
@@ -146,7 +146,7 @@ def export_coco(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None
     Args:
         out: The folder to create.
     """
-    from fieldcam.io.coco import coco_files
+    from fieldcam.storage.formats.coco import coco_files
 
     _write_folder(out, block, data, coco_files)
 
@@ -158,7 +158,7 @@ def export_ply(out: Path, /, *, block: AnyBlock = None, data: DataFolder = None)
     Args:
         out: The folder to create.
     """
-    from fieldcam.io.ply import ply_files
+    from fieldcam.storage.formats.ply import ply_files
 
     _write_folder(out, block, data, ply_files)
 

@@ -108,7 +108,7 @@ def import_captures(
     """
     from fieldcam.importing.requests import ImportRequest
     from fieldcam.importing.run import withdraw_import
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.storage.store.folder import resolve_data_path
 
     if replace and withdraw:
         raise InputError("--replace and --withdraw exclude each other.", "Give one of them.")
@@ -173,7 +173,7 @@ def _ask_for_length_mm() -> float:
 def _import(request: ImportRequest, as_json: bool) -> None:
     """Run an import, print its summary, and raise unless all that could go in did."""
     from fieldcam.importing.requests import Outcome
-    from fieldcam.store.folder import remember_camera
+    from fieldcam.storage.store.folder import remember_camera
 
     notice = load_verified_models(request.data).notice
     from fieldcam.importing.pair_folders import UNTAGGED
@@ -340,10 +340,10 @@ def import_planned_route(
     """
     from fieldcam.commands.blocks import check_season, import_route
     from fieldcam.commands.errors import SetupConfirmationError
-    from fieldcam.journal.events import BlockCreated
-    from fieldcam.spreadsheets.routes import read_route
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.store import open_store
+    from fieldcam.storage.journal.events import BlockCreated
+    from fieldcam.storage.spreadsheets.routes import read_route
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.store.store import open_store
     from fieldcam.types import DataKind
 
     route = read_route(file)

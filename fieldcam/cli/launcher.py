@@ -9,7 +9,7 @@ from fieldcam._util import system
 from fieldcam.cli.common import check_analysis_variables, load_verified_models
 from fieldcam.cli.console import is_terminal
 from fieldcam.errors import FieldcamError, InputError
-from fieldcam.store.folder import get_demo_path, resolve_data_path
+from fieldcam.storage.store.folder import get_demo_path, resolve_data_path
 from fieldcam.vision.model_registry import Models
 from fieldcam.web.addresses import ListenAddress
 

@@ -20,11 +20,11 @@ from fieldcam.cli.console import (
 )
 from fieldcam.cli.options import DataFolder
 from fieldcam.errors import RECOVERY_EXPLANATION, CorruptDatabaseError, InputError, StorageError
-from fieldcam.store.folder import check_not_remote, is_remote
+from fieldcam.storage.store.folder import check_not_remote, is_remote
 
 if TYPE_CHECKING:
     from fieldcam.dataset.backlog import BacklogOutcome
-    from fieldcam.store.recovery import VerifyReport
+    from fieldcam.storage.store.recovery import VerifyReport
 
 REPAIR_HINT = (
     "Run `fieldcam recover` to repair the log and the database. Restore other files from a copy"
@@ -43,8 +43,8 @@ def verify(
     Args:
         folder: A data folder or a backup (default: the data folder).
     """
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.sync.pull import record_suspects
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.sync.pull import record_suspects
 
     path = resolve_data_path(folder or data)
     found = _verify_with_progress(path)
@@ -65,8 +65,8 @@ def describe_problems(path: Path) -> Iterator[str]:
 
 def _verify_with_progress(path: Path) -> VerifyReport:
     """Check the data folder's files and records while showing progress on stderr."""
-    from fieldcam.store.recovery import verify_folder
-    from fieldcam.sync.backup import verify_backup
+    from fieldcam.storage.store.recovery import verify_folder
+    from fieldcam.storage.sync.backup import verify_backup
 
     check = verify_backup if is_remote(path) else verify_folder
     return check(path, lambda files: show_progress(files, len(files), "file"))
@@ -107,8 +107,8 @@ def recover(*, yes: Switch = False, as_json: Json = False, data: DataFolder = No
     Args:
         yes: Do not ask for confirmation.
     """
-    from fieldcam.store import recovery
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.storage.store import recovery
+    from fieldcam.storage.store.folder import resolve_data_path
 
     path = resolve_data_path(data)
     check_not_remote(path)
@@ -144,8 +144,8 @@ def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
     from fieldcam.capturing.analysis import start_analysis
     from fieldcam.dataset.backlog import analyze_backlog, list_backlog
-    from fieldcam.store.tables import open_with_tables
-    from fieldcam.sync.state import list_remotes
+    from fieldcam.storage.store.tables import open_with_tables
+    from fieldcam.storage.sync.state import list_remotes
     from fieldcam.types.state import WorkerConfig
 
     with open_with_tables(path) as store:
@@ -174,12 +174,12 @@ def backup(folder: str, /, *, data: DataFolder = None) -> None:
     Args:
         folder: A folder on another disk or a USB drive.
     """
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.store.store import open_store
-    from fieldcam.sync.backup import back_up
-    from fieldcam.sync.remotes import is_on_same_disk, normalize_address, open_remote
-    from fieldcam.sync.transport import FolderTransport
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.store.store import open_store
+    from fieldcam.storage.sync.backup import back_up
+    from fieldcam.storage.sync.remotes import is_on_same_disk, normalize_address, open_remote
+    from fieldcam.storage.sync.transport import FolderTransport
 
     data = resolve_data_path(data)
     target = normalize_address(folder)

@@ -11,7 +11,7 @@ from fieldcam.cli.common import check_network
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.cli.options import DataFolder
 from fieldcam.errors import ModelError
-from fieldcam.store.folder import find_data_path, resolve_data_path
+from fieldcam.storage.store.folder import find_data_path, resolve_data_path
 from fieldcam.vision.model_registry import (
     ModelFile,
     NetworkRole,

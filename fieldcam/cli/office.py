@@ -18,8 +18,8 @@ from fieldcam.cli.sync import format_open_matters, format_pull_result, retire_fi
 from fieldcam.errors import MissingExtraError
 
 if TYPE_CHECKING:
-    from fieldcam.store.store import StoreReader
-    from fieldcam.sync.office import DeviceStatus
+    from fieldcam.storage.store.store import StoreReader
+    from fieldcam.storage.sync.office import DeviceStatus
 
 
 app = create_group("office", "Collect the data that several laptops sync.")
@@ -27,7 +27,7 @@ app = create_group("office", "Collect the data that several laptops sync.")
 
 def resolve_office_database(data: Path | None) -> Path:
     """Return the path of the data folder's database, which need not exist yet."""
-    from fieldcam.store.folder import find_database, resolve_data_path
+    from fieldcam.storage.store.folder import find_database, resolve_data_path
 
     return find_database(resolve_data_path(data))
 
@@ -39,9 +39,9 @@ def ingest(inbox: str, /, *, data: DataFolder = None) -> None:
     Args:
         inbox: The folder that the laptops sync to.
     """
-    from fieldcam.store.tables import update_tables
-    from fieldcam.sync.office import ingest_inbox, is_other_office, open_office
-    from fieldcam.sync.remotes import normalize_existing_address, open_inbox
+    from fieldcam.storage.store.tables import update_tables
+    from fieldcam.storage.sync.office import ingest_inbox, is_other_office, open_office
+    from fieldcam.storage.sync.remotes import normalize_existing_address, open_inbox
 
     database = resolve_office_database(data)
     remote = open_inbox(normalize_existing_address(inbox))
@@ -72,9 +72,9 @@ def admit(fingerprint: str, name: Name, /, *, data: DataFolder = None) -> None:
         fingerprint: As `fieldcam sync --status` shows it on the laptop.
         name: Such as "Crew 2".
     """
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.store.store import open_store
-    from fieldcam.sync.office import name_device
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.store.store import open_store
+    from fieldcam.storage.sync.office import name_device
 
     with open_store(resolve_office_database(data).parent) as store:
         device = name_device(store, fingerprint, name)
@@ -104,9 +104,9 @@ def show_status(*, as_json: Json = False, data: DataFolder = None) -> None:
 
 def _print_status(path: Path, *, as_json: bool) -> None:
     """Print the office's fingerprint, each device's status and the conflicts."""
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.store.store import open_read_only
-    from fieldcam.sync.office import list_device_statuses
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.store.store import open_read_only
+    from fieldcam.storage.sync.office import list_device_statuses
 
     with open_read_only(path.parent) as store:
         devices = list_device_statuses(store)
@@ -126,7 +126,7 @@ def _print_status(path: Path, *, as_json: bool) -> None:
 
 def _iter_conflicts(store: StoreReader) -> Iterator[dict[str, Any]]:
     """Yield each conflict as JSON, with the ID, the device and the value of each side."""
-    from fieldcam.sync.office import get_device_names
+    from fieldcam.storage.sync.office import get_device_names
 
     names = dict.fromkeys(store.own_devices, "this machine") | get_device_names(store)
     for season in store.iter_seasons():
@@ -151,7 +151,7 @@ def resolve(record: Annotated[str, Parameter(name="ID")], /, *, data: DataFolder
         record: The ID that `office status` shows for it.
     """
     from fieldcam.dataset.teamwork import resolve_conflict
-    from fieldcam.store.tables import open_with_tables
+    from fieldcam.storage.store.tables import open_with_tables
 
     with open_with_tables(resolve_office_database(data).parent) as store:
         for conflict in resolve_conflict(store, record):
@@ -160,7 +160,7 @@ def resolve(record: Annotated[str, Parameter(name="ID")], /, *, data: DataFolder
 
 def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
     """Yield lines describing each laptop's synced data, or how to admit an unnamed one."""
-    from fieldcam.store.signing import format_fingerprint
+    from fieldcam.storage.store.signing import format_fingerprint
 
     if not found:
         yield "No device has synced yet."
@@ -192,7 +192,7 @@ def _format_statuses(found: tuple[DeviceStatus, ...]) -> Iterator[str]:
 
 
 def _status_to_dict(status: DeviceStatus) -> dict[str, object]:
-    from fieldcam.store.signing import format_fingerprint
+    from fieldcam.storage.store.signing import format_fingerprint
 
     document = asdict(status)
     at = status.last_at
@@ -209,7 +209,7 @@ def authorize(key: Path, /, *, inbox: Path) -> None:
         key: The laptop's public key, such as id_ed25519.pub.
         inbox: The only folder that the laptop may access.
     """
-    from fieldcam.sync.office import NO_OVERWRITE, build_authorized_line
+    from fieldcam.storage.sync.office import NO_OVERWRITE, build_authorized_line
 
     emit(line := build_authorized_line(key, inbox))
     if NO_OVERWRITE not in line:
@@ -224,10 +224,10 @@ def mirror(address: str, /, *, as_json: Json = False, data: DataFolder = None) -
     Args:
         address: Such as `postgresql://fieldcam@server/orchard`.
     """
-    from fieldcam.store.store import open_store
+    from fieldcam.storage.store.store import open_store
 
     try:
-        from fieldcam.store.postgres import SCHEMA, describe_server, update_mirror
+        from fieldcam.storage.store.postgres import SCHEMA, describe_server, update_mirror
     except ImportError as error:
         raise MissingExtraError.for_package("Mirroring", "psycopg[binary]") from error
     # Check this first, so that no other error can print a password.
@@ -245,7 +245,7 @@ def mirror(address: str, /, *, as_json: Json = False, data: DataFolder = None) -
 @app.command
 def datasette(*, data: DataFolder = None) -> None:
     """Print Datasette metadata for the database."""
-    from fieldcam.store.datasette import build_metadata
+    from fieldcam.storage.store.datasette import build_metadata
 
     path = resolve_office_database(data)
     emit(build_metadata(path.stem))

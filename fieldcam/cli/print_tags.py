@@ -42,7 +42,7 @@ def print_tags(
     from fieldcam._util.atomic import check_target, write_target
     from fieldcam.commands.blocks import check_tag_size_change, load_block
     from fieldcam.report.printables import Paper, SheetLayout, encode_pdf, make_tag_sheets
-    from fieldcam.store.folder import resolve_data_path
+    from fieldcam.storage.store.folder import resolve_data_path
 
     check_target(out, ".pdf", "the tags are written as PDF")
     last = first + count - 1

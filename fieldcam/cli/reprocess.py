@@ -20,7 +20,7 @@ from fieldcam.cli.common import load_verified_models
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate, show_analysis_progress
 from fieldcam.cli.options import DataFolder, Day, ModelFolder, Name, SizingMethod, Stereo
 from fieldcam.errors import InputError
-from fieldcam.journal.entries import REPROCESS_OPERATOR
+from fieldcam.storage.journal.entries import REPROCESS_OPERATOR
 from fieldcam.types import Matcher, Method, ReasonCode, Settings, Status
 
 if TYPE_CHECKING:
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
         ReprocessOutcome,
         ResultTotals,
     )
-    from fieldcam.store.seasons import StoredSeason
-    from fieldcam.store.store import Store
+    from fieldcam.storage.store.seasons import StoredSeason
+    from fieldcam.storage.store.store import Store
     from fieldcam.types.state import WorkerConfig
     from fieldcam.worker.batch import Pool
 
@@ -102,8 +102,8 @@ def reprocess(
         scheduler: The address of a Dask scheduler, such as `tcp://office:8786`.
     """
     from fieldcam.dataset.reprocess import AnalysisConfig
-    from fieldcam.store.folder import resolve_data_path
-    from fieldcam.store.tables import open_with_tables
+    from fieldcam.storage.store.folder import resolve_data_path
+    from fieldcam.storage.store.tables import open_with_tables
     from fieldcam.types.state import WorkerConfig
 
     is_correction = calibration is not None or undo

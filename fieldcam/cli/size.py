@@ -24,7 +24,7 @@ from fieldcam.cli.common import load_verified_models, open_raft, open_segmenter,
 from fieldcam.cli.console import emit, emit_either, emit_json, narrate
 from fieldcam.cli.options import DataFolder, ModelFolder, Name, SizingMethod, Stereo, TagId, TagSize
 from fieldcam.errors import InputError
-from fieldcam.io.output import round_all, round_optional
+from fieldcam.storage.formats.output import round_all, round_optional
 from fieldcam.types import (
     AnalysisResult,
     Detection,
@@ -115,7 +115,7 @@ def size(
             Can be repeated.
         overlay: Write a PNG image of the result.
     """
-    from fieldcam.io.images import check_png_target, write_png
+    from fieldcam.storage.formats.images import check_png_target, write_png
 
     if overlay is not None:
         check_png_target(overlay)
@@ -200,7 +200,7 @@ def list_tags(
         image: A PNG, JPEG, TIFF, PGM or PPM file.
         calibration: A calibration, to compute their range.
     """
-    from fieldcam.io.images import read_image
+    from fieldcam.storage.formats.images import read_image
     from fieldcam.vision.tags import detect_other_family, detect_tags
 
     pixels = read_image(image)
@@ -230,7 +230,7 @@ def segment(image: Path, /, *, as_json: Json = False, data: DataFolder = None) -
     Args:
         image: A PNG, JPEG, TIFF, PGM or PPM file.
     """
-    from fieldcam.io.images import read_image
+    from fieldcam.storage.formats.images import read_image
 
     models = load_verified_models(data)
     instances = open_segmenter(models).segment(read_image(image)).instances
@@ -268,7 +268,7 @@ def compute_disparity(
         out: The .npy file to write: float32, NaN where unknown.
         max_disparity: The search limit in pixels.
     """
-    from fieldcam.io.images import read_pair
+    from fieldcam.storage.formats.images import read_pair
     from fieldcam.vision.stereo import default_max_disparity, match_whole
 
     pair = StereoPair(*read_pair(left, right))
@@ -302,7 +302,7 @@ def _open_matcher(stereo: Matcher, data: Path | None) -> StereoMatcher:
 
 def _load_calibration(image: ImageU8, path: Path | None) -> Calibration | None:
     """Load the rectified calibration and check that it fits the image; None if no path."""
-    from fieldcam.io.images import check_matches_calibration
+    from fieldcam.storage.formats.images import check_matches_calibration
     from fieldcam.vision.calibration.formats.readers import load_rectified
 
     if path is None:

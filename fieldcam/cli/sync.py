@@ -17,10 +17,10 @@ from fieldcam.cli.options import DataFolder
 from fieldcam.errors import FieldcamError, InputError, RemoteError, RemoteUnreachableError
 
 if TYPE_CHECKING:
-    from fieldcam.store.store import Store
-    from fieldcam.sync.layout import LogName
-    from fieldcam.sync.pull import PullResult
-    from fieldcam.sync.status import SyncStatus
+    from fieldcam.storage.store.store import Store
+    from fieldcam.storage.sync.layout import LogName
+    from fieldcam.storage.sync.pull import PullResult
+    from fieldcam.storage.sync.status import SyncStatus
     from fieldcam.types import EntryId
 
 
@@ -52,10 +52,14 @@ def sync(
         retire: Accept no more receipts or data from this lost office or laptop.
         trust: With `--pull`, accept this device's data without asking. Can be repeated.
     """
-    from fieldcam.store.folder import open_existing_folder, read_data_kind, resolve_data_path
-    from fieldcam.store.signing import parse_fingerprint
-    from fieldcam.sync import state
-    from fieldcam.sync.remotes import normalize_address, normalize_existing_address
+    from fieldcam.storage.store.folder import (
+        open_existing_folder,
+        read_data_kind,
+        resolve_data_path,
+    )
+    from fieldcam.storage.store.signing import parse_fingerprint
+    from fieldcam.storage.sync import state
+    from fieldcam.storage.sync.remotes import normalize_address, normalize_existing_address
 
     data = resolve_data_path(data)
     exchange: Callable[[Path, str], None] = _push
@@ -87,8 +91,8 @@ def sync(
 
 def retire_fingerprint(data: Path, fingerprint: str) -> None:
     """Retire a device, and say what that means."""
-    from fieldcam.store.store import open_store
-    from fieldcam.sync.office import retire_device
+    from fieldcam.storage.store.store import open_store
+    from fieldcam.storage.sync.office import retire_device
 
     with open_store(data) as store:
         laptops = retire_device(store, fingerprint)
@@ -99,16 +103,16 @@ def retire_fingerprint(data: Path, fingerprint: str) -> None:
 
 
 def _format_trust_command(store: Store) -> str:
-    from fieldcam.store.signing import format_fingerprint
+    from fieldcam.storage.store.signing import format_fingerprint
 
     return f"fieldcam sync --trust-office {format_fingerprint(store.identity.device)}"
 
 
 def _explain_restored_offices(store: Store) -> Iterator[str]:
     """Yield how a folder that was restored from an office's backup takes that office's place."""
-    from fieldcam.journal.events import DeviceNamed
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.sync.state import read_trusted_offices
+    from fieldcam.storage.journal.events import DeviceNamed
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.sync.state import read_trusted_offices
 
     offices = (
         statement.entry.device for statement in store.load_catalog().facts.select(DeviceNamed)
@@ -122,8 +126,8 @@ def _explain_restored_offices(store: Store) -> Iterator[str]:
 
 def _forget(data: Path, target: str | None) -> None:
     """Remove the remote `target` from the data folder's list of known sync remotes."""
-    from fieldcam.sync.remotes import normalize_address
-    from fieldcam.sync.state import forget_remote, list_remotes
+    from fieldcam.storage.sync.remotes import normalize_address
+    from fieldcam.storage.sync.state import forget_remote, list_remotes
 
     known = "Run `fieldcam sync --status` to list the known remotes."
     if target is None:
@@ -140,7 +144,7 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
 
     An unreachable remote is reported on stderr but does not count as an error.
     """
-    from fieldcam.sync.state import list_remotes
+    from fieldcam.storage.sync.state import list_remotes
 
     targets = list_remotes(data)
     if not targets:
@@ -162,9 +166,9 @@ def _sync_all(exchange: Callable[[Path, str], None], data: Path) -> None:
 
 def _push(data: Path, target: str) -> None:
     """Send the data folder's new records and photos to the remote `target`."""
-    from fieldcam.store.store import open_store
-    from fieldcam.sync.push import push_folder
-    from fieldcam.sync.remotes import load_remote_state, open_remote
+    from fieldcam.storage.store.store import open_store
+    from fieldcam.storage.sync.push import push_folder
+    from fieldcam.storage.sync.remotes import load_remote_state, open_remote
 
     transport = open_remote(target)
     with open_store(data) as store:
@@ -185,14 +189,14 @@ def _push(data: Path, target: str) -> None:
 
 def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
     """Fetch records and photos from a remote. `confirmed` holds the fingerprints of --trust."""
-    from fieldcam.store.folder import find_data_path, get_demo_path, read_data_kind
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.store.tables import open_with_tables
-    from fieldcam.sync.logs import check_remote_format
-    from fieldcam.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
-    from fieldcam.sync.push import refresh_remote_state
-    from fieldcam.sync.remotes import load_remote_state, open_remote
-    from fieldcam.sync.state import read_trusted_offices
+    from fieldcam.storage.store.folder import find_data_path, get_demo_path, read_data_kind
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.store.tables import open_with_tables
+    from fieldcam.storage.sync.logs import check_remote_format
+    from fieldcam.storage.sync.pull import NOT_ADMITTED, detect_data_kind, pull_remote
+    from fieldcam.storage.sync.push import refresh_remote_state
+    from fieldcam.storage.sync.remotes import load_remote_state, open_remote
+    from fieldcam.storage.sync.state import read_trusted_offices
     from fieldcam.types import DataKind
 
     transport = open_remote(target)
@@ -230,9 +234,9 @@ def _pull(data: Path, target: str, confirmed: frozenset[str]) -> None:
 
 def _make_confirmation(store: Store, confirmed: frozenset[str]) -> Callable[[EntryId], bool]:
     """Return a predicate for trusted devices, which asks the user once about each new one."""
-    from fieldcam.store.signing import format_fingerprint
-    from fieldcam.sync.office import get_admitted_devices
-    from fieldcam.sync.state import load_all_states, read_trusted_offices
+    from fieldcam.storage.store.signing import format_fingerprint
+    from fieldcam.storage.sync.office import get_admitted_devices
+    from fieldcam.storage.sync.state import load_all_states, read_trusted_offices
 
     data = store.folder.path
     # After a recovery, only the sync state remembers this folder's earlier identity.
@@ -260,8 +264,8 @@ def format_open_matters(store: Store) -> Iterator[str]:
 
 def _load_status(data: Path) -> SyncStatus:
     """Open the data folder read-only and return how much of it has been synced."""
-    from fieldcam.store.store import open_read_only
-    from fieldcam.sync.status import compute_sync_status
+    from fieldcam.storage.store.store import open_read_only
+    from fieldcam.storage.sync.status import compute_sync_status
 
     with open_read_only(data) as store:
         return compute_sync_status(store)

@@ -9,11 +9,11 @@ from fieldcam._util.text import format_count, normalize_name
 from fieldcam.commands.errors import SetupConfirmationError
 from fieldcam.errors import InputError
 from fieldcam.growth.visits import MAX_SEASON
-from fieldcam.journal import events
-from fieldcam.journal.season import Season
-from fieldcam.store.folder import LOG_NAME
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, StoreReader, open_read_only
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Season
+from fieldcam.storage.store.folder import LOG_NAME
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, StoreReader, open_read_only
 from fieldcam.types import TAG_SIZE_MM, EntryId, PlannedRoute
 
 MAX_TAG_SIZE_ERROR = 0.1

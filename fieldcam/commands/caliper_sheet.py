@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from datetime import date
 
-from fieldcam.journal.season import Season
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.season import Season
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import (
     BlockRecord,
     DetectionRef,

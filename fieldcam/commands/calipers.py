@@ -11,7 +11,7 @@ from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import store_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.rates import NOISE, Growth, flag_growth
-from fieldcam.journal import events
+from fieldcam.storage.journal import events
 from fieldcam.types import Answer, NumberScope, ScanState, SizeSource, WalkRoute, cluster_name
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import ScanOutcome

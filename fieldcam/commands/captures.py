@@ -7,8 +7,8 @@ from fieldcam.commands import CommandOutcome, check_tag_id
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.scans import check_unlocked, exclude_passes, store_numbers
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture, Scan
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture, Scan
 from fieldcam.tracking.tracks import FIRST_OUTLINE_ID
 from fieldcam.types import Status, cluster_name
 

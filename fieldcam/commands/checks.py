@@ -16,8 +16,8 @@ from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import Pick, find_row, record_addition, record_statement
 from fieldcam.commands.scans import check_unlocked, locate_detection, store_numbers, to_pixel
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, Detection, DetectionRef, EntryId, Presence, cluster_name
 from fieldcam.types.scans import Ambiguity, FruitletList, ListedFruitlet, ScanOutcome
 

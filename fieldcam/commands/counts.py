@@ -6,8 +6,8 @@ from fieldcam._util.text import format_count
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.season import Scan
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Scan
 from fieldcam.types import ClusterCount, cluster_name
 from fieldcam.types.scans import FruitletList, ScanOutcome
 

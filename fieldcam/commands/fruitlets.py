@@ -14,9 +14,9 @@ from fieldcam.commands import check_diameter
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.scans import check_unlocked, locate_detection, store_numbers
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.lists import list_used_numbers
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.lists import list_used_numbers
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Answer, DetectionRef, NumberScope, Presence
 from fieldcam.types.plausibility import FRUITLET_DIAMETER_MM
 from fieldcam.types.scans import FruitletList, ListedFruitlet, ScanOutcome

@@ -6,7 +6,7 @@ from fieldcam.capturing.machine import PhotoRole
 from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
 from fieldcam.commands.scans import store_final_numbers
 from fieldcam.commands.visit import FIRST_TREE, OpenVisit, VisitState
-from fieldcam.journal import events
+from fieldcam.storage.journal import events
 from fieldcam.types import EntryId, cluster_name
 from fieldcam.types.scans import NextStep
 

@@ -7,9 +7,9 @@ from fieldcam._util.text import format_count
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import Alternative, CommandRefusedError
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture, group_by_pass
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture, group_by_pass
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, EntryId, Presence, ScanState, cluster_name
 from fieldcam.types.results import PointPx
 from fieldcam.types.scans import FruitletList, NextStep, ScanOutcome

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Self
 
 from fieldcam.errors import CorruptResultError, StorageError
-from fieldcam.journal.season import Capture
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,

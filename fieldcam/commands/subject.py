@@ -11,7 +11,7 @@ from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.season import Capture
+from fieldcam.storage.journal.season import Capture
 from fieldcam.types import EntryId
 
 _Params = ParamSpec("_Params")

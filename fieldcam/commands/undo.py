@@ -6,11 +6,11 @@ from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.scans import NUMBERS_SHOWN, exclude_passes
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.entries import Entry, Statement
-from fieldcam.journal.events import UndoScope
-from fieldcam.journal.season import Capture
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.events import UndoScope
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.store import Store
 from fieldcam.types import cluster_name
 
 PHOTO_UNDONE = "the photo was undone"

@@ -17,10 +17,10 @@ from fieldcam.commands.errors import (
     DateChange,
 )
 from fieldcam.commands.state import DisplayedCapture, WalkState, WalkSummary
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture, Visit
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, StoreReader
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture, Visit
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.types import EntryId, ScanState, WalkRoute
 from fieldcam.types.scans import MAX_VIEWS, FruitletList
 

@@ -11,9 +11,9 @@ from fieldcam.capturing.analysis import (
 )
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import CalibrationError
-from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, StoreReader
+from fieldcam.storage.journal.season import Capture, group_by_analysis
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.types import DataKind
 
 

@@ -7,7 +7,7 @@ from functools import cache
 from statistics import median
 
 from fieldcam.commands.state import DisplayedCapture
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,

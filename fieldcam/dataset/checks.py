@@ -7,7 +7,7 @@ from fieldcam.commands.checks import ShownList
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import VisitComparison, load_comparison
 from fieldcam.dataset.history import load_last_photo
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types.scans import FruitletList
 
 

@@ -14,7 +14,7 @@ import numpy.typing as npt
 from fieldcam._util import system
 from fieldcam._util.subprocesses import SubprocessExitedError, run_task
 from fieldcam.errors import FieldcamError, ImageReadError
-from fieldcam.io.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
+from fieldcam.storage.formats.images_raw import RAW_SUFFIXES, decode_raw, read_image_file
 from fieldcam.types import ImageU8, PixelFormat, Region, SavedCapture
 from fieldcam.types.images import BAYER_CELLS, as_rgb, split_frame
 
@@ -169,6 +169,6 @@ def _decode_in_subprocess(path: Path) -> ImageU8:
 def _decode(path: Path) -> ImageU8:
     """Lower this process's priority and decode an image with OpenCV."""
     system.lower_priority(NICENESS)
-    from fieldcam.io.images import read_image
+    from fieldcam.storage.formats.images import read_image
 
     return read_image(path)

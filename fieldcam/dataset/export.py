@@ -5,10 +5,10 @@ from contextlib import suppress
 from dataclasses import replace
 
 from fieldcam.errors import CorruptResultError
-from fieldcam.io.reviewed import ReviewedCapture
-from fieldcam.journal.season import Capture
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.tables import (
+from fieldcam.storage.formats.reviewed import ReviewedCapture
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.tables import (
     TABLES,
     Row,
     build_capture_row,

@@ -13,11 +13,11 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import Between, compute_growth_report
 from fieldcam.growth.warnings import ForecastWarning, WarningCode, warn_of, warn_of_count
-from fieldcam.journal.lists import ClusterLists, select_scans
-from fieldcam.journal.season import Scan, Season
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.journal.lists import ClusterLists, select_scans
+from fieldcam.storage.journal.season import Scan, Season
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.tracking.tracks import Association, SizeRule, build_block_record
 from fieldcam.types import BlockRecord, ClusterCount, EntryId, Position, ScanState, TreeLocation
 from fieldcam.types.videos import PHONE_NOTICE

@@ -11,9 +11,9 @@ from fieldcam.commands.caliper_sheet import CaliperSheet, load_caliper_sheet
 from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.dataset.best_views import VisitComparison, load_comparison
 from fieldcam.growth.visits import MIN_DAYS
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture, Correction, Scan, Season
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture, Correction, Scan, Season
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import (
     ClusterCount,
     EntryId,

@@ -4,10 +4,10 @@ The UI process must not import this module, because it loads OpenCV.
 """
 
 from fieldcam.errors import CalibrationError
-from fieldcam.io.images import decode_stored
-from fieldcam.journal.season import Capture
-from fieldcam.store.captures import load_raw
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.formats.images import decode_stored
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.captures import load_raw
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Calibration, StereoPair
 from fieldcam.vision.calibration.history import find_current_calibration
 from fieldcam.vision.calibration.rectification import demosaic_pair, load_cached_camera

@@ -9,7 +9,7 @@ from fieldcam.dataset.forecast import forecast_block
 from fieldcam.dataset.spreadsheets import Spreadsheet, forecast_table, read_spreadsheet
 from fieldcam.errors import InputError
 from fieldcam.growth.recommendation import Recommendation
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.store import open_read_only
 
 MAX_BLOCKS = 6
 

@@ -33,16 +33,16 @@ from fieldcam.errors import (
     RemoteError,
     StorageError,
 )
-from fieldcam.io.images import decode_stored
-from fieldcam.journal import events
-from fieldcam.journal.entries import Entry, Statement
-from fieldcam.journal.fold import fold
-from fieldcam.journal.lists import align_corrections, apply_corrections, list_stale_outlines
-from fieldcam.journal.season import Capture, Visit
-from fieldcam.store.captures import load_raw
-from fieldcam.store.folder import CALIBRATION_SUFFIX
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
+from fieldcam.storage.formats.images import decode_stored
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.fold import fold
+from fieldcam.storage.journal.lists import align_corrections, apply_corrections, list_stale_outlines
+from fieldcam.storage.journal.season import Capture, Visit
+from fieldcam.storage.store.captures import load_raw
+from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,

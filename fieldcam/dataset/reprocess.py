@@ -15,11 +15,11 @@ from fieldcam._version import __version__
 from fieldcam.capturing.analysis import plan_analysis
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
-from fieldcam.journal import events
-from fieldcam.journal.lists import align_corrections
-from fieldcam.journal.season import Capture, group_by_analysis
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.lists import align_corrections
+from fieldcam.storage.journal.season import Capture, group_by_analysis
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
 from fieldcam.types import DataKind, Settings, Status
 from fieldcam.types.results import find_detection
 from fieldcam.worker.batch import Pool

@@ -21,11 +21,11 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumption, Assumptions
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.report.summary import ForecastSummary, summarize_forecast
-from fieldcam.spreadsheets.ledger import is_positional
+from fieldcam.storage.spreadsheets.ledger import is_positional
 from fieldcam.types import SprayRecord
 
 if TYPE_CHECKING:
-    from fieldcam.spreadsheets.calipers import CaliperTable
+    from fieldcam.storage.spreadsheets.calipers import CaliperTable
 
 LIST_NAME = "spreadsheets.json"
 
@@ -120,7 +120,9 @@ def save_spreadsheet(data: Path, sheet: Spreadsheet) -> None:
 
 def read_spreadsheet(sheet: Spreadsheet) -> CaliperTable:
     """Read a spreadsheet's sizes, raising InputError as `read_calipers` does."""
-    from fieldcam.spreadsheets.calipers import read_calipers  # The app starts faster without it.
+    from fieldcam.storage.spreadsheets.calipers import (
+        read_calipers,  # The app starts faster without it.
+    )
 
     table = read_calipers(
         Path(sheet.path), sheet.dates, block=sheet.group, roles=sheet.load_roles()

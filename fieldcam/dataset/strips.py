@@ -18,7 +18,6 @@ from fieldcam.dataset.best_views import (
 )
 from fieldcam.dataset.decoder import load_raw_image, load_rectified_region
 from fieldcam.errors import ImageReadError
-from fieldcam.journal.lists import ClusterLists
 from fieldcam.report.canvas import Rect, Size, encode_jpeg
 from fieldcam.report.growth_warnings import format_day
 from fieldcam.report.photos import Ring
@@ -33,7 +32,8 @@ from fieldcam.report.strip import (
     draw_strip,
     draw_tile,
 )
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.lists import ClusterLists
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import Ellipse, ImageU8, Presence, Region, SavedCapture, SizeSource
 from fieldcam.types.images import brighten
 from fieldcam.types.scans import FruitletList, ListedFruitlet

@@ -1,6 +1,6 @@
 """Reconciling several crews' work: block identity and conflicts.
 
-`fieldcam.journal.fold` explains how their events are combined. Every change here is a new entry.
+`fieldcam.storage.journal.fold` explains how their events are combined. Every change here is a new entry.
 """
 
 from collections.abc import Iterator
@@ -8,9 +8,9 @@ from itertools import combinations
 
 from fieldcam.commands.undo import filter_undoable, revoke
 from fieldcam.errors import InputError
-from fieldcam.journal import events
-from fieldcam.journal.season import Block, Catalog, Conflict
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Block, Catalog, Conflict
+from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
 
 MIN_ID_CHARS = 6

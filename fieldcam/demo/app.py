@@ -23,9 +23,9 @@ from fieldcam.session import messages
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.recovery import run_startup_check
-from fieldcam.store.store import Store
-from fieldcam.store.tables import open_with_tables
+from fieldcam.storage.store.recovery import run_startup_check
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.appearance import Switch
 from fieldcam.tui.runner import run_app

@@ -16,9 +16,9 @@ from fieldcam.capturing.calibration import store_fixed_calibration
 from fieldcam.commands.blocks import import_route
 from fieldcam.demo.truth import load_truth
 from fieldcam.growth.recommendation import SPRAY_ACTS_AFTER_DAYS
-from fieldcam.journal import events
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Answer, EntryId, PlannedRoute, PlannedStop, Setting
 from fieldcam.types.state import WorkerConfig
 

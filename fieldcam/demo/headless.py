@@ -19,8 +19,8 @@ from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_
 from fieldcam.demo.truth import TrueFruitlet, load_truth
 from fieldcam.errors import AnalysisError, InputError
 from fieldcam.session import messages
-from fieldcam.store.store import Store
-from fieldcam.store.tables import open_with_tables
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import AnalysisState

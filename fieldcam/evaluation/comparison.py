@@ -31,9 +31,9 @@ from fieldcam.growth.rates import CAMERA_VISIT_SCALE_SD
 from fieldcam.growth.typos import find_season_typos
 from fieldcam.growth.visits import MIN_DAYS
 from fieldcam.report.growth_warnings import format_choice
-from fieldcam.spreadsheets.calipers import CaliperTable
-from fieldcam.spreadsheets.typos import format_typo
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.spreadsheets.calipers import CaliperTable
+from fieldcam.storage.spreadsheets.typos import format_typo
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import BlockRecord, Presence, Sighting
 
 WORST_CLUSTERS = 5

@@ -7,7 +7,7 @@ from fieldcam.evaluation.comparison import CaliperComparison, sum_counts
 from fieldcam.evaluation.forecasts import BlockForecasts, ComparedForecast
 from fieldcam.evaluation.pairing import FruitletMatch, summarize_matches
 from fieldcam.evaluation.scans import TrialScan
-from fieldcam.io.output import Json, format_csv, round_all
+from fieldcam.storage.formats.output import Json, format_csv, round_all
 
 SCHEMA_VERSION = 4
 DIGITS = 4

@@ -18,7 +18,7 @@ from fieldcam.growth.forecast import Forecast, compute_forecast
 from fieldcam.growth.rates import CUTOFF_FRACTION, judge_growth
 from fieldcam.growth.reference import compute_reference_rates
 from fieldcam.growth.visits import BlockVisit, group_visits, select_interval
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.types import BlockRecord, Floats, FruitletRecord, Sighting, SizeSource
 from fieldcam.types.scans import FruitletList

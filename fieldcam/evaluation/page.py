@@ -26,7 +26,7 @@ from fieldcam.report.page import (
 )
 from fieldcam.report.photos import Ring, draw_photo
 from fieldcam.report.strip import GOOD_FILL
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import DetectionRef, Region
 from fieldcam.types.images import brighten
 

@@ -7,10 +7,10 @@ from datetime import date
 
 from fieldcam.errors import CorruptResultError
 from fieldcam.evaluation.calipers import get_sightings, match_entered_sizes
-from fieldcam.journal import events
-from fieldcam.journal.lists import build_inputs
-from fieldcam.journal.season import Cluster, Scan
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.lists import build_inputs
+from fieldcam.storage.journal.season import Cluster, Scan
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.scans import list_visits
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View

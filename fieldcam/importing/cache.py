@@ -17,7 +17,7 @@ from fieldcam._util import system
 from fieldcam._util.atomic import translate_disk_errors, write_durably
 from fieldcam._version import __version__
 from fieldcam.growth.visits import MAX_SEASON
-from fieldcam.store.folder import Objects
+from fieldcam.storage.store.folder import Objects
 
 FOLDER_NAME = "incoming"
 WAIT_S = 0.2

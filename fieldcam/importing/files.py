@@ -13,7 +13,7 @@ from pathlib import Path
 from fieldcam.errors import CalibrationError, InputError, VideoError
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.importing.requests import HoldCode, HoldReason, Outcome
-from fieldcam.io.capture_folders import IMAGE_SUFFIXES, recording_day
+from fieldcam.storage.formats.capture_folders import IMAGE_SUFFIXES, recording_day
 from fieldcam.types.videos import VideoInfo
 from fieldcam.vision.calibration.formats.readers import load_camera
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from fieldcam.errors import InputError
 from fieldcam.importing.requests import ImportRequest
 from fieldcam.importing.view_selection import Decoder
-from fieldcam.io.capture_folders import (
+from fieldcam.storage.formats.capture_folders import (
     LEFT_RIGHT_NAMING,
     SIDES,
     CaptureFile,

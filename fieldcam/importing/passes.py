@@ -13,12 +13,12 @@ from fieldcam.dataset.best_views import VisitComparison, find_best_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.requests import HoldReason
-from fieldcam.journal.events import Footage, PassExcluded
-from fieldcam.journal.season import Capture
-from fieldcam.store.captures import read_result_file
-from fieldcam.store.folder import RESULT_SUFFIX
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import StoreReader
+from fieldcam.storage.journal.events import Footage, PassExcluded
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.captures import read_result_file
+from fieldcam.storage.store.folder import RESULT_SUFFIX
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import StoreReader
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput, View

@@ -66,15 +66,15 @@ from fieldcam.importing.withdrawal import (
     withdraw,
     withdraw_bare_answers,
 )
-from fieldcam.io.capture_folders import CaptureFile, CaptureFolder, recording_day
-from fieldcam.io.pair_files import read_pair_files
-from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Capture, Season, group_by_pass
 from fieldcam.report.growth_warnings import format_warning
-from fieldcam.store.folder import CALIBRATION_SUFFIX
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
-from fieldcam.store.tables import open_with_tables
+from fieldcam.storage.formats.capture_folders import CaptureFile, CaptureFolder, recording_day
+from fieldcam.storage.formats.pair_files import read_pair_files
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
+from fieldcam.storage.journal.season import Capture, Season, group_by_pass
+from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import (
     TAG_SIZE_MM,
     DataKind,

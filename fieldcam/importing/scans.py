@@ -13,8 +13,8 @@ from fieldcam.dataset.best_views import rank_view
 from fieldcam.errors import VideoError
 from fieldcam.importing.requests import ImportRequest, Outcome
 from fieldcam.importing.run import run_import
-from fieldcam.io.images import encode_png
 from fieldcam.report.overlay import CloseUp
+from fieldcam.storage.formats.images import encode_png
 from fieldcam.tracking.fusion import fuse_views
 from fieldcam.tracking.reconstruction import Landmark
 from fieldcam.tracking.tracks import View

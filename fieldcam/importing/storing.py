@@ -11,12 +11,12 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import CorruptResultError
 from fieldcam.importing.passes import TIME_SEPARATOR, NewPass
 from fieldcam.importing.requests import ImportedScan
-from fieldcam.journal import events
-from fieldcam.journal.lists import build_scan_input
-from fieldcam.journal.season import Capture, Scan
-from fieldcam.store.captures import read_result_file, save_file
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.lists import build_scan_input
+from fieldcam.storage.journal.season import Capture, Scan
+from fieldcam.storage.store.captures import read_result_file, save_file
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tracking.tracks import ScanInput

@@ -13,9 +13,9 @@ from fieldcam.errors import InputError
 from fieldcam.importing.comparison import find_contradiction, is_copy
 from fieldcam.importing.passes import NewPass, StoredPass, locate_footage
 from fieldcam.importing.requests import HoldCode, HoldReason, ImportConflict, ImportRequest, Outcome
-from fieldcam.journal.events import Footage
-from fieldcam.journal.season import Capture
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.events import Footage
+from fieldcam.storage.journal.season import Capture
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.types import TAG_SIZE_MM, Calibration, Status
 from fieldcam.vision.calibration.formats.readers import load_camera
 

@@ -13,13 +13,13 @@ from fieldcam.errors import InputError
 from fieldcam.importing.files import hash_video
 from fieldcam.importing.passes import StoredPass, split_source
 from fieldcam.importing.requests import Withdrawal
-from fieldcam.io.capture_folders import CaptureFile
-from fieldcam.io.images_raw import read_image_file
-from fieldcam.journal import events
-from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Capture, group_by_pass
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
+from fieldcam.storage.formats.capture_folders import CaptureFile
+from fieldcam.storage.formats.images_raw import read_image_file
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
+from fieldcam.storage.journal.season import Capture, group_by_pass
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
 
 
 def find_imported_captures(

@@ -6,9 +6,9 @@ from dataclasses import asdict
 import numpy as np
 
 from fieldcam._util.text import format_count
-from fieldcam.io.output import Json, round_all, round_optional
 from fieldcam.report.canvas import Canvas, Color, Rect, trace_circle
 from fieldcam.report.coverage_plot import DROPPED, FAINT, INK, KEPT, PAPER, SMALL_PX, TEXT_PX
+from fieldcam.storage.formats.output import Json, round_all, round_optional
 from fieldcam.types import ImageU8
 from fieldcam.types.accuracy import (
     MIN_MEASUREMENTS,

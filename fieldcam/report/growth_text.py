@@ -37,9 +37,9 @@ from fieldcam.report.growth_warnings import (
     format_flag,
     format_warning,
 )
-from fieldcam.spreadsheets.ledger import LeftOut, Omission
-from fieldcam.spreadsheets.sheets import quote
-from fieldcam.spreadsheets.summary import TableSummary
+from fieldcam.storage.spreadsheets.ledger import LeftOut, Omission
+from fieldcam.storage.spreadsheets.sheets import quote
+from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types import Presence
 from fieldcam.types.fruitlets import CLUSTERS_TO_COUNT
 

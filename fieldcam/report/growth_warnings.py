@@ -14,7 +14,7 @@ from fieldcam.growth.rates import PLAUSIBLE_MM_PER_DAY, FlaggedSize, GrowthFlag
 from fieldcam.growth.typos import Typo
 from fieldcam.growth.warnings import ForecastWarning
 from fieldcam.growth.warnings import WarningCode as Code
-from fieldcam.spreadsheets.typos import format_typo
+from fieldcam.storage.spreadsheets.typos import format_typo
 
 MAX_LISTED = 6
 """A summary cuts off a longer list of tags or dates."""

@@ -36,7 +36,7 @@ from fieldcam.growth.visits import BlockVisit, group_visits
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.report import growth_text
 from fieldcam.report.growth_warnings import format_choice, format_warning
-from fieldcam.spreadsheets.summary import TableSummary
+from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.types import SizeSource, SprayRecord
 
 if TYPE_CHECKING:  # The module loads SciPy, which the app must not do at startup.

@@ -1,4 +1,4 @@
-"""The CSV of `fieldcam export wide`, which `fieldcam.spreadsheets` reads back."""
+"""The CSV of `fieldcam export wide`, which `fieldcam.storage.spreadsheets` reads back."""
 
 from collections.abc import Callable, Iterator
 from datetime import date
@@ -7,9 +7,9 @@ from math import floor
 
 from fieldcam.growth.rates import find_flagged_sizes, is_uncertain_match
 from fieldcam.growth.visits import group_visits
-from fieldcam.io.output import format_csv
 from fieldcam.report.growth_warnings import format_flag
-from fieldcam.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
+from fieldcam.storage.formats.output import format_csv
+from fieldcam.storage.spreadsheets.layouts import CERTAINTY, DIAM, FLAGS_COLUMN, MEASURED_BY, STATE
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting
 
 Cell = Callable[[FruitletRecord], str]

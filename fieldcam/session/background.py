@@ -30,16 +30,16 @@ from fieldcam.session.messages import (
     SyncResult,
     TaskFailed,
 )
-from fieldcam.store.connection import check_pages, connect_read_only
-from fieldcam.store.folder import DataFolder, find_database
-from fieldcam.store.recovery import check_file, format_file_problems
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, StoreReader, open_read_only
-from fieldcam.store.tables import update_tables
-from fieldcam.sync.push import push_folder
-from fieldcam.sync.remotes import open_remote
-from fieldcam.sync.state import list_remotes
-from fieldcam.sync.status import compute_sync_status
+from fieldcam.storage.store.connection import check_pages, connect_read_only
+from fieldcam.storage.store.folder import DataFolder, find_database
+from fieldcam.storage.store.recovery import check_file, format_file_problems
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, StoreReader, open_read_only
+from fieldcam.storage.store.tables import update_tables
+from fieldcam.storage.sync.push import push_folder
+from fieldcam.storage.sync.remotes import open_remote
+from fieldcam.storage.sync.state import list_remotes
+from fieldcam.storage.sync.status import compute_sync_status
 from fieldcam.types import EntryId, GpsStatus, Position
 
 SYNC_NICENESS = 19

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from fieldcam.commands.visit import estimate_capture_bytes
 from fieldcam.errors import CorruptResultError
-from fieldcam.journal import events
 from fieldcam.session.background import SyncSummary, summarize_sync
-from fieldcam.store.captures import read_result
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.captures import read_result
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Exposure
 from fieldcam.vision.calibration.drift import TagSizes, collect_tag_sizes
 

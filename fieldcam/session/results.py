@@ -29,9 +29,9 @@ from fieldcam.errors import (
     FieldcamError,
     WorkerStoppedError,
 )
-from fieldcam.journal import events
-from fieldcam.journal.season import Capture, group_by_analysis
 from fieldcam.session.messages import CorruptionFound, Done, Listener, Measured, ProviderFailed
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.types import AnalysisResult, EntryId, SavedCapture
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult

@@ -20,12 +20,12 @@ from fieldcam.errors import StorageFullError
 from fieldcam.growth.crop import find_unusual_values
 from fieldcam.growth.visits import MAX_SEASON
 from fieldcam.growth.warnings import check_tree_settings
-from fieldcam.io.capture_folders import recording_day
-from fieldcam.journal import events
-from fieldcam.journal.entries import Moment
-from fieldcam.journal.season import Block, Season, Visit
 from fieldcam.report.growth_warnings import format_warnings
-from fieldcam.store.store import Store, now
+from fieldcam.storage.formats.capture_folders import recording_day
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Moment
+from fieldcam.storage.journal.season import Block, Season, Visit
+from fieldcam.storage.store.store import Store, now
 from fieldcam.types import TAG_SIZE_MM, DataKind, EntryId, PlannedRoute, Setting, SprayRecord
 from fieldcam.types.plausibility import format_setting_warning
 

@@ -16,7 +16,6 @@ from fieldcam.camera.interface import StereoCamera
 from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.errors import FieldcamError, FlashError, IncompleteFrameError
-from fieldcam.journal.entries import Moment
 from fieldcam.session.messages import (
     CameraFailed,
     CameraReady,
@@ -26,7 +25,8 @@ from fieldcam.session.messages import (
     TaskFailed,
     WalkCrashed,
 )
-from fieldcam.store.store import Store, now
+from fieldcam.storage.journal.entries import Moment
+from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId, Position, Preview, RawPair, SavedCapture, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.worker.previews import PreviewAnalyzer

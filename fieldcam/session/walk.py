@@ -55,7 +55,7 @@ from fieldcam.session.previews import FRAME_S, PreviewFeed
 from fieldcam.session.results import AnalysisQueue, AnalysisWorker
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.shutter import CLOSE_TIMEOUT_S, Shutter, ShutterCallbacks
-from fieldcam.store.store import Store
+from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId, Preview, WalkRoute, cluster_name
 from fieldcam.types.aiming import PreviewResult, RingSource
 from fieldcam.types.results import PointPx, SpanPx

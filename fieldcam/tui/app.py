@@ -21,7 +21,7 @@ from fieldcam.growth.assumptions import NO_ASSUMPTIONS, Assumptions
 from fieldcam.session import messages
 from fieldcam.session.interface import Walk
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.folder import remember_camera
+from fieldcam.storage.store.folder import remember_camera
 from fieldcam.tui.appearance import Appearance, Switch
 from fieldcam.tui.base_app import DEFAULT_APPEARANCE, BaseApp
 from fieldcam.tui.dialogs.basic import ConfirmDialog, LearnKeyDialog, NoticeDialog

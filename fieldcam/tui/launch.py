@@ -20,10 +20,10 @@ from fieldcam.errors import (
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.folder import remember_camera
-from fieldcam.store.recovery import check_images, recover, run_startup_check
-from fieldcam.store.store import Store
-from fieldcam.store.tables import open_with_tables
+from fieldcam.storage.store.folder import remember_camera
+from fieldcam.storage.store.recovery import check_images, recover, run_startup_check
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.tui.dialogs.startup import (
     confirm_missing_images,
     confirm_recovery,

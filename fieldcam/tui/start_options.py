@@ -13,7 +13,7 @@ from fieldcam.camera.discovery import check_camera_present
 from fieldcam.errors import DeviceError, UnsupportedSystemError
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import Listener
-from fieldcam.store.folder import LOG_NAME, NO_CAMERA_NAME, find_database
+from fieldcam.storage.store.folder import LOG_NAME, NO_CAMERA_NAME, find_database
 
 StartWalk = Callable[[Listener], Walk]
 """Starts a walk that sends its messages to the listener."""

@@ -32,8 +32,8 @@ from fieldcam.errors import (
     RemoteError,
     RemoteUnreachableError,
 )
-from fieldcam.store.captures import CaptureContent, read_capture
-from fieldcam.store.folder import CALIBRATION_SUFFIX
+from fieldcam.storage.store.captures import CaptureContent, read_capture
+from fieldcam.storage.store.folder import CALIBRATION_SUFFIX
 from fieldcam.types import Calibration, Expectation, SavedCapture, Settings
 from fieldcam.types.passes import AnyResult
 from fieldcam.types.serialization import EncodedResult, dump_json, parse_result

@@ -18,10 +18,10 @@ import numpy as np
 
 from fieldcam._util.atomic import translate_disk_errors
 from fieldcam.errors import VideoError
-from fieldcam.io.images import read_image
-from fieldcam.io.loops import LoopEncoder
-from fieldcam.io.video import Burst, VideoReader
-from fieldcam.store.folder import Objects
+from fieldcam.storage.formats.images import read_image
+from fieldcam.storage.formats.loops import LoopEncoder
+from fieldcam.storage.formats.video import Burst, VideoReader
+from fieldcam.storage.store.folder import Objects
 from fieldcam.types import PixelFormat
 from fieldcam.types.aiming import PreviewResult
 from fieldcam.types.videos import (

@@ -24,10 +24,10 @@ from benchmarks.workloads import ANSWER, KEY, log_events, use_sixel
 from fieldcam._util.subprocesses import FunctionProcess
 from fieldcam.camera.recording import Playback, RecordedCamera
 from fieldcam.demo.block import VISITS
-from fieldcam.journal.events import BlockCreated
 from fieldcam.session import messages
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.store import open_store
 from fieldcam.tui.runner import run_app
 from fieldcam.types import DataKind, Preview, SideBySideFrame
 from fieldcam.types.aiming import PreviewResult

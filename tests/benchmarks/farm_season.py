@@ -22,9 +22,9 @@ from benchmarks.checkouts import CURRENT, Checkout, measure_by_turns
 from benchmarks.figures import Figure, Outcome, Run
 from fieldcam._util.atomic import write_durably
 from fieldcam.commands.scans import to_pixel
-from fieldcam.journal import events
 from fieldcam.session.setup import to_visit_date
-from fieldcam.store.store import Store, now
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.store import Store, now
 from fieldcam.types import EntryId
 
 BLOCKS, TAGS, DAYS, ORBITS_DEG = 10, range(100, 170), (12, 8, 4, 0), (-40, -20, 0, 20, 40)

@@ -40,9 +40,9 @@ from fieldcam.errors import (
     ExitCode,
     IncompleteFrameError,
 )
-from fieldcam.io.images import decode_capture, decode_stored
-from fieldcam.store.captures import load_raw
-from fieldcam.store.store import open_store
+from fieldcam.storage.formats.images import decode_capture, decode_stored
+from fieldcam.storage.store.captures import load_raw
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, ImageU8, SideBySideFrame, StereoPair
 from fieldcam.vision.calibration.rectification import demosaic_pair
 

@@ -22,7 +22,7 @@ from support.usbip_camera import EXPOSURE, EXPOSURE_MODE, UsbipCamera
 from fieldcam.camera.uvc.camera import UvcCamera
 from fieldcam.camera.uvc.devices import UvcDevice, list_devices
 from fieldcam.errors import CameraBusyError, CameraUnpluggedError, IncompleteFrameError
-from fieldcam.io.images import decode_capture
+from fieldcam.storage.formats.images import decode_capture
 
 MODULES = ("virtio_pci", "9pnet_virtio", "9p", "vhci-hcd", "uvcvideo")
 PASSED = "all checks passed"

@@ -13,7 +13,7 @@ import pytest
 from export.simulator import BlockPlan, SimulatedCapture, render_capture
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.io.images import write_png
+from fieldcam.storage.formats.images import write_png
 from fieldcam.types import Calibration, ImageU8, Region, StereoPair
 from fieldcam.vision.model_registry import BUNDLED_FOLDER, Models, find_models
 from fieldcam.vision.pipeline import Pipeline

@@ -24,9 +24,9 @@ from support.walks.stored import (
 from fieldcam._util.atomic import to_storage_error
 from fieldcam.cli import console, launcher, main
 from fieldcam.errors import ExitCode, StorageError, StorageFullError
-from fieldcam.journal.events import BlockCreated
-from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
-from fieldcam.store.store import Store, open_read_only, open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME
+from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.startup import (
     MissingImagesPrompt,
@@ -223,7 +223,7 @@ def test_unwritable_disk_gives_one_line_error(
     def fail(path: Path) -> None:
         raise to_storage_error(path, error)
 
-    monkeypatch.setattr("fieldcam.store.store.FolderLock", fail)
+    monkeypatch.setattr("fieldcam.storage.store.store.FolderLock", fail)
     assert main(["--data", str(data)]) == ExitCode.STORAGE
     assert sentence in capsys.readouterr().err
 

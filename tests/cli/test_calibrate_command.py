@@ -23,8 +23,8 @@ from fieldcam.camera import discovery
 from fieldcam.cli import main
 from fieldcam.cli.doctor import Health, check_calibration
 from fieldcam.errors import CameraUnpluggedError, CaptureTimeoutError, ExitCode
-from fieldcam.io.capture_folders import read_pair_folder
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.capture_folders import read_pair_folder
+from fieldcam.storage.formats.images import read_image
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 from fieldcam.vision.calibration.formats.readers import load_stereo_rig
 from fieldcam.vision.calibration.formats.sources import WHOLE, open_documents

@@ -28,8 +28,8 @@ from fieldcam.errors import (
     ExitCode,
     StorageFullError,
 )
-from fieldcam.io.capture_folders import read_capture_folder
-from fieldcam.io.images import read_pair
+from fieldcam.storage.formats.capture_folders import read_capture_folder
+from fieldcam.storage.formats.images import read_pair
 from fieldcam.types import Calibration, ImageU8, PixelFormat, Preview, RawPair
 
 Capture = pytest.CaptureFixture[str]

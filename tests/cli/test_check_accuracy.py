@@ -11,7 +11,7 @@ from support.cli import Capture, assert_one_line_error, run
 
 from fieldcam.cli.doctor import Health, check_accuracy
 from fieldcam.errors import ExitCode
-from fieldcam.io.images import read_image, write_png
+from fieldcam.storage.formats.images import read_image, write_png
 from fieldcam.types import Calibration
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 

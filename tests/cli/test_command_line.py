@@ -17,8 +17,8 @@ from support.fake_pipeline import FakePipeline
 
 from fieldcam.cli import doctor
 from fieldcam.errors import ExitCode
-from fieldcam.io.images import read_image
-from fieldcam.journal.entries import Moment
+from fieldcam.storage.formats.images import read_image
+from fieldcam.storage.journal.entries import Moment
 from fieldcam.types import (
     Expectation,
     Flag,
@@ -196,7 +196,7 @@ def test_doctor_reports_each_check(capsys: Capture, data: Path, pipeline: FakePi
 def test_doctor_warns_about_stopped_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     assert doctor.check_clock().health is doctor.Health.GOOD
     flat = Moment(datetime(2000, 1, 1, 9, tzinfo=UTC), "boot", 1)
-    monkeypatch.setattr("fieldcam.store.store.now", lambda: flat)
+    monkeypatch.setattr("fieldcam.storage.store.store.now", lambda: flat)
     found = doctor.check_clock()
     assert found.health is doctor.Health.WARNING and "before this version" in found.text
 

@@ -11,7 +11,7 @@ import pytest
 
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode
-from fieldcam.io.images import write_png
+from fieldcam.storage.formats.images import write_png
 
 GRAY = np.full((64, 64), 110, np.uint8)
 

@@ -7,7 +7,7 @@ from support.sync import Laptop
 
 from fieldcam.cli.main import main
 from fieldcam.errors import ExitCode
-from fieldcam.store.folder import DATABASE_NAME, LOG_NAME
+from fieldcam.storage.store.folder import DATABASE_NAME, LOG_NAME
 
 COMMANDS = """
 sync

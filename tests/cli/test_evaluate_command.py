@@ -12,7 +12,7 @@ from support.walks.grown import DAYS, OFF_MM, START, caliper_table, grown_field
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.journal.events import Calipered
+from fieldcam.storage.journal.events import Calipered
 
 pytestmark = pytest.mark.integration
 

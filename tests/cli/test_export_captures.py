@@ -19,8 +19,8 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
 from fieldcam.errors import ExitCode
-from fieldcam.io.ply import VERTEX
-from fieldcam.journal.events import BlockCreated, Kept
+from fieldcam.storage.formats.ply import VERTEX
+from fieldcam.storage.journal.events import BlockCreated, Kept
 
 
 @pytest.fixture

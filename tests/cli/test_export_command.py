@@ -10,7 +10,7 @@ from support.walks.grown import DAYS, grown_field
 from support.walks.stored import small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.journal.events import BlockCreated
+from fieldcam.storage.journal.events import BlockCreated
 
 pytestmark = pytest.mark.integration
 

@@ -9,7 +9,7 @@ from support.walks.grown import grown_field
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.journal.events import VisitNoted
+from fieldcam.storage.journal.events import VisitNoted
 
 
 @pytest.fixture

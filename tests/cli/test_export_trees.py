@@ -10,7 +10,7 @@ from support.walks.grown import grown_field
 from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.errors import ExitCode
-from fieldcam.journal.events import SettingChanged, TagAssigned, Undone
+from fieldcam.storage.journal.events import SettingChanged, TagAssigned, Undone
 from fieldcam.types import GeoPoint, Position, Setting
 
 GATE = GeoPoint(42.2531, -72.3601)

@@ -20,8 +20,8 @@ from export.simulator import BlockPlan, render_capture
 from export.simulator.capture import SimulatedCapture
 from export.simulator.scoring import match_to_truth
 from export.simulator.truth import TrueFruitlet
-from fieldcam.io.images import write_png
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.formats.images import write_png
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Calibration, ImageU8
 from fieldcam.types.images import as_rgb
 from fieldcam.types.scans import ListedFruitlet

@@ -17,9 +17,9 @@ from fieldcam._util.text import format_time_left
 from fieldcam.cli import main
 from fieldcam.cli.console import show_progress
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.io.images import write_png
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.formats.images import write_png
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Action, Reason, ReasonCode, Status
 from fieldcam.types.state import WorkerConfig
 from fieldcam.vision import self_test

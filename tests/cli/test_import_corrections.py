@@ -29,12 +29,12 @@ from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.errors import ExitCode
 from fieldcam.importing.files import Video, hash_video
 from fieldcam.importing.view_selection import Decoder
-from fieldcam.journal import events
-from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.fold import fold
-from fieldcam.store.recovery import verify_folder
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, open_read_only, open_store
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
+from fieldcam.storage.journal.fold import fold
+from fieldcam.storage.store.recovery import verify_folder
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, open_read_only, open_store
 from fieldcam.types import DataKind, Expectation, SavedCapture, Status
 from fieldcam.types.serialization import EncodedResult
 

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from fieldcam.cli import main
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.images import read_image
 
 pytestmark = pytest.mark.usefixtures("no_user_folders")
 

@@ -13,7 +13,8 @@ from fieldcam.commands.checks import remove
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.visit import OpenVisit, VisitReader, estimate_capture_bytes
 from fieldcam.dataset.history import ClusterHistory, load_block_days, load_history
-from fieldcam.journal.events import (
+from fieldcam.session.device_status import load_device_status
+from fieldcam.storage.journal.events import (
     ClusterConfirmed,
     Kept,
     KingChosen,
@@ -22,8 +23,7 @@ from fieldcam.journal.events import (
     TagCorrected,
     Undone,
 )
-from fieldcam.session.device_status import load_device_status
-from fieldcam.store.folder import DiskSpace
+from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.text.history import format_correction
 from fieldcam.types import SavedCapture
 

@@ -17,8 +17,8 @@ from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.reprocess import Candidate, activate_results
-from fieldcam.journal.events import Kept
-from fieldcam.journal.legacy import Decided
+from fieldcam.storage.journal.events import Kept
+from fieldcam.storage.journal.legacy import Decided
 from fieldcam.types import Action, Reason, ReasonCode, ScanState, Status, Verdict
 from fieldcam.types.serialization import EncodedResult
 

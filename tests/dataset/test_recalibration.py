@@ -26,8 +26,8 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import check_records
 from fieldcam.errors import AnalysisError, ExitCode, FieldcamError, RemoteUnreachableError
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal import events, legacy
-from fieldcam.store.store import Store
+from fieldcam.storage.journal import events, legacy
+from fieldcam.storage.store.store import Store
 from fieldcam.types import (
     Action,
     AnalysisResult,

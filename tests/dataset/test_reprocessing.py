@@ -26,9 +26,9 @@ from fieldcam.dataset.reprocess import (
 )
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal.events import AnalysisFailure, Analyzed
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.store import Store
+from fieldcam.storage.journal.events import AnalysisFailure, Analyzed
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Expectation, SavedCapture, Status
 
 pytestmark = pytest.mark.integration

@@ -14,8 +14,8 @@ from support.walks.stored import StoredWalk, raw_pair, small_store
 from export.simulator.plan import BlockPlan as PlannedBlock
 from fieldcam.dataset.history import load_block_days
 from fieldcam.errors import ExitCode, InputError
-from fieldcam.journal.events import BlockCreated
 from fieldcam.report.wide_table import format_wide_table
+from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import SizeSource
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES
 from fieldcam.vision.calibration.history import get_next_calibration_path

@@ -8,7 +8,7 @@ import pytest
 from support.terminals import Terminal
 
 from fieldcam.demo.app import run_demo
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.store import open_read_only
 
 pytestmark = pytest.mark.integration
 CTRL_Q, CTRL_R = "\x11", "\x12"

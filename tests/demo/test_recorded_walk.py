@@ -17,8 +17,8 @@ from fieldcam.demo.app import DemoRun, iter_gps_notices
 from fieldcam.demo.block import FOLDER, VISITS, create_block
 from fieldcam.demo.truth import load_truth
 from fieldcam.errors import ExitCode, StorageFullError
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.store import open_read_only, open_store
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import Action, DataKind
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.worker.supervisor import Supervisor

@@ -13,7 +13,7 @@ from fieldcam.commands.counts import enter_count
 from fieldcam.commands.fruitlets import enter_size
 from fieldcam.errors import InputError
 from fieldcam.evaluation.comparison import compare_block, sum_counts
-from fieldcam.io.output import Json
+from fieldcam.storage.formats.output import Json
 from fieldcam.types import Floats
 
 pytestmark = pytest.mark.integration

@@ -21,9 +21,9 @@ from export.train.segmentation_trainer import Schedule
 from fieldcam.cli.main import main as fieldcam
 from fieldcam.commands.scans import to_pixel
 from fieldcam.dataset.export import list_accepted_captures, load_reviewed_capture
-from fieldcam.io.images import write_png
-from fieldcam.journal.events import Kept, Struck
-from fieldcam.store.store import open_read_only, open_store
+from fieldcam.storage.formats.images import write_png
+from fieldcam.storage.journal.events import Kept, Struck
+from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.vision.backbone import Backbone
 from fieldcam.vision.calibration.rig import format_rectified_calibration
 from fieldcam.vision.model_registry import (

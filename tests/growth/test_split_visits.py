@@ -18,7 +18,7 @@ from fieldcam.growth.recommendation import RecommendationCode
 from fieldcam.growth.report import compute_growth_report
 from fieldcam.growth.visits import group_visits
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.spreadsheets.calipers import read_calipers
+from fieldcam.storage.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, FruitletRecord, SizeSource, SprayRecord
 
 DAYS, TREES, PER_TREE = (3, 7, 11), 5, 14

@@ -38,17 +38,17 @@ from fieldcam.errors import (
 )
 from fieldcam.importing.requests import ImportReport, ImportRequest, Outcome
 from fieldcam.importing.run import run_import
-from fieldcam.io.capture_folders import read_capture_folder
-from fieldcam.io.images import read_image
-from fieldcam.journal.events import (
+from fieldcam.storage.formats.capture_folders import read_capture_folder
+from fieldcam.storage.formats.images import read_image
+from fieldcam.storage.journal.events import (
     Analyzed,
     BlockCreated,
     Event,
     Numbered,
     WalkOpened,
 )
-from fieldcam.store.recovery import run_startup_check, verify_folder
-from fieldcam.store.store import Store, open_store
+from fieldcam.storage.store.recovery import run_startup_check, verify_folder
+from fieldcam.storage.store.store import Store, open_store
 from fieldcam.types import (
     Action,
     AnalysisResult,

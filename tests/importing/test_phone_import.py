@@ -21,9 +21,9 @@ from fieldcam.demo.block import DAYS
 from fieldcam.errors import ExitCode
 from fieldcam.growth.warnings import WarningCode
 from fieldcam.importing.run import NOT_FILMED
-from fieldcam.journal.events import BlockCreated, Calipered, SettingChanged
-from fieldcam.store.folder import NO_CAMERA_NAME
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated, Calipered, SettingChanged
+from fieldcam.storage.store.folder import NO_CAMERA_NAME
+from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.scans import list_fruitlets
 from fieldcam.tracking.tracker import track_fruitlets
 from fieldcam.tui.list_check import Control

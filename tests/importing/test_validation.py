@@ -21,8 +21,8 @@ from fieldcam.errors import ExitCode, InputError
 from fieldcam.importing.requests import HoldCode, ImportReport, Outcome, Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.recovery import verify_folder
-from fieldcam.store.store import open_read_only, open_store
+from fieldcam.storage.store.recovery import verify_folder
+from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import TAG_SIZE_MM, Expectation, ReasonCode, SavedCapture, Setting
 from fieldcam.types.serialization import EncodedResult
 

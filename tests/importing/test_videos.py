@@ -34,8 +34,8 @@ from fieldcam.errors import ExitCode, VideoError
 from fieldcam.importing import run
 from fieldcam.importing.files import Video, check_stereo_frames, find_files
 from fieldcam.importing.requests import HoldCode, ImportReport, ImportRequest, Outcome
-from fieldcam.journal.events import BlockCreated
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import (
     DataKind,
     Expectation,

@@ -20,7 +20,7 @@ from export.evaluate.paper.clusters import (
     iter_named_clusters,
 )
 from fieldcam.errors import ExitCode, StorageError
-from fieldcam.store.store import StoreReader, open_read_only
+from fieldcam.storage.store.store import StoreReader, open_read_only
 from fieldcam.types import AnalysisResult, Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import dump_json, parse_result
 

@@ -29,9 +29,9 @@ from fieldcam.dataset.forecast import build_record, forecast_block, load_cluster
 from fieldcam.errors import InputError
 from fieldcam.growth.forecast import Forecast
 from fieldcam.growth.report import GrowthReport
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store
-from fieldcam.store.tables import update_tables
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import BlockRecord, Detection, DetectionRef, SizeSource, Stop
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from seasons.equipment import SD_MM, draw_appearance

@@ -28,8 +28,8 @@ from fieldcam.errors import StorageFullError
 from fieldcam.importing.requests import Progress, UserAnswer
 from fieldcam.importing.run import run_import, withdraw_import
 from fieldcam.session import messages
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import Control
 from fieldcam.types import Answer
 from fieldcam.types.scans import FruitletList, ScanOutcome

@@ -13,8 +13,8 @@ from support.factories.clusters import Pose
 from support.sync import Office, give_each_folder_its_disk
 from support.walks.stored import SteppingClock, StoredWalk, forget_caches
 
-from fieldcam.journal.entries import Statement
-from fieldcam.journal.events import SettingChanged
+from fieldcam.storage.journal.entries import Statement
+from fieldcam.storage.journal.events import SettingChanged
 from fieldcam.types import Setting
 from fieldcam.vision.providers import PROVIDERS_VARIABLE
 from seasons.checks import check_folder, check_forecast, read_lists, read_table

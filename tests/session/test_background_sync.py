@@ -14,9 +14,9 @@ from support.walks.live import PATIENCE_S, open_walk_harness
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.session.background import BackgroundSync, SyncSummary, summarize_sync
 from fieldcam.session.messages import Done, SyncEnded, SyncOutcome, SyncResult
-from fieldcam.store.folder import DataFolder
-from fieldcam.store.store import open_read_only
-from fieldcam.sync.push import PushProgress
+from fieldcam.storage.store.folder import DataFolder
+from fieldcam.storage.store.store import open_read_only
+from fieldcam.storage.sync.push import PushProgress
 from fieldcam.tui.text.notices import to_notice
 from fieldcam.types import DataKind
 

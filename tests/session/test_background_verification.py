@@ -9,7 +9,7 @@ from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.session import messages
 from fieldcam.session.background import verify_old_files
-from fieldcam.store.recovery import NEWEST, run_startup_check
+from fieldcam.storage.store.recovery import NEWEST, run_startup_check
 from fieldcam.tui.text.notices import to_notice
 
 

@@ -22,9 +22,9 @@ from fieldcam.errors import InputError
 from fieldcam.evaluation.comparison import compare_block
 from fieldcam.growth.report import GrowthReport
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal.events import BlockCreated, Calipered
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.tables import update_tables
+from fieldcam.storage.journal.events import BlockCreated, Calipered
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import Answer, Presence, ScanState, SizeSource
 
 FIRST_MM = (13.0, 12.0, 11.0, 10.0, 9.0)

@@ -23,7 +23,7 @@ from fieldcam.commands.navigation import go_to, skip_cluster
 from fieldcam.commands.undo import undo_in_cluster, undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, forecast_block, load_clusters
-from fieldcam.journal.events import ResultChosen
+from fieldcam.storage.journal.events import ResultChosen
 
 
 @pytest.fixture

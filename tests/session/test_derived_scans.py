@@ -27,8 +27,8 @@ from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.evaluation.comparison import compare_block
 from fieldcam.evaluation.documents import comparison_document
-from fieldcam.journal import events
-from fieldcam.store.captures import get_exposure, save_images
+from fieldcam.storage.journal import events
+from fieldcam.storage.store.captures import get_exposure, save_images
 from fieldcam.types import EntryId, Reason, ReasonCode, ScanState, Status, Verdict
 
 pytestmark = pytest.mark.integration

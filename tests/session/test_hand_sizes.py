@@ -25,7 +25,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.evaluation.comparison import compare_block
 from fieldcam.growth.warnings import WarningCode
-from fieldcam.journal import events
+from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, SizeSource
 from fieldcam.types.scans import NextStep
 

@@ -17,8 +17,8 @@ from fieldcam.commands.navigation import go_to, go_to_next_tree
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.undo import undo_last
-from fieldcam.journal.events import RoutePlanned, TagAssigned
 from fieldcam.session.messages import ConfirmationRequested, Done, Refused
+from fieldcam.storage.journal.events import RoutePlanned, TagAssigned
 from fieldcam.types import AnalysisResult, ReasonCode, Status
 
 RETAKE = Status.RETAKE

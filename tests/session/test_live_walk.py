@@ -25,7 +25,6 @@ from fieldcam.errors import (
     StorageFullError,
     WorkerStoppedError,
 )
-from fieldcam.journal.events import RoutePlanned
 from fieldcam.session.messages import (
     CameraFailed,
     Changed,
@@ -35,6 +34,7 @@ from fieldcam.session.messages import (
     Saved,
     StorageFailed,
 )
+from fieldcam.storage.journal.events import RoutePlanned
 from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState

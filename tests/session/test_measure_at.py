@@ -17,10 +17,10 @@ from fieldcam.commands.state import WalkState
 from fieldcam.commands.undo import undo_in_cluster, undo_last
 from fieldcam.dataset.export import load_reviewed_capture
 from fieldcam.errors import InputError
-from fieldcam.io.coco import _annotations
-from fieldcam.journal.events import Outlined
 from fieldcam.session.messages import Done, Measured
-from fieldcam.store.store import Store
+from fieldcam.storage.formats.coco import _annotations
+from fieldcam.storage.journal.events import Outlined
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Detection, EntryId, Flag
 
 SPOT = (130.0, 140.0)

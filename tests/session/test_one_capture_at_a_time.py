@@ -19,8 +19,8 @@ from fieldcam.commands.errors import DateChange
 from fieldcam.commands.navigation import go_to, go_to_next_tree, skip_cluster, step
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
-from fieldcam.journal.events import BlockCreated
 from fieldcam.session.messages import Changed, DateConfirmationRequested, Done, Refused, Saved
+from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import RawPair, ScanState
 from fieldcam.types.state import CameraState
 

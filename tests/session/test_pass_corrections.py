@@ -28,10 +28,10 @@ from fieldcam.commands.fruitlets import enter_size
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal import events
-from fieldcam.journal.entries import IMPORT_OPERATOR
-from fieldcam.journal.season import Scan
 from fieldcam.session import messages
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import IMPORT_OPERATOR
+from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Presence, ScanState
 
 

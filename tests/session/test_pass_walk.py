@@ -27,8 +27,8 @@ from fieldcam.commands.navigation import go_to, go_to_next_tree, step
 from fieldcam.commands.scans import finish_scan, store_shown_numbers
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import BlockCreated, Moved
 from fieldcam.session import messages
+from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.scans import MAX_TURN_DEG, NextStep
 

@@ -13,8 +13,8 @@ from fieldcam.commands.captures import retake
 from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_block_days
-from fieldcam.journal.events import AnalysisFailure, TagCorrected
 from fieldcam.session.messages import Done
+from fieldcam.storage.journal.events import AnalysisFailure, TagCorrected
 from fieldcam.types import EntryId, ReasonCode, Status
 
 

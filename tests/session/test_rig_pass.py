@@ -18,9 +18,9 @@ from fieldcam.capturing.calibration import store_fixed_calibration
 from fieldcam.commands.visit import VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
 from fieldcam.demo.truth import load_truth
-from fieldcam.journal.events import BlockCreated
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Preview
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig

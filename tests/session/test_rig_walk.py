@@ -18,9 +18,9 @@ from fieldcam.commands.scans import finish_scan
 from fieldcam.session import shutter
 from fieldcam.session.messages import CameraFailed, CameraReady, Changed, Saved
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.captures import load_raw
-from fieldcam.store.journal import FileRole
-from fieldcam.store.store import Store
+from fieldcam.storage.store.captures import load_raw
+from fieldcam.storage.store.journal import FileRole
+from fieldcam.storage.store.store import Store
 from fieldcam.vision.calibration.history import get_next_calibration_path
 
 pytestmark = pytest.mark.integration

@@ -12,7 +12,7 @@ from fieldcam.commands.navigation import go_to_next_tree
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.store import Store
+from fieldcam.storage.store.store import Store
 from fieldcam.types import PlannedRoute, PlannedStop, Setting
 
 FIVE_COUNTS = {"1": 60, "2": 61, "3": 62, "4": 63, "5": 64}

@@ -36,9 +36,9 @@ from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.growth.crop import CropPlan
 from fieldcam.growth.report import GrowthReport, compute_growth_report
-from fieldcam.journal.events import Missing
-from fieldcam.journal.legacy import Decided
 from fieldcam.report.growth_text import format_reason
+from fieldcam.storage.journal.events import Missing
+from fieldcam.storage.journal.legacy import Decided
 from fieldcam.tracking.tracks import build_block_record
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import Action, Answer, Presence, ScanState

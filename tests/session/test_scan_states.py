@@ -18,7 +18,7 @@ from fieldcam.commands.navigation import go_to, plan_shot, skip_cluster
 from fieldcam.commands.undo import undo_last
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import AnalysisError
-from fieldcam.journal import events
+from fieldcam.storage.journal import events
 from fieldcam.types import Answer, Presence, ScanState
 
 OTHER_CLUSTER = zigzag()

@@ -42,7 +42,7 @@ from fieldcam.session.messages import (
     Refused,
     Saved,
 )
-from fieldcam.store.folder import DiskSpace
+from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band
 from fieldcam.types import (

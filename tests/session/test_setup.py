@@ -11,10 +11,10 @@ from support.walks.stored import FIRST_DAY, small_store
 from fieldcam.commands.errors import DateChange, SetupConfirmationError
 from fieldcam.commands.visit import VisitReader
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.journal.entries import Moment
 from fieldcam.session.setup import WalkSetup, to_visit_date
-from fieldcam.spreadsheets.routes import read_route
-from fieldcam.store.store import Store
+from fieldcam.storage.journal.entries import Moment
+from fieldcam.storage.spreadsheets.routes import read_route
+from fieldcam.storage.store.store import Store
 from fieldcam.types import Setting
 
 BLOOM, TARGET = Setting.BLOOM_CLUSTERS_PER_TREE, Setting.TARGET_FRUIT_PER_TREE

@@ -15,8 +15,8 @@ from support.walks.stored import FIRST_DAY, StoredWalk, select, small_store
 
 from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.history import load_history
-from fieldcam.journal.events import Calipered, Kept
-from fieldcam.store.tables import update_tables
+from fieldcam.storage.journal.events import Calipered, Kept
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId
 
 Known = tuple[float | None, float | None]

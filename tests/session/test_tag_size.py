@@ -13,10 +13,10 @@ from support.factories.results import CAMERA, make_analysis_result
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store
 
 from fieldcam.cli.common import resolve_tag_size
-from fieldcam.journal.events import BlockCreated, SettingChanged
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.store import Store, open_read_only
+from fieldcam.storage.journal.events import BlockCreated, SettingChanged
+from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.types import (
     TAG_SIZE_MM,
     AnalysisResult,

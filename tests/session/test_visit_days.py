@@ -15,9 +15,9 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, load_clusters
 from fieldcam.dataset.history import load_block_days
 from fieldcam.growth.visits import group_visits
-from fieldcam.journal.events import Calipered
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.store import Store
+from fieldcam.storage.journal.events import Calipered
+from fieldcam.storage.store.store import Store
 from fieldcam.tui.text.setup import format_visit
 
 WRONG, RIGHT = date(2000, 1, 1), FIRST_DAY + timedelta(days=LATER_DAYS)

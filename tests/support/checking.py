@@ -8,7 +8,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.checks import load_list_photos
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import Measured
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tui.list_check import CheckView, Control, ListCheck
 from fieldcam.types import DetectionRef
 from fieldcam.types.scans import FruitletList

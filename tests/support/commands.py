@@ -7,7 +7,7 @@ from dataclasses import replace
 from fieldcam.commands import calipers, captures, checks, counts, fruitlets, navigation, scans
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.season import Scan
+from fieldcam.storage.journal.season import Scan
 from fieldcam.types import Flag, Presence, ScanState
 from fieldcam.types.scans import FruitletList, ListedFruitlet
 from support.factories.results import made_fruitlet

@@ -4,11 +4,11 @@ from collections import Counter
 from datetime import timedelta
 from hashlib import sha256
 
-from fieldcam.journal import events
-from fieldcam.journal.entries import Entry, Header, Moment, decode_entry, encode_entry
-from fieldcam.journal.events import StoredFile
-from fieldcam.journal.fold import fold
-from fieldcam.journal.season import Facts, Season
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Entry, Header, Moment, decode_entry, encode_entry
+from fieldcam.storage.journal.events import StoredFile
+from fieldcam.storage.journal.fold import fold
+from fieldcam.storage.journal.season import Facts, Season
 from fieldcam.types import EntryId, Exposure, PixelFormat, Status
 from support.walks.stored import FIRST_DAY, START
 

@@ -1,6 +1,6 @@
 """Syncing two open stores directly, without a remote."""
 
-from fieldcam.store.store import Store
+from fieldcam.storage.store.store import Store
 
 
 def send_all(source: Store, target: Store) -> None:

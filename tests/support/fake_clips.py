@@ -22,8 +22,8 @@ from fieldcam.errors import VideoError
 from fieldcam.importing.requests import ImportReport, ImportRequest
 from fieldcam.importing.run import run_import
 from fieldcam.importing.view_selection import Decoder
-from fieldcam.store.folder import Objects
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.store.folder import Objects
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import TAG_SIZE_MM, Expectation, PixelFormat, SavedCapture
 from fieldcam.types.passes import PassResult
 from fieldcam.types.serialization import EncodedResult

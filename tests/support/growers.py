@@ -17,7 +17,7 @@ from fieldcam.errors import CameraUnpluggedError
 from fieldcam.session.messages import Listener
 from fieldcam.session.setup import WalkSetup
 from fieldcam.session.walk import LiveWalk, WalkConfig
-from fieldcam.store.store import open_store
+from fieldcam.storage.store.store import open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.start_options import StartOptions
 from fieldcam.types import DataKind

@@ -4,8 +4,8 @@ from datetime import date
 
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import build_record, load_clusters
-from fieldcam.store.store import Store
-from fieldcam.store.tables import update_tables
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import EntryId, Presence
 from fieldcam.types.scans import FruitletList, ScanOutcome
 from support.walks.stored import select

@@ -11,8 +11,8 @@ import cv2
 import numpy as np
 
 from fieldcam.errors import FieldcamError
-from fieldcam.journal.events import BlockCreated
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import (
     DataKind,
     Expectation,

@@ -13,8 +13,8 @@ from fieldcam.commands.blocks import import_route
 from fieldcam.commands.scans import to_pixel
 from fieldcam.demo.block import CROP_PLAN, OPERATOR
 from fieldcam.growth.rates import NOISE
-from fieldcam.journal.entries import Moment
-from fieldcam.journal.events import (
+from fieldcam.storage.journal.entries import Moment
+from fieldcam.storage.journal.events import (
     BlockCreated,
     Calipered,
     Kept,
@@ -27,8 +27,8 @@ from fieldcam.journal.events import (
     TagCorrected,
     WalkOpened,
 )
-from fieldcam.store.store import Store, open_store
-from fieldcam.store.tables import update_tables
+from fieldcam.storage.store.store import Store, open_store
+from fieldcam.storage.store.tables import update_tables
 from fieldcam.types import (
     Answer,
     DataKind,

@@ -8,15 +8,15 @@ from zlib import crc32
 
 from pytest import MonkeyPatch
 
-from fieldcam.journal.events import DeviceNamed
-from fieldcam.store.signing import format_fingerprint
-from fieldcam.store.store import Store, open_read_only
-from fieldcam.sync.office import ingest_inbox
-from fieldcam.sync.pull import PullResult, pull_remote
-from fieldcam.sync.push import PushProgress, push_folder
-from fieldcam.sync.remotes import open_inbox, open_remote
-from fieldcam.sync.state import trust_office
-from fieldcam.sync.status import SyncStatus, compute_sync_status
+from fieldcam.storage.journal.events import DeviceNamed
+from fieldcam.storage.store.signing import format_fingerprint
+from fieldcam.storage.store.store import Store, open_read_only
+from fieldcam.storage.sync.office import ingest_inbox
+from fieldcam.storage.sync.pull import PullResult, pull_remote
+from fieldcam.storage.sync.push import PushProgress, push_folder
+from fieldcam.storage.sync.remotes import open_inbox, open_remote
+from fieldcam.storage.sync.state import trust_office
+from fieldcam.storage.sync.status import SyncStatus, compute_sync_status
 from fieldcam.types import Position
 from support.walks.stored import SteppingClock, StoredWalk, select, small_store
 
@@ -31,7 +31,7 @@ def give_each_folder_its_disk(patch: MonkeyPatch) -> None:
 def give_disks(patch: MonkeyPatch, disk_of: Callable[[Path], str]) -> None:
     """Patch every lookup of the disk that a folder is on."""
     for module in ("remotes", "status"):
-        patch.setattr(f"fieldcam.sync.{module}.identify_disk", disk_of)
+        patch.setattr(f"fieldcam.storage.sync.{module}.identify_disk", disk_of)
 
 
 class Laptop:

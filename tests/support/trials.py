@@ -12,7 +12,7 @@ from fieldcam.commands.visit import OpenVisit
 from fieldcam.evaluation.calipers import read_caliper_table
 from fieldcam.evaluation.comparison import compare_block
 from fieldcam.evaluation.documents import comparison_document
-from fieldcam.io.output import Json
+from fieldcam.storage.formats.output import Json
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded
 from support.walks.stored import FIRST_DAY, StoredWalk, small_store

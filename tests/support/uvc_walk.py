@@ -11,10 +11,10 @@ from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
-from fieldcam.journal.events import BlockCreated, TagAssigned
 from fieldcam.session.messages import CameraFailed, Message, Saved
 from fieldcam.session.walk import WalkConfig
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated, TagAssigned
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig, WorkerLimits
 from support.requests import SHOOT, STOP_PREVIEW, do

@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, fields
 from typing import Self
 
 from fieldcam.session.messages import Message, Saved
-from fieldcam.store.recovery import run_startup_check, verify_folder
-from fieldcam.store.store import Store, StoreReader
+from fieldcam.storage.store.recovery import run_startup_check, verify_folder
+from fieldcam.storage.store.store import Store, StoreReader
 
 
 @dataclass(slots=True)

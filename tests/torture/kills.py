@@ -24,8 +24,8 @@ from fieldcam.cli.launcher import launch
 from fieldcam.errors import SignalInterrupt, UiKilledError
 from fieldcam.session.messages import Listener, Message
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.recovery import run_startup_check
-from fieldcam.store.store import Store, open_read_only
+from fieldcam.storage.store.recovery import run_startup_check
+from fieldcam.storage.store.store import Store, open_read_only
 from fieldcam.tui.runner import run_app
 from fieldcam.types import EntryId
 from fieldcam.types.state import WorkerConfig, WorkerLimits

@@ -6,9 +6,9 @@ from pathlib import Path
 from support.walks.live import ScriptedCamera
 from support.walks.stored import FIRST_DAY, raw_pair
 
-from fieldcam.journal.events import BlockCreated, TagAssigned, TreeListed
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.store import Store, open_store
+from fieldcam.storage.journal.events import BlockCreated, TagAssigned, TreeListed
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.store import Store, open_store
 from fieldcam.types import DataKind, EntryId, RawPair
 
 TAGS = tuple(range(10, 80))

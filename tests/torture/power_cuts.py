@@ -27,8 +27,8 @@ from fieldcam.commands.navigation import skip_cluster
 from fieldcam.errors import StorageError
 from fieldcam.session.messages import Done, Message, Saved
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.connection import connect
-from fieldcam.store.store import Store
+from fieldcam.storage.store.connection import connect
+from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
 from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
@@ -159,8 +159,8 @@ def _nothing(what: object) -> None:
 FLAWS: dict[str, dict[str, object]] = {
     "": {},
     "rows": {
-        "fieldcam.store.store.connect": _with_lazy_log,
-        "fieldcam.store.journal.system": SimpleNamespace(
+        "fieldcam.storage.store.store.connect": _with_lazy_log,
+        "fieldcam.storage.store.journal.system": SimpleNamespace(
             flush_file=_nothing, flush_folder=_nothing
         ),
     },
@@ -174,7 +174,7 @@ FLAWS: dict[str, dict[str, object]] = {
 
 def main(folder: Path, captures: int, flaw: str) -> None:
     with ExitStack() as stack:
-        changes = {"fieldcam.store.store.connect": _with_short_log} | FLAWS[flaw]
+        changes = {"fieldcam.storage.store.store.connect": _with_short_log} | FLAWS[flaw]
         for name, instead in changes.items():
             stack.enter_context(patch(name, instead))
         walk(folder, captures)

@@ -18,8 +18,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from support.sync import Laptop, Office, content, images
 
 from fieldcam.errors import RemoteUnreachableError, StorageFullError
-from fieldcam.sync.push import push_folder
-from fieldcam.sync.transport import FolderTransport
+from fieldcam.storage.sync.push import push_folder
+from fieldcam.storage.sync.transport import FolderTransport
 
 TAGS = st.lists(st.sampled_from([11, 12, 21, 22]), min_size=1, max_size=2, unique=True)
 WHICH = st.integers(0, 1)

@@ -10,9 +10,9 @@ from datetime import UTC, date, datetime
 
 import numpy as np
 
-from fieldcam.journal.events import BlockCreated
-from fieldcam.store.folder import resolve_data_path
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.folder import resolve_data_path
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, PixelFormat, RawPair
 
 SHAPE = (2, 240, 320)

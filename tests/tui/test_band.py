@@ -9,7 +9,7 @@ from support.walks.stored import StoredWalk, small_store
 
 from fieldcam.commands.state import WalkState, WalkSummary
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Kept, Skipped
+from fieldcam.storage.journal.events import Kept, Skipped
 from fieldcam.tui.appearance import Tone
 from fieldcam.tui.sound import Tune
 from fieldcam.tui.text.walk import build_band, format_views

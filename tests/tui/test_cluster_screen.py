@@ -16,7 +16,7 @@ from fieldcam.commands.scans import finish_scan
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.undo import undo_in_cluster
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import (
+from fieldcam.storage.journal.events import (
     Calipered,
     CalipersFinished,
     Kept,

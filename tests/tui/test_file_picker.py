@@ -7,7 +7,7 @@ from support.screens import SMALL, AppDriver, drive, until
 from support.walks.stored import FIRST_DAY, small_store
 
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.folder import DiskSpace
+from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.dialogs.file_picker import FileDialog, FolderTree
 from fieldcam.tui.dialogs.setup import SetupDialogs
 

@@ -21,9 +21,9 @@ from fieldcam.dataset.progress import BlockProgress, load_stored_progress
 from fieldcam.dataset.spreadsheets import load_spreadsheets
 from fieldcam.errors import InputError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.spreadsheets.blank_sheet import HEADER_ROW
-from fieldcam.store.folder import NO_CAMERA_NAME
-from fieldcam.store.store import open_store
+from fieldcam.storage.spreadsheets.blank_sheet import HEADER_ROW
+from fieldcam.storage.store.folder import NO_CAMERA_NAME
+from fieldcam.storage.store.store import open_store
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.dialogs.answers import parse_day, parse_path
 from fieldcam.tui.screens.walk_screen import WalkScreen

@@ -22,8 +22,8 @@ from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.growth.crop import CropPlan
-from fieldcam.journal.events import Added, Analyzed, SettingChanged, Sprayed
 from fieldcam.report.summary import ForecastSummary, WarningSummary
+from fieldcam.storage.journal.events import Added, Analyzed, SettingChanged, Sprayed
 from fieldcam.tracking.tracker import Tracking, track_fruitlets
 from fieldcam.tracking.tracks import ScanInput
 from fieldcam.tui.screens.growth_screen import ForecastScreen

@@ -11,8 +11,8 @@ from support.growers import Grower, use
 from support.phones import BLOCK, PhoneSeason
 
 from fieldcam.errors import InputError
-from fieldcam.journal.events import SettingChanged
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import SettingChanged
+from fieldcam.storage.store.store import open_store
 from fieldcam.tui.dialogs.phone import parse_videos
 from fieldcam.tui.screens.import_screen import drop_options
 from fieldcam.types import DataKind, Setting

@@ -14,7 +14,7 @@ from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.session.messages import Saved
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.store import Store
+from fieldcam.storage.store.store import Store
 from fieldcam.tui.app import WALK_BINDINGS
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.dialogs.basic import ConfirmDialog

@@ -11,9 +11,9 @@ from textual.color import Color
 from textual.theme import Theme
 
 from fieldcam.dataset.decoder import demosaic_region, load_rectified_region
-from fieldcam.io.images_raw import encode_raw
 from fieldcam.report.canvas import Canvas
 from fieldcam.report.photos import draw_rings, place_labels
+from fieldcam.storage.formats.images_raw import encode_raw
 from fieldcam.tui.appearance import DARK, FILLS, LIGHT, Tone
 from fieldcam.tui.runner import iter_variable_warnings
 from fieldcam.tui.widgets.sketch import Marks, PhotoSketch, sketch_photo, to_preview_rgb

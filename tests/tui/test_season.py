@@ -12,7 +12,7 @@ from fieldcam.commands.visit import VisitReader
 from fieldcam.dataset.forecast import forecast_block
 from fieldcam.errors import ExitCode, InputError
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.store import open_read_only, open_store
+from fieldcam.storage.store.store import open_read_only, open_store
 from fieldcam.types import DataKind, Setting
 
 pytestmark = pytest.mark.integration

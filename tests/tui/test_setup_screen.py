@@ -15,11 +15,11 @@ from textual.widgets import Input, OptionList
 from fieldcam.commands.captures import write_note
 from fieldcam.commands.errors import DateChange
 from fieldcam.errors import InputError, StorageFullError
-from fieldcam.journal.events import BlockDescribed
 from fieldcam.session.messages import DateConfirmationRequested
 from fieldcam.session.setup import WalkSetup
-from fieldcam.store.folder import DiskSpace
-from fieldcam.store.store import Store
+from fieldcam.storage.journal.events import BlockDescribed
+from fieldcam.storage.store.folder import DiskSpace
+from fieldcam.storage.store.store import Store
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog
 from fieldcam.tui.screens.setup_screen import SetUpScreen

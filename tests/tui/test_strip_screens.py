@@ -16,7 +16,7 @@ from fieldcam.commands.state import WalkState
 from fieldcam.dataset.best_views import VisitComparison, load_comparison, rank_view
 from fieldcam.dataset.decoder import load_rectified_region
 from fieldcam.dataset.strips import load_tiles
-from fieldcam.journal.events import Calipered, CalipersFinished, Missing
+from fieldcam.storage.journal.events import Calipered, CalipersFinished, Missing
 from fieldcam.tui.appearance import Appearance, ImageStyle
 from fieldcam.tui.terminal import LINK
 from fieldcam.tui.widgets.basic import KeyFooter

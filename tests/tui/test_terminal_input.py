@@ -8,8 +8,8 @@ import pytest
 from support.terminals import Terminal
 
 from fieldcam.cli import main
-from fieldcam.journal.events import Calipered
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.journal.events import Calipered
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.tui.readings import KeyBurst
 
 

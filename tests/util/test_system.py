@@ -20,10 +20,10 @@ from fieldcam._util.atomic import write_durably, write_folder_durably, write_tar
 from fieldcam._util.limits import MIB, FileLimits, read_in_subprocess
 from fieldcam.cli import main
 from fieldcam.errors import ExitCode, InputError, StorageError
-from fieldcam.store.folder import FolderLock, open_data_folder
-from fieldcam.store.store import open_store
-from fieldcam.sync.remotes import normalize_address, open_remote
-from fieldcam.sync.transport import FolderTransport
+from fieldcam.storage.store.folder import FolderLock, open_data_folder
+from fieldcam.storage.store.store import open_store
+from fieldcam.storage.sync.remotes import normalize_address, open_remote
+from fieldcam.storage.sync.transport import FolderTransport
 from fieldcam.types import DataKind
 
 NOT_FOR_EVERYONE = (

@@ -8,7 +8,7 @@ import pytest
 
 from export.evaluate.boxes import score_boxes, total, yolo_boxes
 from fieldcam.cli.common import load_verified_models, open_segmenter
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.images import read_image
 
 pytestmark = pytest.mark.integration
 

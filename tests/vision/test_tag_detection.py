@@ -12,7 +12,7 @@ import numpy.typing as npt
 import pytest
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.images import read_image
 from fieldcam.types import Calibration, ImageU8, Region, TagPose
 from fieldcam.vision.tags import TagHint, choose_tag, detect_tags, refit_corners
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from support.synthetic_tags import draw_tag
 
-from fieldcam.io.images import read_image
+from fieldcam.storage.formats.images import read_image
 from fieldcam.types import ImageU8
 from fieldcam.vision.calibration.boards import MARKER_FAMILIES
 from fieldcam.vision.tags import IGNORED_FAMILIES, detect_other_family

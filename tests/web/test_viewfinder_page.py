@@ -23,7 +23,7 @@ from fieldcam.errors import StorageFullError
 from fieldcam.report.photos import Crop
 from fieldcam.session.messages import Listener
 from fieldcam.session.walk import LiveWalk
-from fieldcam.store.folder import DiskSpace
+from fieldcam.storage.store.folder import DiskSpace
 from fieldcam.tui.app import FieldcamApp
 from fieldcam.tui.screens.walk_screen import WalkScreen
 from fieldcam.tui.viewfinder.control import Viewfinder

@@ -12,8 +12,8 @@ from support import wine
 
 from fieldcam.cli import main
 from fieldcam.demo.block import VISITS
-from fieldcam.store.signing import format_fingerprint
-from fieldcam.store.store import open_store
+from fieldcam.storage.store.signing import format_fingerprint
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 
 pytestmark = pytest.mark.windows

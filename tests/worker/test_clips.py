@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from support.recordings import read_frames, write_video
 
-from fieldcam.store.folder import Objects
+from fieldcam.storage.store.folder import Objects
 from fieldcam.types import TAG_SIZE_MM
 from fieldcam.types.videos import VideoContents
 from fieldcam.worker import clips

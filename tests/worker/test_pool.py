@@ -28,8 +28,8 @@ from fieldcam.errors import (
     RemoteUnreachableError,
     StorageError,
 )
-from fieldcam.journal.events import BlockCreated, SettingChanged
-from fieldcam.store.store import open_store
+from fieldcam.storage.journal.events import BlockCreated, SettingChanged
+from fieldcam.storage.store.store import open_store
 from fieldcam.types import (
     DataKind,
     Expectation,

@@ -19,10 +19,10 @@ from fieldcam.growth.forecast import compute_forecast
 from fieldcam.growth.typos import exclude_sizes, find_season_typos
 from fieldcam.growth.visits import select_interval
 from fieldcam.growth.warnings import WarningCode, warn_of
-from fieldcam.journal.season import Season
 from fieldcam.report.growth_warnings import format_choice, format_warnings
-from fieldcam.spreadsheets.calipers import CaliperTable
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.season import Season
+from fieldcam.storage.spreadsheets.calipers import CaliperTable
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import Association
 from fieldcam.types import BlockRecord, is_pause, parse_fruit_number
 

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import date
 
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import ScanInput, combine_views
 from fieldcam.types import BlockRecord, Detection, DetectionRef, FruitletRecord, Presence, Sighting
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from export.evaluate.paper.clusters import NamedCluster
 from fieldcam.errors import ImageReadError, StorageError
-from fieldcam.journal.lists import align_corrections, apply_corrections
-from fieldcam.store.seasons import StoredSeason
+from fieldcam.storage.journal.lists import align_corrections, apply_corrections
+from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.tracking.tracks import View
 from fieldcam.types import AnalysisResult, DetectionRef, Settings
 from fieldcam.types.results import find_detection

@@ -13,7 +13,12 @@ import cv2
 import numpy as np
 
 from fieldcam.errors import ImageReadError
-from fieldcam.io.images_raw import JPEG_MARKER, JPEG_SIGNATURE, START_OF_SCAN, validate_image
+from fieldcam.storage.formats.images_raw import (
+    JPEG_MARKER,
+    JPEG_SIGNATURE,
+    START_OF_SCAN,
+    validate_image,
+)
 from fieldcam.types import ImageU8
 
 EXTRANEOUS = re.compile(rb"(\d+) extraneous bytes before marker 0x(\w\w)")

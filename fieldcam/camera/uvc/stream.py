@@ -23,9 +23,9 @@ from fieldcam.errors import (
     CaptureTimeoutError,
     IncompleteFrameError,
 )
-from fieldcam.io.images import measure_sharpness
-from fieldcam.io.images_raw import encode_raw
-from fieldcam.io.seams import has_seam
+from fieldcam.storage.formats.images import measure_sharpness
+from fieldcam.storage.formats.images_raw import encode_raw
+from fieldcam.storage.formats.seams import has_seam
 from fieldcam.types import ImageU8
 
 BUFFERS = 4

@@ -9,14 +9,14 @@ from fieldcam.growth.rates import is_uncertain_match
 from fieldcam.growth.reference import Reference
 from fieldcam.growth.tally import Tally
 from fieldcam.growth.trees import TreeForecast
-from fieldcam.io.output import Json, round_optional
 from fieldcam.report.summary import (
     Advice,
     AssumptionSummary,
     ForecastSummary,
     Prediction,
 )
-from fieldcam.spreadsheets.summary import TableSummary
+from fieldcam.storage.formats.output import Json, round_optional
+from fieldcam.storage.spreadsheets.summary import TableSummary
 
 DEGREE_DIGITS = 7
 """Seven decimal places resolve about one centimeter."""

@@ -20,7 +20,7 @@ from fieldcam.session.setup import (
     check_trees,
     format_typical_load,
 )
-from fieldcam.spreadsheets.routes import read_route
+from fieldcam.storage.spreadsheets.routes import read_route
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog

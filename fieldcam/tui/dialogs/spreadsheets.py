@@ -22,9 +22,9 @@ from fieldcam.dataset.spreadsheets import Spreadsheet, is_provisional, read_spre
 from fieldcam.errors import InputError, MissingDatesError, OpenPartsError, SeveralGroupsError
 from fieldcam.report.growth_text import reading_lines, unread_lines
 from fieldcam.session.setup import MAX_SAMPLED_TREES
-from fieldcam.spreadsheets.blank_sheet import build_blank_workbook
-from fieldcam.spreadsheets.ledger import IGNORE, LATERAL
-from fieldcam.spreadsheets.summary import TableSummary
+from fieldcam.storage.spreadsheets.blank_sheet import build_blank_workbook
+from fieldcam.storage.spreadsheets.ledger import IGNORE, LATERAL
+from fieldcam.storage.spreadsheets.summary import TableSummary
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ChoiceDialog, ConfirmDialog, Field, FormDialog
 from fieldcam.tui.dialogs.file_picker import FileDialog
@@ -196,7 +196,7 @@ async def _correct(
     app: App[object], sheet: Spreadsheet, problem: str, days: Sequence[date], today: date
 ) -> Spreadsheet | None:
     """Offer to change a date or the role of any part. `problem` says why the file is unusable."""
-    from fieldcam.spreadsheets.calipers import list_parts
+    from fieldcam.storage.spreadsheets.calipers import list_parts
 
     roles = sheet.load_roles()
     parts = await asyncio.to_thread(list_parts, Path(sheet.path))

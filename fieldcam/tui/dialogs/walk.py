@@ -10,10 +10,10 @@ from fieldcam.commands.counts import enter_count
 from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import Stage, WalkState
 from fieldcam.errors import StorageError
-from fieldcam.journal.events import MAX_COUNTED
 from fieldcam.session.interface import Walk
 from fieldcam.session.messages import ConfirmationRequested
 from fieldcam.session.setup import WalkSetup, format_day
+from fieldcam.storage.journal.events import MAX_COUNTED
 from fieldcam.tui.dialogs import answers
 from fieldcam.tui.dialogs.basic import ConfirmDialog, Field, FormDialog
 from fieldcam.tui.text.notices import Notice

@@ -19,7 +19,7 @@ from fieldcam.session.device_status import (
     read_batteries,
 )
 from fieldcam.session.interface import Walk
-from fieldcam.sync.remotes import normalize_address
+from fieldcam.storage.sync.remotes import normalize_address
 from fieldcam.tui.dialogs.file_picker import FolderDialog
 from fieldcam.tui.screens.base import Page
 from fieldcam.tui.text.device import (

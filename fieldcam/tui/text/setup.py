@@ -5,9 +5,9 @@ from enum import StrEnum
 from statistics import mean
 
 from fieldcam._util.text import format_count
-from fieldcam.journal.events import VisitRedated
-from fieldcam.journal.season import Block, Visit
 from fieldcam.session.setup import SetupState, TreeInfo
+from fieldcam.storage.journal.events import VisitRedated
+from fieldcam.storage.journal.season import Block, Visit
 from fieldcam.types import TAG_SIZE_MM, Setting, SprayRecord
 
 UNKNOWN = "unknown"

@@ -9,7 +9,7 @@ from pathlib import Path
 import numpy as np
 
 from export.simulator.plan import BlockPlan, FruitletPlan, Variety
-from fieldcam.spreadsheets.calipers import read_calipers
+from fieldcam.storage.spreadsheets.calipers import read_calipers
 from fieldcam.types import BlockRecord, FruitletRecord, Presence, Sighting, SizeSource
 from support.factories.blocks import Measuring, measured_block
 from support.factories.list_errors import DAYLIGHT

@@ -11,10 +11,10 @@ import numpy as np
 from fieldcam.commands.fruitlets import Pick
 from fieldcam.commands.state import DisplayedCapture, WalkState
 from fieldcam.commands.subject import CommandSubject, run_if_current
-from fieldcam.io.images_raw import encode_raw
-from fieldcam.journal.events import BlockCreated
 from fieldcam.session.messages import Previewed
-from fieldcam.store.store import open_store
+from fieldcam.storage.formats.images_raw import encode_raw
+from fieldcam.storage.journal.events import BlockCreated
+from fieldcam.storage.store.store import open_store
 from fieldcam.tracking.tracks import View
 from fieldcam.types import (
     AnalysisResult,

@@ -2,7 +2,7 @@
 
 from datetime import date
 
-from fieldcam.journal import events as e
+from fieldcam.storage.journal import events as e
 from fieldcam.types import Answer, Flag, ReasonCode, Setting, Status
 from fieldcam.types.accuracy import AccuracyOutcome
 from fieldcam.types.warps import PixelWarp

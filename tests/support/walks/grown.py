@@ -5,7 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from fieldcam.commands.scans import to_pixel
-from fieldcam.journal.events import Kept, Numbered
+from fieldcam.storage.journal.events import Kept, Numbered
 from fieldcam.types import Position, TagPose
 from support.factories.clusters import made_view, ring
 from support.factories.results import encoded

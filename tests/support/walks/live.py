@@ -17,9 +17,9 @@ from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import VisitReader, VisitState
 from fieldcam.errors import CameraUnpluggedError
-from fieldcam.journal import season
 from fieldcam.session.messages import Changed, Message, Saved
 from fieldcam.session.walk import LiveWalk
+from fieldcam.storage.journal import season
 from fieldcam.types import (
     AnalysisResult,
     Calibration,

@@ -11,7 +11,7 @@ from fieldcam.commands.fruitlets import enter_size, mark_king
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import to_pixel
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Kept, PhotoNoted, TargetChosen
+from fieldcam.storage.journal.events import Kept, PhotoNoted, TargetChosen
 from fieldcam.types import (
     AnalysisResult,
     DisparityWindow,

@@ -8,9 +8,9 @@ from pathlib import Path
 from fieldcam._version import __version__
 from fieldcam.dataset.reprocess import AnalysisConfig
 from fieldcam.errors import AnalysisError, FieldcamError
-from fieldcam.journal.events import Analyzed
-from fieldcam.store.captures import read_result
-from fieldcam.store.store import open_read_only
+from fieldcam.storage.journal.events import Analyzed
+from fieldcam.storage.store.captures import read_result
+from fieldcam.storage.store.store import open_read_only
 from fieldcam.types import Expectation, SavedCapture, Settings
 from fieldcam.types.serialization import dump_json
 from fieldcam.vision.calibration.formats.document import CALIBRATION_NAMES

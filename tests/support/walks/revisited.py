@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit
-from fieldcam.journal.events import Kept
+from fieldcam.storage.journal.events import Kept
 from fieldcam.types import EntryId
 from support.factories.clusters import Pose, Sphere, made_view, ring
 from support.factories.results import encoded

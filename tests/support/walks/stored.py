@@ -10,8 +10,8 @@ from typing import Any
 
 import numpy as np
 
-from fieldcam.journal.entries import EventT, Moment
-from fieldcam.journal.events import (
+from fieldcam.storage.journal.entries import EventT, Moment
+from fieldcam.storage.journal.events import (
     Analyzed,
     BlockCreated,
     Captured,
@@ -22,13 +22,13 @@ from fieldcam.journal.events import (
     TreeListed,
     VideoFrame,
 )
-from fieldcam.journal.season import Season
-from fieldcam.store import seasons
-from fieldcam.store.captures import read_result_file, save_file
-from fieldcam.store.folder import DATABASE_NAME, DiskSpace
-from fieldcam.store.seasons import StoredSeason
-from fieldcam.store.store import Store, StoreReader, open_store
-from fieldcam.store.tables import build_capture_row
+from fieldcam.storage.journal.season import Season
+from fieldcam.storage.store import seasons
+from fieldcam.storage.store.captures import read_result_file, save_file
+from fieldcam.storage.store.folder import DATABASE_NAME, DiskSpace
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store, StoreReader, open_store
+from fieldcam.storage.store.tables import build_capture_row
 from fieldcam.types import (
     DataKind,
     EntryId,

@@ -1,1 +1,0 @@
-"""File input and output: images, videos, CSV, COCO and PLY."""

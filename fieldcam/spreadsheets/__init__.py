@@ -1,1 +1,0 @@
-"""Hand-made tables of caliper sizes and routes: reading, questions, and the blank sheet."""

@@ -1,0 +1,946 @@
+"""The fold from entries to a season. It holds all rules about which events are active.
+
+1. An entry that was undone is inactive. Undoing that undo makes it active again.
+2. Of the events that state one fact about one subject, the latest wins.
+3. Things are identified by their natural keys, so two crews' work adds up: a block by its details,
+   a tree by its label, a visit by its day, and a scan by its day and tag.
+4. If two crews state one fact differently, and neither knew of the other, that is a conflict. The
+   later statement wins until somebody states the fact again.
+5. An event whose visit or capture has not arrived waits, and is counted.
+6. A withdrawn capture is inactive, and so is a statement or a visit that depends only on withdrawn
+   captures.
+7. A person who keeps a capture overrides only the verdict that it had at that time.
+
+The result does not depend on the order of the entries, or on repetitions. The fold is always done
+in full. That takes milliseconds, because the parts for unchanged captures and scans are cached.
+"""
+
+import math
+from collections import defaultdict
+from collections.abc import Collection, Container, Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from datetime import date, datetime
+from functools import lru_cache
+from itertools import chain, groupby
+from operator import attrgetter
+
+import msgspec
+
+from fieldcam._util.text import normalize_name
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Entry, Statement
+from fieldcam.storage.journal.events import Event
+from fieldcam.storage.journal.season import (
+    Block,
+    Capture,
+    Catalog,
+    Cluster,
+    Conflict,
+    Facts,
+    Scan,
+    Season,
+    StatedTagSize,
+    Visit,
+)
+from fieldcam.types import EntryId, Setting, SprayRecord, Status
+
+RESULT_EVENTS = events.Analyzed, events.ResultChosen, events.Recalibrated
+"""The kinds of event that can change a capture's current result."""
+CACHED_CAPTURES = 4096
+"""About three blocks' worth."""
+SAME_FRUIT_PX = 8
+"""Another analysis moves a fruitlet's center by less, and two fruitlets are farther apart."""
+
+Statements = tuple[Statement[Event], ...]
+_Claim = Statement[events.Numbered | events.Added]
+"""A statement that gives out a number."""
+_ABOUT_FRUIT = events.FruitletEvent, events.CalipersFinished
+_by_order = attrgetter("entry.order")
+
+
+def fold(entries: Iterable[Entry], block: EntryId) -> Season:
+    """Replay journal entries to compute the current state of a block's season.
+
+    Args:
+        entries: At least the entries about the folder, and those of the block and of all blocks
+            that it is merged with.
+        block: The ID of any of those blocks.
+
+    Raises:
+        KeyError: If no entry creates the block.
+    """
+    entries = list(entries)
+    catalog = fold_catalog(entries)
+    if (merged_block := catalog.get_block(block)) is None:
+        raise KeyError(block)
+    active_entries, undos = _drop_undone(
+        entry for entry in entries if entry.block in merged_block.members
+    )
+    # Each step pops the statements that it uses from `pending`. Any that remain at the end are
+    # about a visit or capture that has not been synced yet.
+    pending = _group_by_subject(active_entries)
+    setup = _resolve_statements(tuple(pending.pop(events.BlockEvent, ())))
+
+    starts = setup.select(events.VisitStarted)
+    visit_facts, days = _resolve_visits(starts, pending)
+
+    captures, withdrawn = _fold_captures(active_entries, pending, days)
+    void_entries = _find_void_entries(active_entries, captures, withdrawn)
+    clusters = _fold_clusters(captures.values(), pending, days, void_entries)
+
+    # Drop the entries and the visits that are no longer active because captures were withdrawn.
+    if void_entries:
+        active_entries = [entry for entry in active_entries if entry.id not in void_entries]
+    emptied_visits = _find_emptied_visits(withdrawn.values(), active_entries, catalog)
+    starts = [statement for statement in starts if statement.entry.id not in emptied_visits]
+    days = {key: day for key, day in days.items() if key not in emptied_visits}
+    visits = _fold_visits(starts, visit_facts, days, captures.values(), clusters.values())
+
+    trees, successors = _fold_trees(setup)
+    tags = _fold_tags(setup, clusters.values())
+    # A removed tree's tags go to its successor. A tag may also name a tree that nobody listed.
+    tree_of = {tag_id: successors.get(tree or "", tree) for tag_id, (tree, _) in tags.items()}
+    unlisted_trees = [tree for tree in tree_of.values() if tree and tree not in trees]
+
+    settings = _fold_settings(setup, successors)
+    if tag_sizes := _fold_tag_sizes(setup, captures.values()):
+        settings.setdefault(None, {})[Setting.TAG_SIZE_MM] = tag_sizes[-1].size_mm
+
+    conflicts = [*catalog.conflicts[merged_block.id], *setup.conflicts]
+    for visit in visits.values():
+        conflicts.extend(_iter_visit_conflicts(visit))
+    return Season(
+        block=merged_block,
+        catalog=catalog,
+        trees=tuple(dict.fromkeys([*unlisted_trees, *trees])),
+        successors=successors,
+        tree_of=tree_of,
+        route=_fold_route(setup, tags, tree_of),
+        is_planned=setup.last(events.RoutePlanned) is not None,
+        settings=settings,
+        tag_sizes=tag_sizes,
+        sprays=_fold_sprays(setup),
+        visits=visits,
+        days=days,
+        captures=captures,
+        withdrawn=withdrawn,
+        left_out=tuple(event.footage for event in setup.all(events.PassExcluded) if event.footage),
+        clusters=clusters,
+        entries=tuple(active_entries),
+        undos=tuple(undos),
+        conflicts=tuple(conflicts),
+        unknown=sum(entry.unknown for entry in (*catalog.entries, *active_entries)),
+        waiting=sum(len(statements) for statements in pending.values()),
+    )
+
+
+def _drop_undone(entries: Iterable[Entry]) -> tuple[list[Entry], list[Entry]]:
+    """Return the distinct entries that were not undone, and apart from them the undos that hold.
+
+    Both are sorted oldest first.
+    """
+    distinct = {entry.id: entry for entry in entries}
+    active = []
+    undos = []
+    undone: set[EntryId | None] = set()
+    for entry in sorted(distinct.values(), key=attrgetter("order"), reverse=True):
+        if entry.id in undone:
+            continue
+        # An entry has no events if all of them are of kinds that only a later version knows.
+        if entry.events and isinstance(entry.events[0], events.Undone):
+            undos.append(entry)
+            undone.update(event.parent for event in entry.events)
+        else:
+            active.append(entry)
+    return [entry for entry in reversed(active) if entry.id not in undone], undos[::-1]
+
+
+def _group_by_subject(entries: Iterable[Entry]) -> dict[Hashable, list[Statement[Event]]]:
+    """Return the entries' statements grouped by `Event.subject`, keeping their order."""
+    by_subject: dict[Hashable, list[Statement[Event]]] = defaultdict(list)
+    for entry in entries:
+        for subject, statements in entry.by_subject.items():
+            by_subject[subject] += statements
+    return dict(by_subject)
+
+
+@lru_cache(maxsize=256)
+def _resolve_statements(statements: Statements) -> Facts:
+    """Select the active statements about one subject, and find the conflicts among them.
+
+    `statements` are oldest first. For each `Event.fact`, the latest statement wins, together with
+    concurrent ones that agree with it. A concurrent one that differs makes a conflict.
+    A statement without a fact is always active.
+    """
+    # A statement replaces those that its author knew of, so only concurrent ones remain.
+    latest: dict[str, list[Statement[Event]]] = defaultdict(list)
+    for statement in statements:
+        if fact := statement.event.fact:
+            concurrent = [
+                other for other in latest[fact] if statement.entry.is_concurrent(other.entry)
+            ]
+            latest[fact] = [*concurrent, statement]
+    kept: set[Statement[Event]] = set()
+    conflicts = []
+    for fact, claims in latest.items():
+        agreeing = [claim for claim in claims if claim.event.agrees_with(claims[-1].event)]
+        kept.update(agreeing)
+        if agreeing != claims:
+            conflicts.append(Conflict(fact, tuple(claims)))
+    active = (
+        statement for statement in statements if statement in kept or not statement.event.fact
+    )
+    return Facts(tuple(active), tuple(conflicts))
+
+
+def _iter_visit_conflicts(visit: Visit) -> Iterator[Conflict]:
+    """Yield a visit's conflicts, with the tag and the day added to their subjects."""
+    for conflict in visit.facts.conflicts:
+        yield replace(conflict, subject=f"{conflict.subject}, {visit.started_on}")
+    for part in chain[Scan | Capture](visit.scans, visit.captures):
+        for conflict in part.facts.conflicts:
+            tag = "" if part.tag_id is None else f", tag {part.tag_id}"
+            yield replace(conflict, subject=f"{conflict.subject}{tag}, {visit.day}")
+
+
+def _fold_captures(
+    entries: Iterable[Entry],
+    pending: dict[Hashable, list[Statement[Event]]],
+    days: Mapping[EntryId, date],
+) -> tuple[dict[EntryId, Capture], dict[EntryId, Capture]]:
+    """Build the captures of the known visits.
+
+    Args:
+        entries: The block's entries, oldest first. A capture's entry begins with `Captured`.
+        pending: The statements by subject. Those about the returned captures are removed from it.
+        days: The date of each known visit, by ID.
+
+    Returns:
+        The captures that are active and the withdrawn ones, each by ID.
+    """
+    captures = {}
+    withdrawn = {}
+    for entry in entries:
+        first = entry.events[0] if entry.events else None
+        if isinstance(first, events.Captured) and first.visit in days:
+            capture = _fold_capture(tuple(pending.pop(entry.id)), days[first.visit])
+            if capture.is_withdrawn:
+                withdrawn[entry.id] = capture
+            else:
+                captures[entry.id] = capture
+    return captures, withdrawn
+
+
+@lru_cache(maxsize=CACHED_CAPTURES)
+def _fold_capture(statements: Statements, day: date) -> Capture:
+    """Build a capture from the statements about it, given the `day` of its visit."""
+    facts = _resolve_statements.__wrapped__(statements)  # This function's own cache is enough.
+    taken = facts.select(events.Captured)[0]
+    recalibrated = facts.last(events.Recalibrated)
+    result = _choose_result(facts, recalibrated)
+    exclusions = {event.cause for event in facts.all(events.PassExcluded)}
+    keeps = facts.select(events.Kept)
+
+    tag_read = result.tag_read if result else None
+    last_analyzed = facts.last(events.Analyzed)
+    if recalibrated and result is None and last_analyzed:
+        # Until the capture is analyzed again, its old result keeps it with its cluster.
+        tag_read = last_analyzed.tag_read
+    tag_id, moved_by = _choose_tag(facts, taken.event.tag_expected, tag_read, bool(keeps))
+    return Capture(
+        taken.entry,
+        taken.event,
+        day,
+        tag_id,
+        result,
+        facts,
+        recalibrated,
+        is_withdrawn=events.Exclusion.WITHDRAWN in exclusions,
+        is_discarded=events.Exclusion.RETAKEN in exclusions,
+        moved_by=moved_by,
+        overrides_verdict=any(_overrides_verdict(keep.entry, statements, result) for keep in keeps),
+    )
+
+
+def _overrides_verdict(keep: Entry, statements: Statements, result: events.Analyzed | None) -> bool:
+    """Return whether a person kept a capture although it was unusable or had no verdict.
+
+    Args:
+        keep: The entry that kept it.
+        statements: All statements about the capture.
+        result: Its current result.
+    """
+    earlier = (statement for statement in statements if keep.has_seen(statement.entry))
+    known = Facts(
+        tuple(statement for statement in earlier if isinstance(statement.event, RESULT_EVENTS))
+    )
+    judged = _choose_result(known, known.last(events.Recalibrated))
+    if judged is None or judged.is_flawed:
+        return True
+    # A far tag can make a view unusable without any flaw.
+    return judged == result and judged.status is Status.RETAKE
+
+
+def _choose_result(
+    facts: Facts, recalibrated: events.Recalibrated | None
+) -> events.Analyzed | None:
+    """Return a capture's current result: the one that was made or chosen last, if there is any.
+
+    Only results that were made with the current calibration qualify. That is the one in
+    `recalibrated`, or the original one if that is None. A result that was made for comparison
+    is used only once it is chosen.
+    """
+    correction_name = recalibrated.calibration.name if recalibrated else None
+    analyses = facts.all(events.Analyzed)
+    by_file = {
+        result.file.name: result for result in analyses if result.correction == correction_name
+    }
+    result = None
+    for event in facts.all(events.CaptureEvent):
+        if isinstance(event, events.Analyzed):
+            if event.correction == correction_name and not event.is_comparison:
+                result = event
+        elif isinstance(event, events.ResultChosen | events.Recalibrated) and event.result:
+            result = by_file.get(event.result, result)
+    return result
+
+
+def _choose_tag(
+    facts: Facts, tag_expected: int | None, tag_read: int | None, is_kept: bool
+) -> tuple[int | None, Entry | None]:
+    """Decide which tag a capture belongs to.
+
+    The operator's correction wins. Otherwise, the tag that was read is used if no tag was expected
+    or a person kept the capture. In all other cases, the expected tag is used.
+
+    Args:
+        facts: The statements about the capture.
+        tag_expected: The tag that the capture was taken for, if any.
+        tag_read: The tag that the analysis found in it, if any.
+        is_kept: Whether a person kept it.
+
+    Returns:
+        The tag, and the entry of the correction if that differs from the expected tag.
+    """
+    if corrections := facts.select(events.TagCorrected):
+        latest = corrections[-1]
+        moved_by = latest.entry if latest.event.tag_id != tag_expected else None
+        return latest.event.tag_id, moved_by
+    # Unless it is kept, a photo of the wrong tag must not end the search for the right one.
+    if tag_read is not None and (tag_expected is None or is_kept):
+        return tag_read, None
+    return tag_expected, None
+
+
+def _find_void_entries(
+    entries: Iterable[Entry],
+    captures: Mapping[EntryId, Capture],
+    withdrawn: Mapping[EntryId, Capture],
+) -> set[EntryId]:
+    """Return the IDs of the entries that are void because their capture was withdrawn.
+
+    These are the withdrawn captures themselves, the commands about them, and statements about a
+    fruit in one of them. Such a fruit's number may go to another fruit, so a statement about it
+    stays valid only if its author also knew that number from one of the remaining `captures`.
+    """
+    void = set(withdrawn)
+    if not void:
+        return void
+    for entry in entries:
+        first = entry.events[0] if entry.events else None
+        if isinstance(first, events.Recalibrated):  # It covers other captures too.
+            continue
+        if isinstance(first, events.PassExcluded) and first.cause is events.Exclusion.WITHDRAWN:
+            continue
+        if isinstance(first, events.PassExcluded | events.ListConfirmed):
+            if withdrawn.keys() >= set(first.captures):
+                void.add(entry.id)
+        elif isinstance(first, events.CaptureEvent):
+            if first.capture in withdrawn:
+                void.add(entry.id)
+        elif isinstance(first, events.FruitletEvent) and first.seen_at is not None:
+            capture_id, _ = first.seen_at
+            if capture_id in withdrawn and not _has_seen_number(entry, first, captures.values()):
+                void.add(entry.id)
+    return void
+
+
+def _has_seen_number(
+    entry: Entry, stated: events.FruitletEvent, captures: Iterable[Capture]
+) -> bool:
+    """Return whether the fruitlet number in `stated` was already stored on one of `captures`.
+
+    `entry` holds the event `stated`. The number must have been stored by that entry, or by one that
+    its author knew of.
+    """
+    for capture in captures:
+        for stored in capture.facts.select(events.Numbered):
+            is_same_fruitlet = (
+                stored.event.tag_id == stated.tag_id and stored.event.number == stated.number
+            )
+            if is_same_fruitlet and (stored.entry is entry or entry.has_seen(stored.entry)):
+                return True
+    return False
+
+
+def _find_emptied_visits(
+    withdrawn: Iterable[Capture], entries: Iterable[Entry], catalog: Catalog
+) -> set[EntryId]:
+    """Return the IDs of the visits that have nothing left after their captures were withdrawn.
+
+    A visit stays if one of the remaining `entries` has an event about it, other than a date
+    correction. It also stays if an app has opened it, because the app may still have it open.
+    """
+    emptied = {capture.taken.visit for capture in withdrawn}
+    if not emptied:
+        return emptied
+    for event in chain.from_iterable(entry.events for entry in entries):
+        if isinstance(event, events.VisitEvent) and not isinstance(event, events.VisitRedated):
+            emptied.discard(event.visit)
+    return emptied - {event.visit for event in catalog.facts.all(events.WalkOpened)}
+
+
+def _fold_clusters(
+    captures: Iterable[Capture],
+    pending: dict[Hashable, list[Statement[Event]]],
+    days: Mapping[EntryId, date],
+    void: Container[EntryId],
+) -> dict[int, Cluster]:
+    """Build each tag's cluster, with a scan for each day that has a capture or a statement.
+
+    Args:
+        captures: The captures that are active. Those without a tag are ignored.
+        pending: The statements by subject. Those about scans of known visits are removed from it.
+        days: The date of each known visit, by ID.
+        void: The entries to ignore, as from `_find_void_entries`.
+    """
+    captures_of: dict[tuple[int, date], list[Capture]] = defaultdict(list)
+    for capture in sorted(captures, key=_get_order_in_scan):
+        if capture.tag_id is not None:
+            captures_of[capture.tag_id, capture.day].append(capture)
+
+    statements_of: dict[tuple[int, date], list[Statement[Event]]] = defaultdict(list)
+    for subject in list(pending):
+        event = pending[subject][0].event
+        if isinstance(event, events.ScanEvent) and event.visit in days:
+            active = [
+                statement for statement in pending.pop(subject) if statement.entry.id not in void
+            ]
+            if active:
+                statements_of[event.tag_id, days[event.visit]] += active
+
+    scans: dict[int, list[Scan]] = defaultdict(list)
+    for tag_id, day in sorted({*captures_of, *statements_of}):
+        statements = tuple(sorted(statements_of[tag_id, day], key=_by_order))
+        scans[tag_id].append(_fold_scan(tag_id, day, tuple(captures_of[tag_id, day]), statements))
+    return {tag_id: _fold_cluster(tuple(tag_scans)) for tag_id, tag_scans in scans.items()}
+
+
+def _get_order_in_scan(capture: Capture) -> tuple[int, datetime, EntryId]:
+    """Return the key that sorts a scan's captures from oldest to newest.
+
+    A capture whose tag was corrected sorts by the time of that correction, so a pass that was just
+    moved to a tag is the latest of that tag's scan.
+    """
+    if capture.moved_by is not None:
+        return capture.moved_by.order
+    return capture.entry.order
+
+
+@lru_cache(maxsize=CACHED_CAPTURES // 4)
+def _fold_scan(
+    tag_id: int, day: date, captures: tuple[Capture, ...], statements: Statements
+) -> Scan:
+    """Build a scan, without the statements from before it was started again or called bare."""
+    restarts = [
+        statement.entry for statement in statements if isinstance(statement.event, events.Restarted)
+    ]
+    current = []
+    for statement in statements:
+        if not any(restart.has_seen(statement.entry) for restart in restarts):
+            current.append(_renumber_caliper_size(statement, captures))
+    facts = _resolve_statements.__wrapped__(tuple(current))  # This function's own cache is enough.
+    counts = Facts(tuple(current)).select(events.Counted)
+    zero_counts = tuple(count.entry for count in counts if count.event.fruitlets == 0)
+    scan = Scan(tag_id, day, captures, facts, zero_counts)
+    if (called_bare := scan.called_bare) is None:
+        return scan
+    remaining = tuple(
+        statement
+        for statement in facts.statements
+        if not (isinstance(statement.event, _ABOUT_FRUIT) and called_bare.has_seen(statement.entry))
+    )
+    return replace(scan, facts=replace(facts, statements=remaining))
+
+
+def _renumber_caliper_size(
+    statement: Statement[Event], captures: Iterable[Capture]
+) -> Statement[Event]:
+    """Return a caliper size under the current number of the fruit that it was entered for.
+
+    A size that was entered for a fruit in a photo (`seen_at`) stays with that fruit if its number
+    is corrected later. Any other statement is returned unchanged.
+    """
+    size = statement.event
+    if not isinstance(size, events.Calipered) or size.seen_at is None:
+        return statement
+    capture_id, at_px = size.seen_at
+    number = size.number
+    for capture in captures:
+        if capture.id != capture_id:
+            continue
+        for stored in capture.facts.all(events.Numbered):
+            if math.dist(stored.at_px, at_px) < SAME_FRUIT_PX:
+                number = stored.number  # The latest one wins.
+    return Statement(msgspec.structs.replace(size, number=number), statement.entry)
+
+
+@lru_cache(maxsize=CACHED_CAPTURES // 16)
+def _fold_cluster(scans: tuple[Scan, ...]) -> Cluster:
+    """Build a cluster from a tag's scans in date order, with its active fruitlet numbers."""
+    numbered = _choose_numbers(scans)
+    numbers = tuple(statement.event for statement in numbered)
+    separated = _resolve_number_conflicts(scans, numbered)
+    by_day = {scan.day: _drop_retracted(scan) for scan in separated}
+    return Cluster(scans[0].tag_id, by_day, numbers)
+
+
+def _choose_numbers(scans: Sequence[Scan]) -> list[Statement[events.Numbered]]:
+    """Return the active number assignments in a tag's scans, oldest first.
+
+    Two crews who number a cluster without knowing of each other mean different fruitlets by one
+    number. An entry's numbers are therefore dropped if the other crew's take precedence, and those
+    detections are tracked again. A number that an operator confirmed is always active.
+    """
+    stored: list[Statement[events.Numbered]] = []
+    for scan in scans:
+        for capture in scan.captures:
+            numbered = capture.facts.select(events.Numbered)
+            stored += [statement for statement in numbered if statement.event.tag_id == scan.tag_id]
+
+    operator_entries = [statement.entry for statement in stored if statement.event.is_confirmed]
+    for scan in scans:
+        for kind in events.FruitletEvent, events.ListConfirmed:
+            operator_entries += [statement.entry for statement in scan.facts.select(kind)]
+
+    chosen = _choose_numbering_entries([statement.entry for statement in stored], operator_entries)
+    active = [
+        statement
+        for statement in stored
+        if statement.entry in chosen or statement.event.is_confirmed
+    ]
+    return sorted(active, key=_by_order)
+
+
+def _choose_numbering_entries(
+    numbering_entries: Iterable[Entry], operator_entries: Sequence[Entry]
+) -> list[Entry]:
+    """Return the entries whose numbers are active, of which no two were made concurrently.
+
+    Args:
+        numbering_entries: The entries that stored numbers for a cluster, in the order of their
+            scans and captures. An entry may be repeated.
+        operator_entries: The entries in which an operator confirmed a number or made a statement
+            about a fruitlet. Each relies on the numbers that its author knew of.
+    """
+    chosen: list[Entry] = []
+    for entry in dict.fromkeys(numbering_entries):
+        # Numbers that an operator's statement relies on take precedence over those that none does.
+        is_relied_on = any(other is entry or other.has_seen(entry) for other in operator_entries)
+        if not is_relied_on and any(entry.is_concurrent(other) for other in operator_entries):
+            continue
+        # Otherwise, the numbers of the earlier scan or capture do.
+        if not any(entry.is_concurrent(earlier) for earlier in chosen):
+            chosen.append(entry)
+    return chosen
+
+
+def _resolve_number_conflicts(
+    scans: tuple[Scan, ...], numbered: Sequence[Statement[events.Numbered]]
+) -> tuple[Scan, ...]:
+    """Renumber each fruitlet that was added by hand under a number that another crew had used.
+
+    The new number is above all that were given out before the crews knew of each other, so it does
+    not change later.
+
+    Args:
+        scans: One cluster's scans, which are returned with the renumbered statements.
+        numbered: The cluster's stored numbers that are active.
+    """
+    added_on = {
+        statement: scan.day for scan in scans for statement in scan.facts.select(events.Added)
+    }
+    claims: list[_Claim] = [*numbered, *added_on]
+    new_number = 0  # The last one that was given out here. Numbers start at 1.
+    for added in sorted(added_on, key=_by_order):
+        conflicting = _find_number_conflict(added, numbered, added_on)
+        if conflicting is None:
+            continue
+        # `conflicting` is the other crew's entry with the same number. A claim whose author knew of
+        # both was made after the crews had synced, so it must not affect the new number.
+        given_out = [
+            claim.event.number
+            for claim in claims
+            if not (claim.entry.has_seen(added.entry) and claim.entry.has_seen(conflicting))
+        ]
+        new_number = max(new_number, *given_out) + 1
+        scans = tuple(_renumber_added(scan, added, conflicting, new_number) for scan in scans)
+    return scans
+
+
+def _find_number_conflict(
+    added: Statement[events.Added],
+    numbered: Sequence[Statement[events.Numbered]],
+    added_on: Mapping[Statement[events.Added], date],
+) -> Entry | None:
+    """Return the first entry in which another crew gave out an added fruitlet's number, if any.
+
+    Args:
+        added: The statement that added the fruitlet by hand.
+        numbered: The cluster's stored numbers that are active.
+        added_on: The day of each fruitlet that was added to the cluster by hand.
+    """
+    claims: list[_Claim] = [*numbered]
+    for other, day in added_on.items():
+        # Two crews who add the same number on one day mean one fruitlet. On different days, the
+        # earlier addition keeps the number.
+        if day != added_on[added] and other.entry.order < added.entry.order:
+            claims.append(other)
+    for claim in claims:
+        if claim.event.number == added.event.number and claim.entry.is_concurrent(added.entry):
+            return claim.entry
+    return None
+
+
+def _renumber_added(
+    scan: Scan, added: Statement[events.Added], conflicting: Entry, new_number: int
+) -> Scan:
+    """Return a scan in which the statements about an `added` fruitlet have its `new_number`.
+
+    `conflicting` is the entry in which another crew gave out the same number. A statement with the
+    old number means the added fruitlet only if its author knew of the addition but not of
+    `conflicting`.
+    """
+    statements = []
+    for statement in scan.facts.statements:
+        event = statement.event
+        entry = statement.entry
+        has_old_number = (
+            isinstance(event, events.FruitletEvent) and event.number == added.event.number
+        )
+        has_seen_addition = entry is added.entry or entry.has_seen(added.entry)
+        if has_old_number and has_seen_addition and not entry.has_seen(conflicting):
+            statements.append(Statement(msgspec.structs.replace(event, number=new_number), entry))
+        else:
+            statements.append(statement)
+    return replace(scan, facts=replace(scan.facts, statements=tuple(statements)))
+
+
+def _drop_retracted(scan: Scan) -> Scan:
+    """Return a scan without what was said about a fruitlet before it was removed."""
+    retracted: set[Statement[Event]] = set()
+    for removal in scan.facts.select(events.Retracted):
+        for statement in scan.facts.select(events.FruitletEvent):
+            if statement.event.number == removal.event.number and removal.entry.has_seen(
+                statement.entry
+            ):
+                retracted.add(statement)
+    if not retracted:
+        return scan
+    statements = tuple(
+        statement for statement in scan.facts.statements if statement not in retracted
+    )
+    return replace(scan, facts=replace(scan.facts, statements=statements))
+
+
+def _resolve_visits(
+    starts: Iterable[Statement[events.VisitStarted]],
+    pending: dict[Hashable, list[Statement[Event]]],
+) -> tuple[dict[EntryId, Facts], dict[EntryId, date]]:
+    """Return the facts about each visit and its date after any correction, both by visit ID.
+
+    Args:
+        starts: The statements that started a visit. Each entry's ID is a visit ID.
+        pending: The statements by subject. Those about these visits are removed from it.
+    """
+    visit_facts = {}
+    days = {}
+    for start in starts:
+        visit_id = start.entry.id
+        visit_facts[visit_id] = _resolve_statements(tuple(pending.pop(visit_id, ())))
+        redated = visit_facts[visit_id].last(events.VisitRedated)
+        days[visit_id] = redated.day if redated else start.event.day
+    return visit_facts, days
+
+
+def _fold_visits(
+    starts: Sequence[Statement[events.VisitStarted]],
+    facts: Mapping[EntryId, Facts],
+    days: Mapping[EntryId, date],
+    captures: Iterable[Capture],
+    clusters: Collection[Cluster],
+) -> dict[date, Visit]:
+    """Build one visit for each day, joining the visits that several crews started for that day.
+
+    Args:
+        starts: The statements that started a visit. Each entry's ID is a visit ID.
+        facts: The statements about each visit ID.
+        days: The date of each visit ID, after any correction.
+        captures: The block's captures, oldest first.
+        clusters: The block's clusters, which hold the scans.
+    """
+    captures_on: dict[date, list[Capture]] = defaultdict(list)
+    for capture in captures:
+        captures_on[capture.day].append(capture)
+    visits = {}
+    for day in sorted(set(days.values())):
+        own_starts = [start for start in starts if days[start.entry.id] == day]
+        ids = tuple(start.entry.id for start in own_starts)
+        statements: list[Statement[Event]] = []
+        conflicts: list[Conflict] = []
+        for visit_id in ids:
+            statements += facts[visit_id].statements
+            conflicts += facts[visit_id].conflicts
+        joined = Facts(tuple(sorted(statements, key=_by_order)), tuple(conflicts))
+        scans = tuple(cluster.scans[day] for cluster in clusters if day in cluster.scans)
+        original_days = [start.event.day for start in own_starts if start.event.day != day]
+        started_on = original_days[0] if original_days else day
+        visits[day] = Visit(day, ids, scans, tuple(captures_on[day]), joined, started_on)
+    return visits
+
+
+def _fold_trees(setup: Facts) -> tuple[list[str], dict[str, str | None]]:
+    """Return the labels of the block's current trees, and the successor of each removed tree.
+
+    A successor is the current tree that takes over the tags and settings, or None if none does.
+    """
+    trees = {event.label: event for event in setup.all(events.TreeListed)}
+    labels = []
+    successors: dict[str, str | None] = {}
+    for label, tree in trees.items():
+        if not tree.is_removed:
+            labels.append(label)
+            continue
+        # A successor may have been removed in turn, and the chain may be a cycle.
+        passed = []
+        while tree.is_removed and tree.successor in trees and tree not in passed:
+            passed.append(tree)
+            tree = trees[tree.successor]
+        successors[label] = None if tree.is_removed else tree.label
+    return labels, successors
+
+
+def _fold_tags(setup: Facts, clusters: Iterable[Cluster]) -> dict[int, tuple[str | None, Entry]]:
+    """Return the block's tags, oldest first, each with its tree and the entry that added it.
+
+    The tree is None if it is unknown. A tag that nobody assigned joins with its first usable photo,
+    so that a glance at another trial's tag adds nothing.
+    """
+    assigned = {statement.event.tag_id: statement for statement in setup.select(events.TagAssigned)}
+    trees: dict[int, str | None] = {}
+    added_by: dict[int, Entry] = {}
+    for tag_id, statement in assigned.items():
+        if not statement.event.is_removed:
+            trees[tag_id] = statement.event.tree
+            added_by[tag_id] = statement.entry
+    for cluster in clusters:
+        if cluster.tag_id in trees:
+            continue
+        for capture in cluster.captures:
+            if _adds_tag(capture):
+                trees[cluster.tag_id] = capture.taken.tree
+                added_by[cluster.tag_id] = capture.entry
+                break
+    oldest_first = sorted(added_by, key=lambda tag_id: added_by[tag_id].order)
+    return {tag_id: (trees[tag_id], added_by[tag_id]) for tag_id in oldest_first}
+
+
+def _adds_tag(capture: Capture) -> bool:
+    """Return whether a capture is evidence enough that its tag belongs to the block.
+
+    It is if a person kept the photo or named its tag. Otherwise, the tag must have been read in
+    the photo, and the photo must not be discarded, nor be a flawed one of an expected tag.
+    """
+    if capture.is_kept or capture.facts.last(events.TagCorrected):
+        return True
+    is_imported_pair = capture.taken.source is not None and capture.taken.frame is None
+    if is_imported_pair:
+        return True  # Somebody named its files after the tag.
+    is_tag_read = capture.result is not None and capture.result.tag_read == capture.tag_id
+    was_tag_expected = capture.taken.tag_expected is not None
+    return is_tag_read and not capture.is_discarded and not (was_tag_expected and capture.is_flawed)
+
+
+def _fold_route(
+    setup: Facts, tags: Mapping[int, tuple[str | None, Entry]], tree_of: Mapping[int, str | None]
+) -> tuple[int, ...]:
+    """Return the tags in walking order: the planned route, with the tags that were added since.
+
+    Plans that two crews made at the same time are joined. A new tag goes after the last tag of its
+    tree, or else at the end.
+
+    Args:
+        setup: The statements about the block, which include the plans.
+        tags: As from `_fold_tags`.
+        tree_of: The current tree of each tag.
+    """
+    plans = setup.select(events.RoutePlanned)
+    planned = sorted(plan.event.tag_ids for plan in plans)
+    route = list(dict.fromkeys(chain.from_iterable(planned)))
+    for tag_id, (_, added_by) in tags.items():
+        if tag_id in route or any(plan.entry.has_seen(added_by) for plan in plans):
+            continue  # The planner knew of this tag, and either included it or left it out.
+        position = len(route)
+        for index, other in enumerate(route):
+            if tree_of.get(other) == tree_of[tag_id]:
+                position = index + 1
+        route.insert(position, tag_id)
+    return tuple(route)
+
+
+def _fold_settings(
+    setup: Facts, successors: Mapping[str, str | None]
+) -> dict[str | None, dict[Setting, float]]:
+    """Return the latest settings by tree label, with those of the whole block under None.
+
+    `successors` maps a removed tree to the tree that inherits its settings, if any does. A change
+    to the value None clears the setting.
+    """
+    settings: dict[str | None, dict[Setting, float]] = {}
+    for change in setup.all(events.SettingChanged):
+        successor = successors.get(change.tree or "")
+        values = settings.setdefault(successor or change.tree, {})
+        values.pop(change.name, None)
+        if change.value is not None:
+            values[change.name] = change.value
+    return settings
+
+
+def _fold_tag_sizes(setup: Facts, captures: Iterable[Capture]) -> tuple[StatedTagSize, ...]:
+    """Return each change of the tags' size, by Setup or by an import that was not withdrawn."""
+    stated = [
+        StatedTagSize(capture.entry, capture.taken.tag_size_mm, is_correction=False)
+        for capture in captures
+        if capture.taken.tag_size_mm is not None
+    ]
+    for change in setup.select(events.SettingChanged):
+        if change.event.name is Setting.TAG_SIZE_MM and change.event.value is not None:
+            stated.append(StatedTagSize(change.entry, change.event.value, is_correction=True))
+    stated.sort(key=lambda size: size.entry.order)
+    runs = groupby(stated, key=attrgetter("size_mm", "is_correction"))
+    return tuple(next(run) for _, run in runs)
+
+
+def _fold_sprays(setup: Facts) -> tuple[SprayRecord, ...]:
+    """Return the sprays that were not removed, in date order, with one per product and day."""
+    latest = {spray.fact: spray for spray in setup.all(events.Sprayed)}
+    by_day = sorted(latest.values(), key=attrgetter("day"))
+    return tuple(
+        SprayRecord(spray.day, spray.product, spray.rate)
+        for spray in by_day
+        if not spray.is_removed
+    )
+
+
+def fold_catalog(entries: Iterable[Entry]) -> Catalog:
+    """Compute the list of blocks and the other facts about the whole data folder.
+
+    Entries that belong to a block are ignored.
+    """
+    active_entries, _ = _drop_undone(entry for entry in entries if entry.block is None)
+    return _fold_catalog(tuple(active_entries))
+
+
+@lru_cache(maxsize=4)
+def _fold_catalog(active_entries: tuple[Entry, ...]) -> Catalog:
+    """Build the catalog from the entries about the folder that were not undone.
+
+    Each created block gets its latest name and details. Blocks that count as one are then merged,
+    and the merged block gets the conflicts of all its members.
+    """
+    by_subject = _group_by_subject(active_entries)
+    # The subject None is the folder itself.
+    facts = _resolve_statements(tuple(by_subject.get(None, ())))
+    blocks = {}
+    changes: dict[EntryId, Facts] = {}
+    merges: dict[EntryId, EntryId | None] = {}
+    for created in facts.select(events.BlockCreated):
+        block_id = created.entry.id
+        changes[block_id] = _resolve_statements(
+            tuple(by_subject.get((events.BlockChange, block_id), ()))
+        )
+        named = changes[block_id].last(events.BlockRenamed) or created.event
+        details = changes[block_id].last(events.BlockDescribed) or created.event
+        blocks[block_id] = Block(
+            block_id,
+            normalize_name(named.name),
+            normalize_name(details.orchard),
+            normalize_name(details.variety),
+            details.season,
+        )
+        if merge := changes[block_id].last(events.BlockMerged):
+            merges[block_id] = merge.into  # None means that the block was split off.
+
+    merged = sorted(_merge_blocks(blocks, merges), key=attrgetter("name"))
+    conflicts = {}
+    for block in merged:
+        by_member = [changes[member].conflicts for member in block.members]
+        conflicts[block.id] = tuple(chain.from_iterable(by_member))
+    return Catalog(
+        blocks=tuple(replace(block, label=_label_block(block, merged)) for block in merged),
+        facts=facts,
+        entries=active_entries,
+        conflicts=conflicts,
+        split=frozenset(block_id for block_id, into in merges.items() if into is None),
+    )
+
+
+def _merge_blocks(
+    blocks: Mapping[EntryId, Block], merges: Mapping[EntryId, EntryId | None]
+) -> Iterator[Block]:
+    """Yield one block for each group of blocks that count as one, with the group as `members`.
+
+    Blocks are grouped if somebody merged them, or if they have the same name and details, as when
+    two crews each create the block.
+
+    Args:
+        blocks: All blocks by ID, oldest first.
+        merges: By a block's ID, the block that it was merged into, or None if somebody split it off
+            to keep it apart from equal blocks.
+    """
+    # Each block starts in its own group. That is then joined with the group of the block that it
+    # was merged into, or else of the oldest equal block, which may be the block itself.
+    groups = {key: {key} for key in blocks}
+    oldest_by_details: dict[Block, EntryId] = {}
+    for key, block in blocks.items():
+        is_split = key in merges and merges[key] is None
+        if is_split:
+            continue
+        without_id = replace(block, id="")
+        oldest_equal = oldest_by_details.setdefault(without_id, key)
+        partner = merges.get(key) or oldest_equal
+        joined = groups[key] | groups.get(partner, set())
+        for member in joined:
+            groups[member] = joined
+    # The block into which others were merged stands for them, and otherwise the oldest does.
+    ranked = sorted(blocks, key=lambda key: merges.get(key) is not None)
+    for key, block in blocks.items():
+        members = tuple(member for member in ranked if member in groups[key])
+        if members[0] == key:
+            yield replace(block, members=members)
+
+
+def _label_block(block: Block, blocks: Sequence[Block]) -> str:
+    """Return a label that tells a block from the other `blocks` with the same name.
+
+    It is the name followed by each detail in which they differ. The ID is added if another block
+    has the same details too.
+    """
+    namesakes = [other.details for other in blocks if other.name == block.name]
+    parts = [block.name]
+    for index, detail in enumerate(block.details):
+        if any(details[index] != detail for details in namesakes):
+            parts.append(detail)
+    if namesakes.count(block.details) > 1:
+        parts.append(block.id)
+    return ", ".join(parts)

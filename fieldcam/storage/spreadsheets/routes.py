@@ -1,0 +1,106 @@
+"""Reading of a planned route from a table of `tree` and `tag` in walking order.
+
+The table can be a workbook or a CSV file with any separator, and may have a title above its header.
+Other columns are ignored, an empty tree repeats the one above, and a two-column table needs no
+header.
+"""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from fieldcam.errors import InputError
+from fieldcam.storage.spreadsheets.headers import (
+    ROW,
+    TREE,
+    FillRule,
+    HeadedTable,
+    TableRow,
+    TreeRef,
+    build_table,
+    fill_down,
+    find_table,
+    make_tree_names,
+    parse_tree,
+)
+from fieldcam.storage.spreadsheets.readers import read_sheets
+from fieldcam.storage.spreadsheets.sheets import Problems, parse_whole_number
+from fieldcam.types import HIGHEST_TAG_ID, PlannedRoute, PlannedStop
+
+TAG = ("tag", "tag_id", "cluster")
+_COLUMNS_HINT = "It needs the columns tree and tag, in walking order."
+
+
+def read_route(path: Path) -> PlannedRoute:
+    """Read a route, raising InputError with the location of any problem."""
+    table = _find_route_table(path)
+    problems = Problems(path.name)
+    problems.add(*table.bad_rows)
+    problems.raise_if_any()
+    columns = [name for name in (table.column(ROW), table.column(TREE)) if name]
+    rows, merged = fill_down(table, FillRule(columns))
+    if not rows:
+        raise InputError(f"{path.name} contains no tags.", _COLUMNS_HINT)
+    trees = [parse_tree(table, row) for row in rows]
+    if unnamed := next((ref for ref in trees if not ref.tree), None):
+        raise InputError(f"{unnamed.location}: the tree is missing.")
+    if not any(ref.row for ref in trees):
+        _check_trees_contiguous(trees)
+    names, renamed = make_tree_names(trees)
+    tags = _parse_tags(table, rows)
+    stops = tuple(PlannedStop(name, tag) for name, tag in zip(names, tags, strict=True))
+    return PlannedRoute(stops, tuple(filter(None, (merged, renamed))))
+
+
+def _find_route_table(path: Path) -> HeadedTable:
+    """Return the table of the only sheet that contains a route."""
+    filled = [sheet for sheet in read_sheets(path) if sheet.rows]
+    if not filled:
+        raise InputError(f"{path.name} is empty.", _COLUMNS_HINT)
+    found = [table for sheet in filled if (table := find_table(sheet, _is_heading)) is not None]
+    if len(found) > 1:
+        sheets = ", ".join(table.sheet.title or "" for table in found)
+        raise InputError(f"More than one sheet of {path.name} contains a route: {sheets}.")
+    if found:
+        return found[0]
+    first = filled[0].rows[0].cells  # A tree and a tag number need no heading.
+    if len(filled) == 1 and len(first) == 2 and parse_whole_number(first[1]) is not None:
+        return build_table(filled[0], 0, 0, ["tree", "tag"])
+    top = " ".join(filter(None, first))[:60]
+    raise InputError(f"{path.name} has no route header. It begins with {top!r}.", _COLUMNS_HINT)
+
+
+def _is_heading(names: Sequence[str]) -> bool:
+    return any(name in TREE for name in names) and any(name in TAG for name in names)
+
+
+def _check_trees_contiguous(trees: Sequence[TreeRef]) -> None:
+    """Reject a tree number that recurs, since it could be a tree in another row."""
+    left: dict[str, str] = {}
+    before = ""
+    for ref in trees:
+        if ref.tree != before and ref.tree in left:
+            raise InputError(
+                f"{ref.location}: tree {ref.tree} appears again after tree {before}. It"
+                " could be the same tree, or a different one if the numbering restarts in"
+                " each row.",
+                "Add a column named row with each tree's row number.",
+            )
+        left[ref.tree] = ref.location
+        before = ref.tree
+
+
+def _parse_tags(table: HeadedTable, rows: Sequence[TableRow]) -> list[int]:
+    """Return each row's tag ID, raising InputError for an invalid or repeated one."""
+    column = table.column(TAG) or ""
+    locations: dict[int, str] = {}
+    for row in rows:
+        tag = row.integer(column, "tag")
+        if tag > HIGHEST_TAG_ID:
+            raise InputError(
+                f"{row.location}: tag {tag} does not exist. The highest ID is {HIGHEST_TAG_ID}."
+            )
+        if tag in locations:
+            first = locations[tag].rpartition(", ")[2]
+            raise InputError(f"{row.location}: tag {tag} is already in {first}.")
+        locations[tag] = row.location
+    return list(locations)

@@ -1,0 +1,357 @@
+"""The plain tables that researchers query. They are derived from the journal, and can be dropped.
+
+`docs/reference/sql.md` describes them. The CSV exports are made of the same rows.
+"""
+
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from datetime import date
+from hashlib import sha256
+from pathlib import Path
+
+import msgspec
+from sqlite_utils import Database
+
+from fieldcam.errors import CorruptResultError, FieldcamError
+from fieldcam.storage.formats.output import round_optional
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.season import Block, Capture, Visit
+from fieldcam.storage.store.seasons import StoredSeason, compute_checksum, get_code_version
+from fieldcam.storage.store.store import Store, open_store
+from fieldcam.types import Action, DataKind, DetectionRef
+from fieldcam.types.scans import FruitletList
+from fieldcam.types.serialization import dump_json
+
+LIST_SEPARATOR = "; "
+"""The separator between several values in one cell."""
+
+Row = dict[str, object]
+
+
+def _declare(**columns: type) -> dict[str, type]:
+    block = {"block": str, "orchard": str, "variety": str, "season": int, "date": str}
+    return block | columns | {"block_id": str}
+
+
+TABLES = {
+    "fruitlets": _declare(
+        tree=str, tag=int, number=int, state=str, diameter_mm=float, sd_mm=float,
+        rate_mm_per_day=float, measured_by=str, camera_mm=float, calipers_mm=float,
+        match_confidence=float, found_as=int, answer=str, marks=str,
+    ),
+    "detections": _declare(
+        tree=str, tag=int, view=int, number=int, diameter_mm=float, sd_mm=float, is_struck=bool,
+        flags=str, visible_fraction=float, score=float, range_mm=float, x_px=float, y_px=float,
+        detection=int, capture=str,
+    ),
+    "captures": _declare(
+        tree=str, tag=int, view=int, taken_at=str, operator=str, verdict=str, reasons=str,
+        decision=str, notes=str, tag_expected=int, tag_read=int, failure=str, retake_of=str,
+        latitude_deg=float, longitude_deg=float, accuracy_m=float, method=str, stereo=str,
+        software_version=str, duration_ms=float, pixel_format=str, left_serial=str,
+        right_serial=str, left_timestamp_ns=int, right_timestamp_ns=int, trigger_ordinal=int,
+        simulated=bool, source=str, calibration=str, left_file=str, right_file=str, result=str,
+        capture=str,
+    ),
+    "visits": _declare(clusters=int, captures=int, calipered=int),
+    "corrections": _declare(
+        tree=str, tag=int, at=str, operator=str, reason=str, kind=str, text=str, capture=str
+    ),
+}  # fmt: skip
+"""The columns of each table. `block_id` tells apart blocks that have the same name."""
+_FORGET_STAMPS = "DELETE FROM progress WHERE name NOT IN ('log_bytes', 'cut_after')"
+"""The other rows of that table are the journal's."""
+_LISTS = {"block_id": str, "tag": int, "rows_key": str, "checksum": str, "lists": str}
+"""The cache of each cluster's lists. `rows_key` says which events its rows were made from."""
+_PER_CLUSTER = ("fruitlets", "detections", "captures", "lists")
+
+
+def build_fruitlet_rows(season: StoredSeason, tag_id: int) -> Iterator[Row]:
+    """Yield a row for each fruitlet of a cluster on each visit whose scan is measured or bare."""
+    for day, scan_list in season.load_lists(tag_id).by_day.items():
+        sheet = season.get_scan(tag_id, day).caliper_sheet
+        for row in scan_list.fruitlets:
+            by_hand = sheet.get(row.number)
+            yield _locate(season, day, tag_id) | {
+                "number": row.number,
+                "state": row.presence.value,
+                "diameter_mm": row.diameter_mm,
+                "sd_mm": row.sd_mm,
+                "rate_mm_per_day": row.rate_mm_per_day,
+                "measured_by": row.source and row.source.value,
+                "camera_mm": row.camera_mm,
+                "calipers_mm": by_hand and by_hand.diameter_mm,
+                "match_confidence": row.confidence if row.before and row.refs else None,
+                "found_as": row.found_as,
+                "answer": row.answer and row.answer.value,
+                "marks": LIST_SEPARATOR.join(row.marks),
+            }
+
+
+def build_detection_rows(
+    season: StoredSeason, capture: Capture, listed: FruitletList
+) -> Iterator[Row]:
+    """Yield a row for each fruit in an analyzed capture, numbered as in its scan's list.
+
+    Raises:
+        CorruptResultError: If the result is unreadable.
+    """
+    view = season.load_view(capture)
+    numbers = listed.numbers
+    for fruitlet in view.result.fruitlets:
+        yield _locate(season, capture.day, capture.tag_id) | {
+            "view": capture.taken.view,
+            "number": numbers.get(DetectionRef(capture.id, fruitlet.id)),
+            "diameter_mm": round_optional(fruitlet.diameter_mm, 3),
+            "sd_mm": round_optional(fruitlet.sd_mm, 3),
+            "is_struck": fruitlet.id in view.struck_out,
+            "flags": LIST_SEPARATOR.join(fruitlet.flags),
+            "visible_fraction": round_optional(fruitlet.visible_fraction, 3),
+            "score": round_optional(fruitlet.score, 3),
+            "range_mm": round_optional(fruitlet.range_mm, 1),
+            "x_px": round_optional(fruitlet.center_px[0], 1),
+            "y_px": round_optional(fruitlet.center_px[1], 1),
+            "detection": fruitlet.id,
+            "capture": capture.id,
+        }
+
+
+def build_capture_row(season: StoredSeason, capture: Capture) -> Row:
+    """Return a capture's row. The columns that are unknown are left out."""
+    taken = capture.taken
+    result = capture.result
+    position = capture.taken.position
+    row: Row = _locate(season, capture.day, capture.tag_id) | msgspec.to_builtins(taken.exposure)
+    row |= {
+        "view": taken.view,
+        "taken_at": taken.exposure.taken_at.isoformat(),
+        "operator": capture.entry.operator or None,
+        "decision": _describe_use(season, capture),
+        "notes": LIST_SEPARATOR.join(event.text for event in capture.facts.all(events.PhotoNoted)),
+        "tag_expected": taken.tag_expected,
+        "failure": capture.failure or None,
+        "retake_of": taken.retake_of,
+        "source": taken.source,
+        "calibration": capture.calibration and capture.calibration.name,
+        "left_file": taken.left.name,
+        "right_file": taken.right.name,
+        "capture": capture.id,
+    }
+    if position is not None:
+        row["latitude_deg"] = round(position.latitude_deg, 7)
+        row["longitude_deg"] = round(position.longitude_deg, 7)
+        row["accuracy_m"] = round(position.accuracy_m, 1)
+    if result is not None:
+        row |= {"verdict": result.status.value, "reasons": LIST_SEPARATOR.join(result.reasons)}
+        row |= {"tag_read": result.tag_read, "method": result.method, "stereo": result.stereo}
+        row |= {"software_version": result.software_version, "duration_ms": result.duration_ms}
+        row["result"] = result.file.name
+    return row
+
+
+def _describe_use(season: StoredSeason, capture: Capture) -> str | None:
+    """Return whether a capture is used, or None while that or its scan's outcome is unknown."""
+    if capture.is_discarded:
+        return Action.RETAKE.value
+    if capture.tag_id is None or capture.result is None:
+        return None
+    if (listed := season.load_lists(capture.tag_id).by_day.get(capture.day)) is None:
+        return None
+    return Action.ACCEPT.value if capture.id in listed.used else Action.RETAKE.value
+
+
+def build_correction_rows(season: StoredSeason) -> Iterator[Row]:
+    """Yield a row for each statement by an operator that was not undone, oldest first."""
+    for correction in season.iter_corrections():
+        event = correction.statement.event
+        entry = correction.statement.entry
+        yield _locate(season, correction.day, correction.tag_id) | {
+            "at": entry.moment.at.isoformat(),
+            "operator": entry.operator or None,
+            "reason": entry.reason or None,
+            "kind": type(event).__name__,
+            "text": event.describe(),
+            "capture": correction.capture,
+        }
+
+
+def _build_visit_row(season: StoredSeason, visit: Visit) -> Row:
+    row = _locate(season, visit.day, None)
+    del row["tree"], row["tag"]
+    return row | {
+        "clusters": season.count_known_scans(visit.day),
+        "captures": len(visit.captures),
+        "calipered": visit.calipered,
+    }
+
+
+def _locate(season: StoredSeason, day: date, tag_id: int | None) -> Row:
+    block = season.block
+    return {
+        "block": block.name,
+        "orchard": block.orchard,
+        "variety": block.variety,
+        "season": block.season or None,
+        "date": day.isoformat(),
+        "tree": None if tag_id is None else season.tree_of.get(tag_id),
+        "tag": tag_id,
+        "block_id": block.id,
+    }
+
+
+def update_tables(
+    store: Store, only: str | None = None, is_canceled: Callable[[], bool] = bool
+) -> None:
+    """Bring the tables up to date, for all blocks or `only` the one with this ID.
+
+    Only the clusters whose events have changed are tracked and written again. Each is one
+    transaction, so the work can be interrupted, or canceled between two clusters. If the block gets
+    a new entry meanwhile, the work continues from the new season.
+    """
+    blocks = store.load_catalog().blocks
+    store.transact(_prepare, store.database, [block.id for block in blocks])
+    done = {row["name"]: row["value"] for row in store.journal.query("SELECT * FROM progress")}
+    for block in blocks:
+        if only not in (None, *block.members):
+            continue
+        tried = done.get(block.id)
+        while (stamp := _compute_stamp(store, block)) != tried and not is_canceled():
+            _update_block(store, block, stamp, is_canceled)
+            tried = stamp
+
+
+def _compute_stamp(store: Store, block: Block) -> str:
+    versions = [store.journal.get_block_version(member) for member in block.members]
+    return _hash(block, versions, get_code_version())
+
+
+def _prepare(database: Database, blocks: list[str]) -> None:
+    """Create the tables again if one is missing or outdated, and drop the rows of merged blocks."""
+    wanted = TABLES | {"lists": _LISTS}
+    if any(list(database[name].columns_dict) != list(wanted[name]) for name in wanted):
+        database.execute(_FORGET_STAMPS)
+        for name, columns in wanted.items():
+            table = database.create_table(name, columns, replace=True)
+            table.create_index(["block_id", "tag"] if "tag" in columns else ["block_id"])
+    written = database.execute("SELECT block_id FROM lists UNION SELECT block_id FROM visits")
+    for (gone,) in [row for row in written if row[0] not in blocks]:
+        database.execute("DELETE FROM progress WHERE name = ?", [gone])
+        for name in wanted:
+            database.table(name).delete_where("block_id = ?", [gone])
+
+
+def _update_block(store: Store, listed: Block, stamp: str, is_canceled: Callable[[], bool]) -> None:
+    """Write a block's changed rows, unless or until its `stamp` is outdated."""
+    season = store.load_season(listed.id)
+    block = season.block.id
+    is_complete = True
+
+    def write_cluster(tag_id: int | None, rows: Mapping[str, list[Row]]) -> bool:
+        # Another thread or process may have written newer rows since this season was loaded.
+        if _compute_stamp(store, listed) != stamp:
+            return False
+        _replace(store.database, rows, "block_id = ? AND tag IS ?", block, tag_id)
+        return True
+
+    sql = "SELECT tag, rows_key FROM lists WHERE block_id = ?"
+    written = {row["tag"]: row["rows_key"] for row in store.journal.query(sql, block)}
+    captures: dict[int | None, list[Capture]] = {tag: [] for tag in (*written, *season.clusters)}
+    for capture in season.captures.values():
+        captures.setdefault(capture.tag_id, []).append(capture)
+    for tag_id, tag_captures in captures.items():
+        if is_canceled():
+            return
+        if written.get(tag_id) != (key := _compute_rows_key(season, tag_id, tag_captures)):
+            rows, is_readable = _build_cluster_rows(season, tag_id, tag_captures, key)
+            if not store.transact(write_cluster, tag_id, rows):
+                return
+            is_complete &= is_readable
+    # Enter keeps every view, which would otherwise be most of the corrections.
+    overridden = {capture.id for capture in season.captures.values() if capture.overrides_verdict}
+    corrections = [
+        row
+        for row in build_correction_rows(season)
+        if row["kind"] != events.Kept.__name__ or row["capture"] in overridden
+    ]
+    visits = [_build_visit_row(season, visit) for visit in season.visits.values()]
+
+    def finish() -> None:
+        if _compute_stamp(store, listed) != stamp:
+            return
+        rows = {"visits": visits, "corrections": corrections}
+        _replace(store.database, rows, "block_id = ?", block)
+        progress = stamp if is_complete else ""
+        store.database.execute("REPLACE INTO progress VALUES (?, ?)", [block, progress])
+
+    store.transact(finish)
+
+
+def _compute_rows_key(season: StoredSeason, tag_id: int | None, captures: list[Capture]) -> str:
+    lists = None if tag_id is None else (season.compute_key(tag_id), season.tree_of.get(tag_id))
+    stated = [(c.day, [statement.entry.id for statement in c.facts.statements]) for c in captures]
+    return _hash(season.block, lists, stated, get_code_version())
+
+
+def _build_cluster_rows(
+    season: StoredSeason, tag_id: int | None, captures: list[Capture], key: str
+) -> tuple[dict[str, list[Row]], bool]:
+    """Return a cluster's rows by table, and whether all of its results could be read."""
+    rows: dict[str, list[Row]] = {name: [] for name in _PER_CLUSTER}
+    cached: Row = {"block_id": season.block.id, "tag": tag_id}
+    lists = None if tag_id is None else season.load_lists(tag_id)
+    is_readable = lists is None or not lists.unreadable
+    for capture in captures:
+        rows["captures"].append(build_capture_row(season, capture))
+        listed = (lists.by_day.get(capture.day) if lists else None) or FruitletList()
+        try:
+            if capture.result:
+                rows["detections"] += build_detection_rows(season, capture, listed)
+        except CorruptResultError:
+            is_readable = False
+    if tag_id is not None and lists is not None:
+        rows["fruitlets"] += build_fruitlet_rows(season, tag_id)
+        if not lists.unreadable:
+            content = dump_json(lists)
+            checksum = compute_checksum(season.compute_key(tag_id), content)
+            cached |= {"checksum": checksum, "lists": content.decode()}
+    rows["lists"].append(cached | {"rows_key": key * is_readable})
+    return rows, is_readable
+
+
+def _replace(
+    database: Database, rows: Mapping[str, list[Row]], where: str, *values: object
+) -> None:
+    for name, new in rows.items():
+        database.table(name).delete_where(where, values)
+        columns = TABLES.get(name, _LISTS)
+        database.table(name).insert_all({key: row.get(key) for key in columns} for row in new)
+
+
+def _hash(*parts: object) -> str:
+    return sha256(msgspec.json.encode(parts)).hexdigest()
+
+
+@contextmanager
+def open_with_tables(path: Path, kind: DataKind | None = None) -> Iterator[Store]:
+    """Open a data folder like `open_store`, and update its tables before closing it.
+
+    If that fails, it is only logged, because nothing is lost and the next command tries again.
+    """
+    with open_store(path, kind) as store:
+        yield store
+        try:
+            update_tables(store)
+        except FieldcamError as error:
+            logging.getLogger(__name__).warning("The SQL tables were not updated: %s", error)
+
+
+def mark_tables_stale(store: Store) -> None:
+    """Make the next update write every row again, in case another program has changed some."""
+
+    def forget() -> None:
+        _prepare(store.database, [block.id for block in store.load_catalog().blocks])
+        store.database.execute(_FORGET_STAMPS)
+        store.database.execute("UPDATE lists SET rows_key = ''")
+
+    store.transact(forget)

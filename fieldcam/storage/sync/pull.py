@@ -1,0 +1,246 @@
+"""Pulling from a remote: first the new entries, then the files that they refer to.
+
+An office pulls from its inbox, and a laptop pulls what others pushed. Entries are stored in any
+order, because the fold waits for whatever has not arrived. Until then, a file counts as missing.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+from functools import cache
+from pathlib import Path
+from shutil import rmtree
+from tempfile import TemporaryDirectory
+
+from fieldcam._util import system
+from fieldcam._util.atomic import (
+    TEMP_FILE_GLOB,
+    make_folder,
+    to_storage_error,
+    write_durably,
+)
+from fieldcam._util.limits import IMAGE, LOG, read_untrusted
+from fieldcam.errors import InputError, StorageBusyError, StorageError
+from fieldcam.storage.store.folder import SYNC_STATE_FOLDER, FolderLock, Objects
+from fieldcam.storage.store.journal import NeededFile
+from fieldcam.storage.store.recovery import FileFault, FileProblem
+from fieldcam.storage.store.signing import format_fingerprint
+from fieldcam.storage.store.store import Store, StoreReader
+from fieldcam.storage.sync.layout import LOG_FOLDER, OBJECT_FOLDER, LogName, get_object_path
+from fieldcam.storage.sync.logs import InvalidLogError, ParsedLog, parse_header, parse_log
+from fieldcam.storage.sync.state import read_kept_logs, read_retired
+from fieldcam.storage.sync.transport import Transport, get_regular_file_size
+from fieldcam.types import DataKind, EntryId
+
+STAGING_FOLDER = f"{SYNC_STATE_FOLDER}/arriving"
+"""The folder for pulled files until they are verified. It remains afterward."""
+_SUSPECTS_FILE = f"{SYNC_STATE_FOLDER}/suspects.txt"
+LOGS_PER_BATCH = 20
+"""The number of logs fetched together."""
+MAX_PROBED_LOGS = 5
+"""The number of logs read to detect a remote's kind of data."""
+NOT_ADMITTED = "this device has not been admitted"
+RETIRED = "this device was retired"
+ZERO_TAIL = bytes(4096)
+"""Some programs give a file its full size before they copy it, so it ends in zeros meanwhile."""
+NO_FILE = "it is a link or cannot be read"
+TOO_LARGE = "it is too large"
+
+Admits = Callable[[EntryId], bool]
+"""Tells whether a data folder accepts a device's entries."""
+
+
+def record_suspects(data: Path, problems: Iterable[FileProblem]) -> None:
+    """Record the files that `fieldcam verify` found changed, replacing the earlier list.
+
+    An office hashes files on arrival and afterward checks only their sizes, because hashing a
+    season takes minutes. Suspect files are hashed every time, so that they are no longer confirmed
+    and are fetched again. Write errors are ignored, since a read-only folder issues no receipts.
+    """
+    changed = [problem.name for problem in problems if problem.fault is FileFault.CHANGED]
+    if changed and (data / STAGING_FOLDER).is_dir():
+        with suppress(StorageError):
+            write_durably(data / _SUSPECTS_FILE, "\n".join(changed).encode(errors="replace"))
+
+
+def read_suspects(data: Path) -> frozenset[str]:
+    """Return the names of the files that verification recorded as damaged.
+
+    Some may have been repaired since.
+    """
+    try:
+        return frozenset((data / _SUSPECTS_FILE).read_text("utf-8", "replace").split())
+    except OSError:
+        return frozenset()
+
+
+@dataclass(slots=True)
+class PullResult:
+    """The outcome of one pull."""
+
+    new: int = 0
+    """The number of new entries."""
+    devices: frozenset[EntryId] = frozenset()
+    """The devices that have logs on the remote."""
+    partial: dict[LogName, str] = field(default_factory=dict)
+    """A description of the skipped entries of each log that was only partly stored."""
+    refused: dict[LogName, str] = field(default_factory=dict)
+    """The reason for each rejected log."""
+    files: int = 0
+    """The number of files downloaded."""
+    corrupt: set[str] = field(default_factory=set)
+    """The objects that are corrupted on the remote."""
+    incomplete: set[str] = field(default_factory=set)
+    """The objects that may still be arriving on the remote."""
+    receipt_error: str = ""
+    """The reason why an office could not write its receipts."""
+
+
+def pull_remote(store: Store, transport: Transport, admits: Admits) -> PullResult:
+    """Fetch the admitted devices' new entries and their files from a remote into the store."""
+    result = PullResult()
+    with _open_staging(store) as folder:
+        _pull_entries(store, transport, admits, folder, result)
+        _pull_objects(store, transport, folder, result)
+    return result
+
+
+@contextmanager
+def _open_staging(store: Store) -> Iterator[Path]:
+    """Lock and yield the staging folder, from which an interrupted transfer resumes."""
+    folder = store.folder.path / STAGING_FOLDER
+    make_folder(folder)
+    lock = FolderLock(folder)
+    try:
+        with lock.try_exclusive() as acquired:
+            if not acquired:
+                raise StorageBusyError(
+                    f"Another fieldcam process is pulling into {store.folder.path}.",
+                    "Wait until it finishes.",
+                )
+            for temp_file in folder.rglob(TEMP_FILE_GLOB):
+                temp_file.unlink()
+            yield folder
+            rmtree(folder / LOG_FOLDER, ignore_errors=True)
+    finally:
+        lock.close()
+
+
+def detect_data_kind(transport: Transport) -> DataKind | None:
+    """Return a remote's kind of data from its first readable log, or None if it has none."""
+    names = sorted(filter(None, map(LogName.parse, transport.list(LOG_FOLDER))))
+    with TemporaryDirectory() as name:
+        for path in transport.get([log.path for log in names[:MAX_PROBED_LOGS]], Path(name)):
+            with suppress(InvalidLogError, InputError):
+                return parse_header(read_untrusted(Path(name) / path, LOG)).data
+    return None
+
+
+def find_missing_objects(store: StoreReader) -> tuple[NeededFile, ...]:
+    """Return the referenced files that are missing or known to be corrupted, once per entry."""
+    objects = store.objects
+    suspect_names = read_suspects(store.folder.path)
+
+    @cache
+    def is_present(name: str, size: int) -> bool:
+        # The hash decides, because an entry may have the wrong size for an intact file.
+        has_size = 0 < get_regular_file_size(objects.path(name)) == size
+        return (has_size and name not in suspect_names) or objects.is_intact(name)
+
+    stored = store.journal.list_files()
+    return tuple(file for file in stored if not is_present(file.name, file.bytes))
+
+
+def _list_new_logs(
+    store: Store, transport: Transport, result: PullResult, admits: Admits
+) -> list[LogName]:
+    """Return the remote's logs to ingest, noting the refused ones in `result`."""
+    sizes = transport.list(LOG_FOLDER)
+    retired = read_retired(store.folder.path)
+    ingested = set(map(LogName.parse, store.journal.list_ingested_logs()))
+    names = sorted(filter(None, map(LogName.parse, sizes)))
+    result.devices = frozenset(name.device for name in names)
+    result.refused |= {name: TOO_LARGE for name in names if sizes[name.path] > LOG.max_bytes}
+    kept = read_kept_logs(store.folder.path)
+    for name in names:
+        if format_fingerprint(name.device) in retired and name.path not in kept:
+            if name not in ingested:
+                result.refused[name] = RETIRED
+        elif not admits(name.device):
+            result.refused[name] = NOT_ADMITTED
+    return [name for name in names if name not in result.refused and name not in ingested]
+
+
+def _pull_entries(
+    store: Store, transport: Transport, admits: Admits, folder: Path, result: PullResult
+) -> None:
+    """Store the valid entries of each log as it arrives."""
+    names = _list_new_logs(store, transport, result, admits)
+    for first in range(0, len(names), LOGS_PER_BATCH):
+        asked = names[first : first + LOGS_PER_BATCH]
+        fetched = set(transport.get([name.path for name in asked], folder))
+        for name in asked:
+            try:
+                if name.path not in fetched:
+                    raise InvalidLogError(NO_FILE)
+                log = _read_log(store, name, folder)
+            except InvalidLogError as refused:
+                result.refused[name] = str(refused)
+                continue
+            result.new += store.ingest(log.entries, "" if log.skipped else name.path)
+            if log.skipped:
+                result.partial[name] = log.skipped
+            (folder / name.path).unlink()
+
+
+def _read_log(store: Store, name: LogName, folder: Path) -> ParsedLog:
+    """Read and parse a log downloaded to `folder`, or raise InvalidLogError."""
+    try:
+        content = read_untrusted(folder / name.path, LOG)
+    except InputError as error:
+        raise InvalidLogError(TOO_LARGE) from error
+    return parse_log(name, content, store.folder.kind)
+
+
+def _pull_objects(store: Store, transport: Transport, folder: Path, result: PullResult) -> None:
+    """Download missing files to the staging `folder`, moving in those whose hash matches.
+
+    Each is verified first because the office's receipts confirm whatever is stored.
+    """
+    staged = Objects(folder)
+    data = store.folder.path
+    wanted = _select_by_size(store, transport, result)
+    folders = {(data / path).parent for path in wanted}
+    try:
+        make_folder(*folders)
+        for path in transport.get(wanted, folder):
+            name = path.rpartition("/")[2]
+            if staged.is_intact(name):
+                (folder / path).replace(data / path)
+                result.files += 1
+            else:
+                is_partial = (folder / path).read_bytes().endswith(ZERO_TAIL)
+                (result.incomplete if is_partial else result.corrupt).add(name)
+                (folder / path).unlink()
+        for parent in folders:
+            system.flush_folder(parent)
+    except OSError as error:
+        raise to_storage_error(Path(error.filename2 or data), error) from error
+
+
+def _select_by_size(store: Store, transport: Transport, result: PullResult) -> list[str]:
+    """Return the paths of the missing objects whose remote size matches their entry.
+
+    The others are incomplete, corrupted or could fill the disk.
+    """
+    expected_sizes = dict[str, set[int]]()
+    for file in find_missing_objects(store):
+        if file.bytes <= IMAGE.max_bytes:
+            expected_sizes.setdefault(get_object_path(file.name), set()).add(file.bytes)
+    sizes = transport.list(OBJECT_FOLDER) if expected_sizes else {}
+    available = [path for path in expected_sizes if path in sizes]
+    matching = [path for path in available if sizes[path] in expected_sizes[path]]
+    for path in set(available).difference(matching):
+        is_partial = sizes[path] < max(expected_sizes[path])
+        (result.incomplete if is_partial else result.corrupt).add(path.rpartition("/")[2])
+    return matching

@@ -1,0 +1,277 @@
+"""Pushing to a remote: first the files, then the entries that refer to them."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from fieldcam._util.atomic import to_storage_error
+from fieldcam.errors import TargetFullError
+from fieldcam.storage.store.journal import FileRole, Journal
+from fieldcam.storage.store.signing import format_fingerprint
+from fieldcam.storage.store.store import StoreReader
+from fieldcam.storage.sync.layout import (
+    LOG_FOLDER,
+    OBJECT_FOLDER,
+    RECEIPT_FOLDER,
+    ReceiptName,
+    SeqRanges,
+    get_object_path,
+)
+from fieldcam.storage.sync.logs import LogFile, check_remote_format, iter_unsent_logs
+from fieldcam.storage.sync.remotes import (
+    check_still_connected,
+    ensure_remote_id,
+    is_on_same_disk,
+    load_remote_state,
+)
+from fieldcam.storage.sync.state import (
+    Receipt,
+    RemoteState,
+    is_known,
+    read_receipt,
+    read_trusted_offices,
+    record_receipts,
+    save_state,
+)
+from fieldcam.storage.sync.transport import Prefetcher, Transport, get_regular_file_size
+from fieldcam.types import DataKind, EntryId
+
+MAX_RECEIPTS = 1000
+"""The limit over all offices and devices. A crew with one office has about ten."""
+PREFETCH_LOGS = 16
+"""The number of logs prepared while images upload."""
+
+
+class StoredCapture(NamedTuple):
+    """A capture's entry and the names of its images."""
+
+    id: EntryId
+    device: EntryId
+    seq: int
+    files: frozenset[str]
+
+
+def list_stored_captures(journal: Journal) -> list[StoredCapture]:
+    """Return the captures of all blocks, without reading their entries."""
+    images: dict[tuple[EntryId, EntryId, int], set[str]] = {}
+    for file in journal.list_files():
+        if FileRole.of(file.name) is FileRole.IMAGE:
+            images.setdefault((file.entry, file.device, file.seq), set()).add(file.name)
+    return [StoredCapture(*key, frozenset(names)) for key, names in images.items()]
+
+
+def refresh_remote_state(store: StoreReader, transport: Transport, target: str) -> RemoteState:
+    """Update a remote's saved state from its file listing and receipts.
+
+    Raises:
+        RemoteUnreachableError: If it is not the folder that was synced to before.
+    """
+    data = store.folder.path
+    own = store.own_devices
+    devices = store.journal.list_devices()
+    state = load_remote_state(data, target, transport)
+    listing = transport.list(LOG_FOLDER, OBJECT_FOLDER, RECEIPT_FOLDER)
+    if not any(path.startswith(LOG_FOLDER) for path in listing):
+        check_remote_format(transport, target)
+    # If two machines share a key, a pulled log may have the numbers of unsent entries.
+    ambiguous = {*own[-1:], *(key for key, device in devices.items() if device.is_cloned)}
+    pulled = (p for p in store.journal.list_ingested_logs() if p.split("/")[1] not in ambiguous)
+    expected = {path: listing.get(path) for path in pulled} | state.log_bytes
+    log_bytes = {
+        path: size for path, size in expected.items() if size and listing.get(path) == size
+    }
+    # Receipts that this folder wrote as an office confirm nothing.
+    trusted = read_trusted_offices(data)
+    names = [
+        name
+        for name in map(
+            ReceiptName.parse, sorted(path for path in listing if path.startswith(RECEIPT_FOLDER))
+        )
+        if name and name.office not in own and name.device in devices
+    ]
+    wanted = [name for name in names if format_fingerprint(name.office) in trusted]
+    receipts = _fetch_receipts(transport, wanted[:MAX_RECEIPTS])
+    record_receipts(data, receipts)
+    state = replace(
+        state,
+        reached_at=datetime.now(UTC),
+        shares_disk=is_on_same_disk(data, target),
+        sent=frozenset(log_bytes),
+        log_bytes=log_bytes,
+        lacking=_find_lacking(store.journal, listing, SeqRanges.from_logs(log_bytes)),
+        receipts=receipts,
+        unknown_offices=frozenset(name.office for name in names) - {name.office for name in wanted},
+    )
+    save_if_used(data, state, arrived=False)
+    return state
+
+
+def _fetch_receipts(transport: Transport, names: Sequence[ReceiptName]) -> dict[str, Receipt]:
+    """Download and verify receipts, keyed by path."""
+    with TemporaryDirectory() as folder:
+        fetched = set(transport.get([name.path for name in names], Path(folder)))
+        return {n.path: read_receipt(Path(folder), n) for n in names if n.path in fetched}
+
+
+def save_if_used(data: Path, state: RemoteState, *, arrived: bool) -> None:
+    """Save a remote's state, unless it never received anything and may be a typo.
+
+    `arrived` says whether anything reached the remote during this push.
+    """
+    if arrived or state.sent or is_known(data, state.target, state.place):
+        save_state(data, state)
+
+
+def _find_lacking(journal: Journal, sizes: Mapping[str, int], sent: SeqRanges) -> frozenset[str]:
+    """Return the files that pushed entries reference but the remote lacks at the right size.
+
+    `sizes` holds the remote's file sizes by path, and `sent` the sequence numbers of the pushed
+    entries.
+    """
+    if not sent.ranges:
+        return frozenset()
+    return frozenset(
+        file.name
+        for file in journal.list_files()
+        if (file.device, file.seq) in sent and sizes.get(get_object_path(file.name)) != file.bytes
+    )
+
+
+class PushProgress(NamedTuple):
+    """The number of captures pushed, out of those that the remote lacked."""
+
+    done: int
+    total: int
+    """The total. The last update excludes captures that are corrupted locally."""
+
+
+class _Batch(NamedTuple):
+    """Objects to push, with the log that references them unless it was pushed before."""
+
+    objects: tuple[str, ...]
+    captures: int
+    log: LogFile | None
+
+
+def push_folder(store: StoreReader, transport: Transport, target: str) -> Iterator[PushProgress]:
+    """Update a remote and read its receipts, yielding progress.
+
+    An interrupted push resumes on the next call. Files pushed earlier are checked by name and size,
+    and pushed again if they are missing or differ.
+    """
+    data = store.folder.path
+    journal = store.journal
+    with TemporaryDirectory() as name:
+        state = refresh_remote_state(store, transport, target)
+        captures = list_stored_captures(journal)
+        before = _count_complete(captures, state)
+        done = 0
+        uploaded = set[str]()
+        total = len(captures) - before
+        has_logs = False
+        try:
+            remote_id = ensure_remote_id(transport)
+            state = replace(state, place=remote_id, shares_disk=is_on_same_disk(data, target))
+            yield PushProgress(0, total)
+            batches = Prefetcher(
+                _iter_batches(journal, store.folder.kind, state, captures), PREFETCH_LOGS
+            )
+            for batch in batches:
+                check_still_connected(target, remote_id, transport)
+                new = [path for path in map(get_object_path, batch.objects) if path not in uploaded]
+                for count, path in enumerate(transport.put(data, new), 1):
+                    uploaded.add(path)
+                    batches.prefetch()  # Other files upload in the meantime.
+                    yield PushProgress(done + batch.captures * count // len(new), total)
+                if batch.log is not None:
+                    check_still_connected(target, remote_id, transport)
+                    _push_log(transport, batch.log, Path(name))
+                    log_bytes = state.log_bytes | {batch.log.name.path: len(batch.log.content)}
+                    state = replace(state, sent=frozenset(log_bytes), log_bytes=log_bytes)
+                    has_logs = True
+                lacking = frozenset(
+                    name
+                    for name in state.lacking.union(batch.objects)
+                    if get_object_path(name) not in uploaded
+                )
+                state = replace(state, lacking=lacking)
+                done += batch.captures
+            state = replace(
+                state, lacking=state.lacking | _find_size_mismatches(data, transport, uploaded)
+            )
+            if has_logs:  # A remote that never overwrites may have kept a truncated log.
+                sizes = transport.list(LOG_FOLDER)
+                state = replace(
+                    state,
+                    sent=frozenset(p for p, n in state.log_bytes.items() if sizes.get(p) == n),
+                )
+            arrived = _count_complete(captures, state) - before
+            yield PushProgress(arrived, arrived)
+        except TargetFullError as error:
+            needed = _count_remaining_bytes(journal, state, uploaded) / 1e6
+            raise TargetFullError(
+                f"{target} is full, and {needed:,.1f} MB of photos remain to be synced.",
+                "Free some space there and sync again. The files already copied are kept.",
+            ) from error
+        finally:
+            # If this is interrupted too, the next sync lists the remote.
+            save_if_used(data, state, arrived=bool(uploaded))
+
+
+def _find_size_mismatches(data: Path, transport: Transport, sent: set[str]) -> set[str]:
+    """Return the objects whose remote size differs. Some remotes never overwrite a file."""
+    sizes = transport.list(OBJECT_FOLDER) if sent else {}
+    return {
+        path.rpartition("/")[2]
+        for path in sent
+        if sizes.get(path) != get_regular_file_size(data / path)
+    }
+
+
+def _count_complete(captures: Iterable[StoredCapture], state: RemoteState) -> int:
+    """Count the captures whose entry and both images are on the remote."""
+    sent = state.seqs
+    return sum(
+        (capture.device, capture.seq) in sent and state.lacking.isdisjoint(capture.files)
+        for capture in captures
+    )
+
+
+def _count_remaining_bytes(journal: Journal, state: RemoteState, uploaded: set[str]) -> int:
+    """Return the size of the files still to be pushed, excluding the `uploaded` paths."""
+    sent = state.seqs
+    left = {
+        file.name: file.bytes
+        for file in journal.list_files()
+        if (file.device, file.seq) not in sent or file.name in state.lacking
+    }
+    return sum(size for name, size in left.items() if get_object_path(name) not in uploaded)
+
+
+def _iter_batches(
+    journal: Journal, kind: DataKind, state: RemoteState, captures: Sequence[StoredCapture]
+) -> Iterator[_Batch]:
+    """Yield the objects that must be pushed again, then the new logs."""
+    if state.lacking:
+        whole = replace(state, lacking=frozenset())
+        again = _count_complete(captures, whole) - _count_complete(captures, state)
+        yield _Batch(tuple(state.lacking), again, None)
+    needed = {file.name for file in journal.list_files()}
+    for log in iter_unsent_logs(journal, kind, state.sent):
+        yield _Batch(tuple(filter(needed.__contains__, log.objects)), log.captures, log)
+
+
+def _push_log(transport: Transport, log: LogFile, staging: Path) -> None:
+    """Upload one log file by way of a temporary copy in the `staging` folder."""
+    file = staging / log.name.path
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(log.content)
+    except OSError as error:
+        raise to_storage_error(file, error) from error
+    list(transport.put(staging, [log.name.path]))
+    file.unlink()

@@ -1,0 +1,264 @@
+"""The transport interface, and its implementation for local and mounted folders."""
+
+import errno
+import os
+import stat
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import contextmanager, suppress
+from itertools import chain, islice
+from pathlib import Path, PurePath
+from time import time
+from typing import Generic, Protocol, TypeVar
+
+from fieldcam._util import system
+from fieldcam._util.atomic import (
+    TEMP_FILE_GLOB,
+    SourceReadError,
+    copy_durably,
+    make_folder,
+    to_storage_error,
+    write_durably,
+)
+from fieldcam.errors import InputError, StorageFullError, TargetFullError
+from fieldcam.storage.sync.layout import REFUSED_FOLDER, is_intact
+
+PARALLEL_TRANSFERS = 4
+Item = TypeVar("Item")
+MAX_FILES = 5_000_000
+"""The limit per remote. A season of ten crews has about 300,000 files."""
+STALE_TEMP_FILE_S = 24 * 3600.0
+"""The age at which a temporary or incomplete file is abandoned, allowing for a wrong clock."""
+
+
+class Transport(Protocol):
+    """Access to the file tree on a remote.
+
+    Paths follow `layout` and are relative both to the remote and to `root`. All methods raise a
+    FieldcamError if the remote is unreachable or full.
+    """
+
+    def list(self, *folders: str) -> dict[str, int]:
+        """Return the size of each file under these folders, which need not exist.
+
+        Anything other than a regular file has size 0.
+        """
+        ...
+
+    def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
+        """Upload files, yielding each path once when it is intact on the remote.
+
+        Existing files are kept, and files that are corrupted locally are skipped.
+        """
+        ...
+
+    def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
+        """Download files, yielding each path when it has arrived.
+
+        Missing files are skipped. The caller must verify the content.
+        """
+        ...
+
+
+class Inbox(Transport, Protocol):
+    """A remote to which an office can write receipts."""
+
+    def write(self, path: str, content: bytes) -> None:
+        """Write one file, replacing any existing one."""
+        ...
+
+    def quarantine(self, path: str) -> None:
+        """Move a corrupted file out of the way, so that it can be pushed again."""
+        ...
+
+    def is_settled(self, path: str) -> bool:
+        """Return whether it is safe to assume that nobody is still writing a file."""
+        ...
+
+
+def transfer_in_parallel(transfer: Callable[[str], bool], paths: Sequence[str]) -> Iterator[str]:
+    """Run `transfer` on paths in parallel, yielding those that succeed as they finish."""
+    with ThreadPoolExecutor(PARALLEL_TRANSFERS) as pool:
+        running = {pool.submit(transfer, path): path for path in paths}
+        try:
+            yield from (running[done] for done in as_completed(running) if done.result())
+        finally:
+            pool.shutdown(cancel_futures=True)
+
+
+class Prefetcher(Iterator[Item], Generic[Item]):
+    """An iterator whose items can be computed in advance during idle time."""
+
+    def __init__(self, items: Iterator[Item], capacity: int) -> None:
+        self._items = items
+        self._capacity = capacity
+        self._buffer: deque[Item] = deque()
+
+    def __next__(self) -> Item:
+        return self._buffer.popleft() if self._buffer else next(self._items)
+
+    def prefetch(self) -> None:
+        """Compute one item in advance, unless the buffer is full or no items are left."""
+        if len(self._buffer) < self._capacity:
+            self._buffer.extend(islice(self._items, 1))
+
+
+class FolderTransport:
+    """A transport to a folder, which verifies every copy by reading it back from disk."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+
+    def list(self, *folders: str) -> dict[str, int]:
+        """Return the size of each file under these folders."""
+        found = chain.from_iterable(self._iter_files(folder) for folder in folders)
+        return dict(islice(found, MAX_FILES))
+
+    def put(self, root: Path, paths: Sequence[str]) -> Iterator[str]:
+        """Copy files to the folder, yielding each path once it is verified."""
+        with self._translate_disk_full():
+            self._clear_obstacles(paths)
+            yield from _transfer_all(_copy_verified, root, self.folder, paths)
+
+    def get(self, paths: Sequence[str], root: Path) -> Iterator[str]:
+        """Copy files from the folder, yielding each path once it has arrived."""
+        yield from _transfer_all(_copy_regular_file, self.folder, root, paths)
+
+    def write(self, path: str, content: bytes) -> None:
+        """Write one file, replacing any existing one."""
+        _check_inside(self.folder, path)
+        with self._translate_disk_full():
+            write_durably(self.folder / path, content)
+
+    def quarantine(self, path: str) -> None:
+        """Move a corrupted file to the `refused` folder."""
+        target = self.folder / REFUSED_FOLDER / path
+        for relative in (path, f"{REFUSED_FOLDER}/{path}"):
+            _check_inside(self.folder, relative)
+        try:
+            make_folder(target.parent)
+            system.rename(self.folder / path, target)
+        except FileNotFoundError:
+            return  # Another office has moved it.
+        except OSError as error:
+            raise to_storage_error(target, error) from error
+
+    def is_settled(self, path: str) -> bool:
+        """Return whether a file has been left alone for long enough to rule out a running copy."""
+        with suppress(OSError):
+            return time() - (self.folder / path).lstat().st_mtime > STALE_TEMP_FILE_S
+        return False
+
+    def _clear_obstacles(self, paths: Sequence[str]) -> None:
+        """Quarantine any folder where a file belongs, and any file where a folder belongs.
+
+        Disk corruption can leave these in the way of `paths`. A file at the top is the user's.
+        """
+        above = {folder.as_posix() for path in paths for folder in PurePath(path).parents[:-2]}
+        for folder in sorted(above):
+            if (self.folder / folder).is_file():
+                self.quarantine(folder)
+        for path in paths:
+            if (self.folder / path).is_dir():
+                self.quarantine(path)
+
+    @contextmanager
+    def _translate_disk_full(self) -> Iterator[None]:
+        """Convert StorageFullError to a TargetFullError for this folder within the context."""
+        try:
+            yield
+        except StorageFullError as error:
+            raise TargetFullError(
+                f"{self.folder} is full.", "Free some space there and try again."
+            ) from error
+
+    def _iter_files(self, top: str) -> Iterator[tuple[str, int]]:
+        """Yield the relative path and size of each entry at the depth where fieldcam keeps files.
+
+        Symbolic links are not followed and have size 0.
+        """
+        for folder in _scan_folder(self.folder / top):
+            for file in _scan_folder(self.folder / top / folder.name):
+                if not file.name.startswith("."):
+                    yield f"{top}/{folder.name}/{file.name}", get_regular_file_size(file)
+
+
+def _scan_folder(folder: Path) -> list[os.DirEntry[str]]:
+    """Return a folder's entries, or none if it is unreadable, a link or not a folder."""
+    with suppress(OSError):
+        if not folder.is_symlink():
+            with os.scandir(folder) as entries:
+                return list(entries)
+    return []
+
+
+def get_regular_file_size(path: Path | os.DirEntry[str]) -> int:
+    """Return the size of a regular file, or 0 for anything else."""
+    with suppress(OSError):
+        status = os.lstat(path)
+        if stat.S_ISREG(status.st_mode):
+            return status.st_size
+    return 0
+
+
+def _copy_verified(source: Path, target: Path) -> bool:
+    if is_intact(target):
+        return True
+    with suppress(SourceReadError):
+        copy_durably(source, target)
+        if is_intact(target):
+            return True
+        target.unlink()
+        if is_intact(source):
+            raise OSError(errno.EIO, "the data read back differs from the data written")
+    return False
+
+
+def _check_inside(folder: Path, path: str) -> None:
+    """Raise InputError if a symbolic link leads out of the untrusted folder."""
+    if not (folder / path).parent.resolve().is_relative_to(folder.resolve()):
+        raise InputError(
+            f"{(folder / path).parent} is a link that points outside {folder}.", "Delete this link."
+        )
+
+
+def _copy_regular_file(source: Path, target: Path) -> bool:
+    """Copy a regular file. Links are skipped because they can point anywhere."""
+    if source.is_symlink() or not source.is_file():
+        return False
+    try:
+        copy_durably(source, target)  # A hard link would let a write in the inbox change our copy.
+    except SourceReadError:
+        return False
+    return True
+
+
+def _remove_stale_temp_files(folder: Path) -> None:
+    """Delete old temporary files. Recent ones may belong to another machine's running copy."""
+    for temp_file in folder.glob(TEMP_FILE_GLOB):
+        with suppress(OSError):
+            if time() - temp_file.stat().st_mtime > STALE_TEMP_FILE_S:
+                temp_file.unlink()
+
+
+def _transfer_all(
+    transfer: Callable[[Path, Path], bool], source: Path, target: Path, paths: Sequence[str]
+) -> Iterator[str]:
+    """Call `transfer` on each relative path in parallel, yielding those that succeed.
+
+    Files go from the folder `source` to the folder `target`. The target folders are flushed to disk
+    at the end.
+    """
+    folders = {(target / path).parent for path in paths}
+    try:
+        for path in {path.rpartition("/")[0]: path for path in paths}.values():
+            _check_inside(target, path)
+        make_folder(*folders)
+        for folder in folders:
+            _remove_stale_temp_files(folder)
+        yield from transfer_in_parallel(lambda path: transfer(source / path, target / path), paths)
+        for folder in folders:
+            system.flush_folder(folder)
+    except OSError as error:
+        raise to_storage_error(target, error) from error

@@ -1,1 +1,0 @@
-"""The data folder: the journal and the images on disk, the tables for SQL, and recovery."""

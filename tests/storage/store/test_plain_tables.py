@@ -1,0 +1,178 @@
+"""The researchers' tables hold what the forecast uses, and are rebuilt whenever they are stale."""
+
+from collections.abc import Iterator
+from datetime import date
+from pathlib import Path
+from time import monotonic, sleep
+from unittest.mock import patch
+
+import pytest
+from support.requests import do
+from support.walks.grown import DAYS, grown_field
+from support.walks.live import PATIENCE_S, make_walk_result, open_walk_harness
+from support.walks.stored import FIRST_DAY, StoredWalk, forget_caches, raw_pair, select, small_store
+
+import fieldcam
+from fieldcam.commands.scans import finish_scan
+from fieldcam.dataset.forecast import forecast_block
+from fieldcam.session.messages import Done
+from fieldcam.storage.journal.events import (
+    BlockCreated,
+    BlockMerged,
+    BlockRenamed,
+    Calipered,
+    CalipersFinished,
+    Kept,
+    KingChosen,
+    Sprayed,
+    TagAssigned,
+    TagCorrected,
+    VisitRedated,
+)
+from fieldcam.storage.store.seasons import StoredSeason
+from fieldcam.storage.store.store import Store
+from fieldcam.storage.store.tables import TABLES, update_tables
+
+SIZES = "SELECT date, tag, number, diameter_mm, rate_mm_per_day FROM fruitlets ORDER BY 1, 2, 3"
+
+
+@pytest.fixture
+def walk(tmp_path: Path) -> Iterator[StoredWalk]:
+    with small_store(grown_field(tmp_path)) as store:
+        update_tables(store)
+        yield StoredWalk(store, range(100, 200))
+
+
+def dump(store: Store) -> dict[str, list[str]]:
+    return {name: sorted(map(repr, select(store, f"SELECT * FROM {name}"))) for name in TABLES}
+
+
+def test_fruitlets_have_the_sizes_and_rates_of_the_forecast(walk: StoredWalk) -> None:
+    with fieldcam.open(walk.store.folder.path) as data:
+        forecast = data.block().forecast().to_dict()["fruitlets"]
+    rows = [row for row in select(walk.store, SIZES) if row[0] == str(DAYS[1])]
+    assert len(rows) == len(forecast) == 8
+    for (day, tag_id, number, size_mm, rate), used in zip(rows, forecast, strict=True):
+        assert (tag_id, str(number)) == (used["tag"], used["fruitlet"])
+        assert (size_mm, rate) == pytest.approx(
+            (used["sizes_mm"][day], used["rate_mm_per_day"]), abs=1e-3
+        )
+
+
+def test_a_glance_has_fruitlets_only_once_a_person_accepts_it(walk: StoredWalk) -> None:
+    before = select(walk.store, SIZES)
+    capture = walk.store.save(raw_pair(99), walk.visit(8), tag_expected=21, is_followed=True).key
+    walk.read(capture, 21)
+    update_tables(walk.store)
+    assert select(walk.store, SIZES) == before
+    assert select(walk.store, "SELECT count(*), count(number) FROM detections WHERE tag = 21") == [
+        (8, 0)
+    ]
+    walk.store.append(Kept(capture))
+    update_tables(walk.store)
+    assert len(select(walk.store, SIZES)) == len(before) + 5
+
+
+def test_slow_update_does_not_overwrite_a_newer_one(walk: StoredWalk) -> None:
+    before = select(walk.store, SIZES)
+    capture = walk.take(walk.visit(8), 21).key
+    walk.read(capture, 21)
+    overtaken: list[dict[str, list[str]]] = []
+    load_season = walk.store.load_season
+
+    def load_and_be_overtaken(block: str) -> StoredSeason:
+        season = load_season(block)
+        patcher.stop()
+        walk.store.append(Kept(capture))
+        update_tables(walk.store)
+        overtaken.append(dump(walk.store))
+        return season
+
+    patcher = patch.object(walk.store, "load_season", load_and_be_overtaken)
+    patcher.start()
+    update_tables(walk.store)
+    assert [dump(walk.store)] == overtaken
+    assert len(select(walk.store, SIZES)) == len(before) + 5
+
+
+def test_only_changed_clusters_are_tracked_again(walk: StoredWalk) -> None:
+    walk.store.append(Sprayed(walk.block, FIRST_DAY, "NAA"))
+    walk.store.append(KingChosen(walk.visit(), 12, number=2))
+    forget_caches()
+    with patch.object(
+        StoredSeason, "track", autospec=True, side_effect=StoredSeason.track
+    ) as track:
+        update_tables(walk.store)
+        forecast_block(walk.season)
+    assert [each.args[1] for each in track.call_args_list] == [12]
+    assert select(walk.store, "SELECT tag, number FROM fruitlets WHERE marks = 'king'") == [(12, 2)]
+
+
+@pytest.mark.parametrize(
+    "sql", ["DROP TABLE fruitlets", "DROP TABLE lists", "ALTER TABLE captures ADD old"]
+)
+def test_missing_or_outdated_table_is_rebuilt(walk: StoredWalk, sql: str) -> None:
+    before = dump(walk.store)
+    walk.store.database.execute(sql)
+    update_tables(walk.store)
+    assert dump(walk.store) == before
+
+
+def test_another_version_of_the_tracker_rebuilds_the_tables(walk: StoredWalk) -> None:
+    before = dump(walk.store)
+    walk.store.database.execute("UPDATE fruitlets SET diameter_mm = 1")
+    with patch("fieldcam.storage.store.tables.get_code_version", return_value="next"):
+        update_tables(walk.store)
+    assert dump(walk.store) == before
+
+
+def test_corrupted_cache_of_lists_is_not_used(walk: StoredWalk) -> None:
+    before = walk.season.load_lists(11)
+    walk.store.database.execute("UPDATE lists SET lists = replace(lists, '12.0', '13.0')")
+    forget_caches()
+    assert walk.season.load_lists(11) == before
+
+
+def test_updating_step_by_step_equals_building_at_once(walk: StoredWalk) -> None:
+    store, south = walk.store, walk.store.ensure_block(BlockCreated("South"))
+    store.save(raw_pair(999), store.ensure_visit(south, FIRST_DAY), tag_expected=31)
+    first = next(iter(walk.season.captures))
+    for event in (
+        TagCorrected(first, 21),
+        TagAssigned(walk.block, 12, "tree 9"),
+        VisitRedated(walk.visit(4), date(2026, 5, 27)),
+        BlockRenamed(walk.block, "Hill"),
+        BlockMerged(south, walk.block),
+    ):
+        update_tables(store)
+        store.append(event)
+    update_tables(store)
+    stepwise = dump(store)
+    store.database.execute("DROP TABLE lists")
+    update_tables(store)
+    assert dump(store) == stepwise
+    assert select(store, "SELECT block, count(*) FROM captures GROUP BY block_id") == [("Hill", 5)]
+
+
+def test_walk_updates_the_tables_after_each_finished_scan(tmp_path: Path) -> None:
+    with open_walk_harness(tmp_path) as walk:
+        walk.start()
+        walk.shoot(make_walk_result(11))
+        walk.after(do(finish_scan), Done)
+        deadline_s = monotonic() + PATIENCE_S
+        while "fruitlets" not in str(
+            select(walk.store, "SELECT name FROM sqlite_schema")
+        ) or not select(walk.store, SIZES):
+            assert monotonic() < deadline_s
+            sleep(0.01)
+        assert len(select(walk.store, SIZES)) == 5
+
+
+def test_clusters_that_one_entry_describes_get_their_own_lists(tmp_path: Path) -> None:
+    with small_store(tmp_path) as store:
+        made = StoredWalk(store)
+        sizes = (Calipered(made.visit(), tag, number=1, diameter_mm=tag) for tag in made.tags)
+        store.append(*sizes, *(CalipersFinished(made.visit(), tag) for tag in made.tags))
+        update_tables(store)
+        found = select(store, "SELECT tag, diameter_mm FROM fruitlets ORDER BY tag")
+    assert found == [(tag, tag) for tag in made.tags]

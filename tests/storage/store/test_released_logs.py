@@ -1,0 +1,71 @@
+"""The logs that released versions wrote. Add one for each release, and never change one."""
+
+import json
+from datetime import date
+from pathlib import Path
+
+import pytest
+
+from fieldcam.storage.journal import events
+from fieldcam.storage.journal.entries import Entry
+from fieldcam.storage.journal.fold import fold
+from fieldcam.storage.store.journal import iter_log
+from fieldcam.types import Presence
+
+LOGS = sorted((Path(__file__).parents[2] / "samples/logs").glob("*.jsonl"))
+UNRELEASED: set[type[events.Event]] = {
+    events.Included,
+    events.Kept,
+    events.ListConfirmed,
+    events.ListReopened,
+}
+"""The kinds that belong in the next release's log; see `support.walks.eventful`."""
+
+
+def read_log(path: Path) -> list[Entry]:
+    lines = list(iter_log(path))
+    assert None not in lines
+    return [each.verify() for each in lines if each is not None]
+
+
+@pytest.mark.parametrize("path", LOGS, ids=lambda path: path.stem)
+def test_log_still_gives_its_season(path: Path) -> None:
+    entries = read_log(path)
+    assert not any(each.unknown for each in entries)
+    block = next(each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
+    season = fold(entries, block)
+    assert (season.block.name, season.block.variety) == ("North", "Fuji")
+    assert list(season.visits) == [date(2026, 5, 21), date(2026, 5, 26)]
+    assert list(season.route) == [21, 11, 12, 22] and len(season.captures) == 5
+    assert [each.product for each in season.sprays] == ["NAA"]
+    (sighting,) = season.get_scan(12, date(2026, 5, 26)).caliper_sheet.values()
+    assert (sighting.presence, sighting.diameter_mm) == (Presence.SIZED, 14.0)
+
+
+def test_log_of_0_7_0_keeps_its_count_and_its_phone_pass() -> None:
+    entries = read_log(LOGS[0].with_name("0.7.0.jsonl"))
+    blocks = (each.id for each in entries if isinstance(each.events[0], events.BlockCreated))
+    north, south = (fold(entries, block) for block in blocks)
+    count = north.get_scan(11, date(2026, 5, 21)).count
+    assert count is not None and count.fruitlets == 5
+    assert [capture.tag_id for capture in north.withdrawn.values()] == [23]
+    views = list(south.captures.values())
+    assert [each.result.pass_view for each in views if each.result] == list(range(12))
+    assert all(each.is_kept for each in views)
+    assert {south.get_tag_size_mm(each) for each in views} == {27.5}
+
+
+def test_log_of_0_8_0_keeps_its_complete_and_its_withdrawn_pass() -> None:
+    entries = read_log(LOGS[0].with_name("0.8.0.jsonl"))
+    block = next(entry.id for entry in entries if isinstance(entry.events[0], events.BlockCreated))
+    season = fold(entries, block)
+    (capture,) = season.get_scan(11, date(2026, 5, 21)).captures
+    recorded = capture.facts.last(events.PassRecorded)
+    assert recorded is not None and recorded.is_complete
+    assert [capture.tag_id for capture in season.withdrawn.values()] == [23]
+
+
+def test_released_logs_have_every_kind_of_event_of_their_versions() -> None:
+    lines = (line for path in LOGS for line in path.read_bytes().splitlines())
+    found = {event["kind"] for line in lines for event in json.loads(line)["entry"]["events"]}
+    assert found == {kind.__name__ for kind in set(events.list_kinds()) - UNRELEASED}

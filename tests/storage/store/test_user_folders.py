@@ -1,0 +1,144 @@
+"""Locations of the user's files, including for a service user with no home directory."""
+
+import os
+import pwd
+from pathlib import Path
+
+import pytest
+
+from fieldcam.camera.rig.settings import settings_paths
+from fieldcam.camera.usb3vision.devices import get_cache_folder
+from fieldcam.cli.doctor import Health, check_data_folder
+from fieldcam.cli.main import main
+from fieldcam.errors import ExitCode, InputError, StorageError
+from fieldcam.storage.store.folder import find_data_path, open_data_folder, resolve_data_path
+from fieldcam.tui.dialogs import answers
+from fieldcam.types import DataKind
+
+Capture = pytest.CaptureFixture[str]
+NO_FOLDERS = ("XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME")
+
+
+@pytest.fixture
+def homeless(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Simulate `env -u HOME` for a user who is not in /etc/passwd."""
+
+    def unknown(uid: int) -> pwd.struct_passwd:
+        raise KeyError(uid)
+
+    for name in (*NO_FOLDERS, "HOME", "FIELDCAM_DATA"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr(pwd, "getpwuid", unknown)
+
+
+@pytest.mark.usefixtures("homeless")
+@pytest.mark.parametrize("kind", list(DataKind))
+def test_no_user_directory_requires_explicit_data_folder(tmp_path: Path, kind: DataKind) -> None:
+    with pytest.raises(StorageError, match=r"no home folder.*--data"):
+        resolve_data_path(None, kind)
+    assert find_data_path(None, kind) is None
+    assert resolve_data_path(tmp_path / "data", kind) == tmp_path / "data"
+
+
+def test_new_data_folder_is_private(tmp_path: Path) -> None:
+    made = tmp_path / "made"
+    made.mkdir(mode=0o750)
+    for folder, mode in ((tmp_path / "new/data", 0o700), (made, 0o750)):
+        open_data_folder(folder, DataKind.FIELD)
+        assert folder.stat().st_mode & 0o777 == mode
+
+
+@pytest.mark.usefixtures("homeless")
+def test_no_user_directory_still_finds_cameras(tmp_path: Path) -> None:
+    assert settings_paths(None) == ()
+    assert settings_paths(tmp_path) == (tmp_path / "camera.toml",)
+    assert get_cache_folder().is_absolute()
+
+
+@pytest.mark.usefixtures("homeless")
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [
+        (["models", "list"], ExitCode.OK),
+        (["growth"], ExitCode.STORAGE),
+        (["doctor"], ExitCode.STORAGE),
+        (["demo", "--headless"], ExitCode.STORAGE),
+    ],
+)
+def test_no_user_directory_gives_one_line_errors(
+    capsys: Capture, command: list[str], code: ExitCode
+) -> None:
+    assert main(command) == code
+    stderr = capsys.readouterr().err
+    assert "Traceback" not in stderr and ("no home folder" in stderr) is (code is ExitCode.STORAGE)
+
+
+@pytest.mark.parametrize("kind", list(DataKind))
+def test_invalid_user_folder_is_reported(monkeypatch: pytest.MonkeyPatch, kind: DataKind) -> None:
+    monkeypatch.delenv("FIELDCAM_DATA", raising=False)
+    monkeypatch.setenv("XDG_DATA_HOME", "/dev/null")
+    with pytest.raises(StorageError, match="/dev/null is a file, not a folder") as refused:
+        resolve_data_path(None, kind)
+    assert "--data" in refused.value.hint
+
+
+@pytest.mark.parametrize("command", [["--data", "", "growth"], ["growth", "--data", ""]])
+def test_an_empty_name_is_not_the_current_folder(capsys: Capture, command: list[str]) -> None:
+    assert main(command) == ExitCode.BAD_INPUT
+    assert "Invalid value for --data: the folder name is empty" in capsys.readouterr().err
+
+
+@pytest.mark.usefixtures("homeless")
+def test_no_user_directory_still_logs_internal_error(
+    capsys: Capture, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    def fail(data: Path | None) -> None:
+        raise ZeroDivisionError
+
+    monkeypatch.setattr("fieldcam.cli.models.find_models", fail)
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    assert main(["models", "list"]) == ExitCode.INTERNAL
+    assert "ZeroDivisionError" in (tmp_path / "fieldcam.log").read_text()
+    assert str(tmp_path) in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("of", ["option", "variable"])
+@pytest.mark.parametrize(
+    ("named", "why"),
+    [
+        ("~nosuchuser/x", "Cannot find the home directory for ~nosuchuser"),
+        ("loop/x", "is a symbolic link loop"),
+        ("x" * 300, "too long"),
+    ],
+)
+def test_invalid_folder_gives_one_line_error(
+    capsys: Capture,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+    of: str,
+    named: str,
+    why: str,
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "loop").symlink_to("loop")
+    monkeypatch.setenv("FIELDCAM_DATA", named if of == "variable" else "elsewhere")
+    option = ["--data", named] if of == "option" else []
+    assert main([*option, "models", "list"]) == ExitCode.BAD_INPUT
+    assert why in capsys.readouterr().err
+
+
+def test_path_of_unknown_user_is_asked_for_again() -> None:
+    with pytest.raises(InputError, match="nosuchuser"):
+        answers.parse_path("~nosuchuser/route.csv")
+
+
+def test_doctor_warns_against_a_cloud_drive(tmp_path: Path) -> None:
+    assert check_data_folder(tmp_path / "Dropbox" / "orchard").health is Health.BAD
+    assert check_data_folder(tmp_path).health is Health.GOOD
+
+
+@pytest.mark.skipif(os.name == "nt", reason="A link needs privileges.")
+def test_doctor_follows_a_link_into_a_cloud_drive(tmp_path: Path) -> None:
+    (tmp_path / "pCloudDrive").mkdir()
+    (tmp_path / "orchard").symlink_to(tmp_path / "pCloudDrive")
+    assert check_data_folder(tmp_path / "orchard").health is Health.BAD
