@@ -1,1 +1,5 @@
-"""Stereo cameras (USB3 Vision rigs, UVC modules and recorded videos), and GPS."""
+"""Devices: stereo cameras, recorded videos that stand in for one, and GPS receivers.
+
+Read `interface.py` first, which `rig` (USB3 Vision), `uvc` and `recording.py` implement.
+`autocapture` decides when to take a photo.
+"""

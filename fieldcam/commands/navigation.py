@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from fieldcam.capturing.machine import PhotoRole
+from fieldcam.camera.autocapture.machine import PhotoRole
 from fieldcam.commands.errors import Alternative, CommandRefusedError, ConfirmationRequiredError
 from fieldcam.commands.scans import store_final_numbers
 from fieldcam.commands.visit import FIRST_TREE, OpenVisit, VisitState

@@ -14,9 +14,9 @@ from textual import work
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
+from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.camera.gps import GPS_VARIABLE
 from fieldcam.camera.recording import Playback
-from fieldcam.capturing.machine import PassEnded
 from fieldcam.commands.state import WalkState
 from fieldcam.demo.block import OPERATOR, VISITS, count_sample_clusters, create_block, open_visit
 from fieldcam.session import messages

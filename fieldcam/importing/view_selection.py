@@ -13,20 +13,20 @@ from typing import Any
 import msgspec
 
 from fieldcam._util.subprocesses import FunctionProcess
-from fieldcam.camera.recording import (
-    CRASHES,
-    MEMORY_BYTES,
-    TIMEOUT_S,
-    RecordedCamera,
-    explain_crash,
-)
-from fieldcam.capturing.machine import (
+from fieldcam.camera.autocapture.machine import (
     CaptureMachine,
     MoveTo,
     PassEnded,
     PhotoRole,
     TakePhoto,
     TakePreview,
+)
+from fieldcam.camera.recording import (
+    CRASHES,
+    MEMORY_BYTES,
+    TIMEOUT_S,
+    RecordedCamera,
+    explain_crash,
 )
 from fieldcam.importing.cache import Cache
 from fieldcam.importing.files import Video, check_phone_frames, check_stereo_frames, hash_video

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
-from fieldcam.capturing.machine import PassEnded, PassStarted
 from fieldcam.commands.checks import Outline
 from fieldcam.commands.errors import Alternative, DateChange
 from fieldcam.commands.state import WalkState

@@ -17,11 +17,7 @@ from typing import Concatenate, ParamSpec
 from fieldcam._util import system
 from fieldcam._util.cores import count_walk_threads
 from fieldcam._util.crash_log import as_fieldcam_error
-from fieldcam.camera.gps import Source
-from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
-from fieldcam.capturing.analysis import start_analysis
-from fieldcam.capturing.calibration import CameraCalibration
-from fieldcam.capturing.machine import (
+from fieldcam.camera.autocapture.machine import (
     CaptureMachine,
     MoveTo,
     Order,
@@ -31,6 +27,10 @@ from fieldcam.capturing.machine import (
     TakePhoto,
     TakePreview,
 )
+from fieldcam.camera.gps import Source
+from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
+from fieldcam.capturing.analysis import start_analysis
+from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import (
     CommandRefusedError,

@@ -25,8 +25,8 @@ from support.recordings import (
 )
 
 from fieldcam.camera import recording
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.camera.recording import Playback, RecordedCamera
-from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.cli import main
 from fieldcam.commands.blocks import import_route
 from fieldcam.demo.block import CALIBRATION, VISITS

@@ -21,7 +21,7 @@ from support.walks.live import open_walk_harness
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.capturing.passes import ARC_VIEWS
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.commands.captures import correct_tag, retake, start_again
 from fieldcam.commands.errors import CommandRefusedError, ConfirmationRequiredError
 from fieldcam.commands.fruitlets import enter_size

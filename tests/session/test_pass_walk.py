@@ -19,8 +19,8 @@ from support.walks.revisited import DAYS, GONE, Revisited
 from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.capturing.analysis import VerdictReady
-from fieldcam.capturing.passes import ARC_VIEWS
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import Pick, match
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step

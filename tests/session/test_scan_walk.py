@@ -354,7 +354,7 @@ def test_undo_takes_back_photos_and_answers_in_order(second: WalkHarness) -> Non
 def test_shutter_photographs_the_cluster_that_the_camera_points_at(
     first: WalkHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fieldcam.capturing.passes.Aim.steady_s", 0.0)
+    monkeypatch.setattr("fieldcam.camera.autocapture.orbit.Aim.steady_s", 0.0)
     first.previews.tags = (tag(21),)
     first.send(ask("set_preview", True, False))
     first.listener.next(Previewed)

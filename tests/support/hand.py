@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 
 from export.simulator.passes import follow_path_deg
-from fieldcam.capturing.passes import MAX_PAUSE_S
+from fieldcam.camera.autocapture.orbit import MAX_PAUSE_S
 from fieldcam.types import Floats, TagPose
 from fieldcam.types.aiming import ImageMotion, PreviewResult
 from support.factories.cues import BELOW_MM, IN_RANGE_MM, tag, turn_scene

@@ -16,8 +16,8 @@ from support.walks.revisited import LEAF, TAG, TURNED, revisited, without
 from support.walks.stored import START
 from textual.widgets import Input
 
+from fieldcam.camera.autocapture.machine import PassEnded
 from fieldcam.capturing.analysis import VerdictReady
-from fieldcam.capturing.machine import PassEnded
 from fieldcam.commands.captures import correct_tag, retake, write_note
 from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError

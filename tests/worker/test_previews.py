@@ -14,7 +14,7 @@ from support.factories.cues import make_preview, turn_scene
 from support.factories.results import CAMERA
 from support.synthetic_tags import IMAGE_CORNERS, draw_tag
 
-from fieldcam.capturing.passes import RESTING_PARALLAX_PER_S
+from fieldcam.camera.autocapture.orbit import RESTING_PARALLAX_PER_S
 from fieldcam.errors import AnalysisError
 from fieldcam.types import Calibration, ImageU8, Preview
 from fieldcam.types.aiming import ImageMotion

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
+from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
 from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
-from fieldcam.capturing.machine import PassEnded, PassStarted
 from fieldcam.commands.errors import Alternative
 from fieldcam.session import messages
 from fieldcam.session.messages import SyncOutcome, SyncResult

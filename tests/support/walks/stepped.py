@@ -5,7 +5,7 @@ from dataclasses import replace
 from queue import SimpleQueue
 from unittest.mock import patch
 
-from fieldcam.capturing.machine import MAX_MISSED_PREVIEWS
+from fieldcam.camera.autocapture.machine import MAX_MISSED_PREVIEWS
 from fieldcam.commands.navigation import PhotoRequest
 from fieldcam.commands.state import WalkState
 from fieldcam.errors import CameraUnpluggedError, FlashError

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from fieldcam.capturing.passes import Aim, ExtraView, Orbit, ViewSelector
+from fieldcam.camera.autocapture.orbit import Aim, ExtraView, Orbit, ViewSelector
 from fieldcam.types import ScanState, TagPose, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult, ScanAdvice
 from fieldcam.types.scans import FruitletList, NextStep

@@ -10,7 +10,7 @@ from support.factories.cues import RANGE, tag
 from support.gestures import ARC, HALF_LOOP, LOOPS
 from support.hand import FRAME_S, Frames, Hand
 
-from fieldcam.capturing.machine import (
+from fieldcam.camera.autocapture.machine import (
     MAX_FAILURES,
     MAX_PASSES,
     CaptureMachine,
@@ -19,7 +19,7 @@ from fieldcam.capturing.machine import (
     PassStarted,
     TakePhoto,
 )
-from fieldcam.capturing.passes import ARC_VIEWS
+from fieldcam.camera.autocapture.orbit import ARC_VIEWS
 from fieldcam.types import Floats, ScanState, Stop, WalkRoute
 from fieldcam.types.aiming import Cue, Guide, PreviewResult
 from fieldcam.types.scans import PASS_VIEWS, FruitletList, NextStep, ScanOutcome
