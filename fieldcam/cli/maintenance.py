@@ -142,11 +142,11 @@ def _confirm_recovery(path: Path) -> bool:
 
 def _analyze_pending(path: Path) -> tuple[BacklogOutcome, ...]:
     """Analyze the data folder's unanalyzed captures with the installed networks."""
-    from fieldcam.capturing.analysis import start_analysis
     from fieldcam.dataset.backlog import analyze_backlog, list_backlog
     from fieldcam.storage.store.tables import open_with_tables
     from fieldcam.storage.sync.state import list_remotes
     from fieldcam.types.state import WorkerConfig
+    from fieldcam.worker.submission import start_analysis
 
     with open_with_tables(path) as store:
         if not (waiting := len(list_backlog(store))):

@@ -3,18 +3,18 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fieldcam.capturing.analysis import (
-    AnalysisFailed,
-    AnalysisService,
-    analyze_capture,
-    plan_analysis,
-)
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import CalibrationError
 from fieldcam.storage.journal.season import Capture, group_by_analysis
 from fieldcam.storage.store.seasons import StoredSeason
 from fieldcam.storage.store.store import Store, StoreReader
 from fieldcam.types import DataKind
+from fieldcam.worker.submission import (
+    AnalysisFailed,
+    AnalysisService,
+    analyze_capture,
+    plan_analysis,
+)
 
 
 @dataclass(frozen=True, slots=True)

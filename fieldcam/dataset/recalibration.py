@@ -17,7 +17,6 @@ import msgspec
 import numpy as np
 
 from fieldcam._util.limits import CALIBRATION, read_untrusted
-from fieldcam.capturing.analysis import plan_analysis
 from fieldcam.dataset.reprocess import (
     STALL_TIMEOUT_S,
     AnalysisConfig,
@@ -62,6 +61,7 @@ from fieldcam.vision.calibration.rectification import (
 )
 from fieldcam.vision.pipeline import INVALID_STEREO_REASONS
 from fieldcam.worker.batch import Pool
+from fieldcam.worker.submission import plan_analysis
 
 SAMPLE_SIZE = 5
 """The number of captures on which a calibration is tried before anything is recorded."""

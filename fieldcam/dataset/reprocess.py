@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from fieldcam._version import __version__
-from fieldcam.capturing.analysis import plan_analysis
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.errors import FieldcamError, RemoteError, StorageError, WorkerStoppedError
 from fieldcam.storage.journal import events
@@ -23,6 +22,7 @@ from fieldcam.storage.store.store import Store
 from fieldcam.types import DataKind, Settings, Status
 from fieldcam.types.results import find_detection
 from fieldcam.worker.batch import Pool
+from fieldcam.worker.submission import plan_analysis
 
 QUEUE_DEPTH = 2
 """The number of captures submitted per worker, so that none is idle."""

@@ -12,7 +12,6 @@ from shutil import rmtree
 from fieldcam._util import system
 from fieldcam._util.atomic import make_temp_path
 from fieldcam.camera.recording import Playback
-from fieldcam.capturing.analysis import AnalysisFailed
 from fieldcam.commands.state import WalkState
 from fieldcam.commands.visit import OpenVisit, VisitState
 from fieldcam.demo.block import DAYS, VISITS, RecordedVisit, create_block, open_visit
@@ -24,6 +23,7 @@ from fieldcam.storage.store.tables import open_with_tables
 from fieldcam.types import DataKind, DetectionRef, EntryId, Presence
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import AnalysisState
+from fieldcam.worker.submission import AnalysisFailed
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,6 @@ from datetime import date, datetime
 from functools import cached_property
 from pathlib import Path, PureWindowsPath
 
-from fieldcam.capturing.analysis import MAX_ATTEMPTS, AnalysisService
 from fieldcam.dataset.best_views import VisitComparison, find_best_views
 from fieldcam.errors import AnalysisError, CorruptResultError, VideoError, WorkerStoppedError
 from fieldcam.importing.cache import Cache
@@ -29,6 +28,7 @@ from fieldcam.types.scans import FruitletList
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.videos import FoundPass, Shot
 from fieldcam.vision.providers import describe_fallback
+from fieldcam.worker.submission import MAX_ATTEMPTS, AnalysisService
 
 TIME_SEPARATOR = "#t="
 """What separates a video's path from the time of a view, as in a URL."""

@@ -16,8 +16,6 @@ from typing import TypeVar
 from fieldcam._util.cores import allocate_import
 from fieldcam._util.limits import CALIBRATION, read_untrusted
 from fieldcam._util.text import normalize_name
-from fieldcam.capturing import analysis
-from fieldcam.capturing.analysis import AnalysisService
 from fieldcam.commands.blocks import check_tag_size_change, find_measured_tag_size_mm, find_season
 from fieldcam.commands.state import DisplayedCapture
 from fieldcam.dataset.best_views import load_comparison
@@ -90,6 +88,8 @@ from fieldcam.types.videos import TAG_SIZE_REASON, FoundPass, Shot, VideoContent
 from fieldcam.vision.calibration.history import find_current_calibration
 from fieldcam.vision.model_registry import find_models
 from fieldcam.vision.monocular.view_selection import REMEDIES
+from fieldcam.worker import submission
+from fieldcam.worker.submission import AnalysisService
 
 _Result = TypeVar("_Result")
 _PendingRead = tuple[list[VideoContents], dict[NewPass, Future[NewPass]]]
@@ -138,7 +138,7 @@ def run_import(
         allocation = allocate_import(len(videos))
         config = WorkerConfig(None, data=request.data, threads=allocation.threads)
         for _ in range(0 if services else allocation.workers):
-            services.append(stack.enter_context(analysis.start_analysis(config, request.data)))
+            services.append(stack.enter_context(submission.start_analysis(config, request.data)))
         run = stack.enter_context(
             closing(_ImportJob(request, store, cache, services, files, notify))
         )

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
-from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.commands.checks import Outline
 from fieldcam.commands.errors import Alternative, DateChange
 from fieldcam.commands.state import WalkState
@@ -14,6 +13,7 @@ from fieldcam.errors import FieldcamError
 from fieldcam.types import EntryId, ImageU8, SavedCapture
 from fieldcam.types.aiming import Cue
 from fieldcam.types.results import PointPx, SpanPx
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 
 
 @dataclass(frozen=True, slots=True)

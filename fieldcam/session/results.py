@@ -9,14 +9,6 @@ from functools import partial
 from time import perf_counter
 from typing import Protocol
 
-from fieldcam.capturing.analysis import (
-    MAX_ATTEMPTS,
-    AnalysisFailed,
-    AnalysisService,
-    VerdictReady,
-    plan_analysis,
-    record_analysis,
-)
 from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.commands.checks import Outline, add_outline
 from fieldcam.commands.errors import CommandRefusedError
@@ -38,6 +30,14 @@ from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisStatus
 from fieldcam.vision.providers import describe_fallback
 from fieldcam.worker.protocol import Analyze
+from fieldcam.worker.submission import (
+    MAX_ATTEMPTS,
+    AnalysisFailed,
+    AnalysisService,
+    VerdictReady,
+    plan_analysis,
+    record_analysis,
+)
 
 
 class AnalysisWorker(AnalysisService, Protocol):

@@ -29,7 +29,6 @@ from fieldcam.camera.autocapture.machine import (
 )
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import CAPTURE_TIMEOUT_S, StereoCamera
-from fieldcam.capturing.analysis import start_analysis
 from fieldcam.capturing.calibration import CameraCalibration
 from fieldcam.commands import CommandOutcome
 from fieldcam.commands.errors import (
@@ -61,6 +60,7 @@ from fieldcam.types.aiming import PreviewResult, RingSource
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.state import AnalysisStatus, CameraState, WorkerConfig, WorkerLimits
 from fieldcam.worker.previews import PreviewAnalyzer, PreviewProcess
+from fieldcam.worker.submission import start_analysis
 from fieldcam.worker.supervisor import DEFAULT_LIMITS
 
 _Params = ParamSpec("_Params")

@@ -46,7 +46,7 @@ def analyst(monkeypatch: pytest.MonkeyPatch) -> FakeAnalyst:
         assert setup == WorkerConfig(None, data=data, threads=count_threads())
         yield ImmediateAnalyzer(fake)
 
-    monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.worker.submission.start_analysis", start_fake)
     return fake
 
 

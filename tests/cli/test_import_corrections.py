@@ -107,7 +107,7 @@ def command(
     def start_fake(*_: object) -> Iterator[ImmediateAnalyzer]:
         yield ImmediateAnalyzer(analyst)
 
-    monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
+    monkeypatch.setattr("fieldcam.worker.submission.start_analysis", start_fake)
     open_store(tmp_path / "data", DataKind.FIELD).close()
     return Command(tmp_path / "data", capsys, analyst)
 

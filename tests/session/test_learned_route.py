@@ -10,7 +10,6 @@ from support.requests import do
 from support.walks.live import WalkHarness, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import correct_tag, retake
 from fieldcam.commands.errors import Alternative
 from fieldcam.commands.navigation import go_to, go_to_next_tree
@@ -20,6 +19,7 @@ from fieldcam.commands.undo import undo_last
 from fieldcam.session.messages import ConfirmationRequested, Done, Refused
 from fieldcam.storage.journal.events import RoutePlanned, TagAssigned
 from fieldcam.types import AnalysisResult, ReasonCode, Status
+from fieldcam.worker.submission import VerdictReady
 
 RETAKE = Status.RETAKE
 

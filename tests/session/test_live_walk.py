@@ -10,7 +10,6 @@ from support.requests import CONFIRM, RESTART, SHOOT, Request, do, on
 from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, open_walk_harness
 
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.commands.captures import correct_tag, retake, write_note
 from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import Alternative
@@ -38,6 +37,7 @@ from fieldcam.storage.journal.events import RoutePlanned
 from fieldcam.types import Expectation, RawPair, ReasonCode, ScanState
 from fieldcam.types import Status as VerdictStatus
 from fieldcam.types.state import AnalysisState, AnalysisStatus, CameraState
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 
 RETAKE = VerdictStatus.RETAKE
 

@@ -12,7 +12,6 @@ from support.walks.live import ScriptedCamera, WalkHarness, make_walk_result, op
 from support.walks.stored import FIRST_DAY
 
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import correct_tag, retake
 from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import DateChange
@@ -23,6 +22,7 @@ from fieldcam.session.messages import Changed, DateConfirmationRequested, Done, 
 from fieldcam.storage.journal.events import BlockCreated
 from fieldcam.types import RawPair, ScanState
 from fieldcam.types.state import CameraState
+from fieldcam.worker.submission import VerdictReady
 
 BUSY = "A photo is being taken. Wait until it is saved."
 

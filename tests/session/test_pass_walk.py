@@ -20,7 +20,6 @@ from support.walks.stepped import SteppedWalk
 from support.walks.stored import FIRST_DAY, list_actions
 
 from fieldcam.camera.autocapture.orbit import ARC_VIEWS
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.errors import CommandRefusedError
 from fieldcam.commands.fruitlets import Pick, match
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
@@ -31,6 +30,7 @@ from fieldcam.session import messages
 from fieldcam.storage.journal.events import BlockCreated, Moved
 from fieldcam.types import Action, ScanState
 from fieldcam.types.scans import MAX_TURN_DEG, NextStep
+from fieldcam.worker.submission import VerdictReady
 
 TAGS, NEW = (11, 12, 21), 99
 

@@ -13,7 +13,6 @@ from support.recordings import FRAMES_PER_PASS, FRAMES_PER_S, read_frames
 from support.walks.live import EventRecorder
 
 from fieldcam.camera.rig.device import UsbStereoRig
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.calibration import store_fixed_calibration
 from fieldcam.commands.visit import VisitReader
 from fieldcam.demo.block import CALIBRATION, VISITS
@@ -24,6 +23,7 @@ from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind, Preview
 from fieldcam.types.scans import PASS_VIEWS
 from fieldcam.types.state import WorkerConfig
+from fieldcam.worker.submission import VerdictReady
 
 pytestmark = pytest.mark.integration
 

@@ -12,7 +12,6 @@ from support.requests import RESTART, SHOOT, Request, do
 from support.walks.live import EventRecorder, ScriptedAnalysis, make_walk_result
 from support.walks.stored import StoredWalk, small_store
 
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.calibration import UNCALIBRATED_MESSAGE, LatestCalibration
 from fieldcam.commands.scans import finish_scan
 from fieldcam.session import shutter
@@ -22,6 +21,7 @@ from fieldcam.storage.store.captures import load_raw
 from fieldcam.storage.store.journal import FileRole
 from fieldcam.storage.store.store import Store
 from fieldcam.vision.calibration.history import get_next_calibration_path
+from fieldcam.worker.submission import VerdictReady
 
 pytestmark = pytest.mark.integration
 CALIBRATION = CAMERA_INFO.format(width=WIDTH, height=HEIGHT, tx=-45.6)

@@ -25,7 +25,6 @@ from support.walks.live import WalkHarness, open_walk_harness
 from support.walks.revisited import DAYS, GONE, TAG, Revisited, without
 from support.walks.stored import FIRST_DAY, list_actions
 
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import retake, write_note
 from fieldcam.commands.checks import confirm_list
 from fieldcam.commands.navigation import go_to, go_to_next_tree, step
@@ -57,6 +56,7 @@ from fieldcam.types import (
     Verdict,
 )
 from fieldcam.types.scans import MAX_VIEWS, MOVES, PASS_VIEWS, FruitletList, NextStep
+from fieldcam.worker.submission import VerdictReady
 
 pytestmark = pytest.mark.integration
 ALL, NUMBER = later(ring()), 3

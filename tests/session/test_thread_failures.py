@@ -11,11 +11,11 @@ from support.requests import REFRESH, RESTART, SHOOT, START_PREVIEW, do
 from support.screens import SMALL, AppDriver, drive
 from support.walks.live import WalkHarness, make_walk_result, open_walk_harness
 
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import write_note
 from fieldcam.commands.visit import OpenVisit
 from fieldcam.errors import InternalError, StorageError
 from fieldcam.session import messages
+from fieldcam.worker.submission import VerdictReady
 
 
 def fail(*args: object, **kwargs: object) -> NoReturn:

@@ -116,7 +116,7 @@ class Phone:
             yield ImmediateAnalyzer(self)
 
         monkeypatch.setattr(Decoder, "run", lambda _, *arguments: self._decode(*arguments))
-        monkeypatch.setattr("fieldcam.capturing.analysis.start_analysis", start_fake)
+        monkeypatch.setattr("fieldcam.worker.submission.start_analysis", start_fake)
 
     def film(self, name: str, day: date | None, *loops: Loop) -> Path:
         """Write a clip. Those of one day are recorded in the order of their names."""

@@ -7,7 +7,6 @@ from pathlib import Path
 from queue import SimpleQueue
 
 from fieldcam.camera.discovery import CameraFinder
-from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.commands.navigation import go_to
 from fieldcam.commands.scans import finish_scan
@@ -17,6 +16,7 @@ from fieldcam.storage.journal.events import BlockCreated, TagAssigned
 from fieldcam.storage.store.store import open_store
 from fieldcam.types import DataKind
 from fieldcam.types.state import WorkerConfig, WorkerLimits
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from support.requests import SHOOT, STOP_PREVIEW, do
 
 TAG_ID = 8

@@ -11,10 +11,10 @@ from typing import TypeVar
 from support.factories.results import CAMERA
 from support.requests import SHOOT
 
-from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.session.messages import Message, Saved
 from fieldcam.session.walk import LiveWalk
 from fieldcam.types.state import AnalysisState, WorkerConfig, WorkerLimits
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 from fieldcam.worker.supervisor import Supervisor
 from torture.faulty_worker import HOPELESS, fault_of
 from torture.inspection import Announced, Losses, announcement, inspect

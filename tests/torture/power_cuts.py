@@ -22,7 +22,6 @@ from sqlite_utils import Database
 from support.requests import SHOOT, do
 from support.walks.live import ScriptedAnalysis, make_walk_result
 
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.navigation import skip_cluster
 from fieldcam.errors import StorageError
 from fieldcam.session.messages import Done, Message, Saved
@@ -30,6 +29,7 @@ from fieldcam.session.walk import LiveWalk
 from fieldcam.storage.store.connection import connect
 from fieldcam.storage.store.store import Store
 from fieldcam.types import EntryId
+from fieldcam.worker.submission import VerdictReady
 from torture.disks import Disk, keep_fraction
 from torture.inspection import Announced, Losses, announcement, inspect
 from torture.long_row import QuickCamera, open_folder, open_row

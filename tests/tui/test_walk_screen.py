@@ -17,7 +17,6 @@ from support.walks.stored import START
 from textual.widgets import Input
 
 from fieldcam.camera.autocapture.machine import PassEnded
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.commands.captures import correct_tag, retake, write_note
 from fieldcam.commands.checks import remove
 from fieldcam.commands.errors import CommandRefusedError
@@ -54,6 +53,7 @@ from fieldcam.types import (
 from fieldcam.types.aiming import Guide, LiveRing
 from fieldcam.types.scans import NextStep
 from fieldcam.types.state import CameraState
+from fieldcam.worker.submission import VerdictReady
 
 pytestmark = pytest.mark.integration
 SAVED = SavedCapture("capture", Path("l"), Path("r"), Exposure(PixelFormat.RGB8, START))

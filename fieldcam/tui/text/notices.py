@@ -4,7 +4,6 @@ from dataclasses import dataclass
 
 from fieldcam._util.text import format_count
 from fieldcam.camera.autocapture.machine import PassEnded, PassStarted
-from fieldcam.capturing.analysis import AnalysisFailed, VerdictReady
 from fieldcam.commands.errors import Alternative
 from fieldcam.session import messages
 from fieldcam.session.messages import SyncOutcome, SyncResult
@@ -12,6 +11,7 @@ from fieldcam.tui.keys import format_menu_hint, get_key_label
 from fieldcam.tui.sound import Tune
 from fieldcam.types import cluster_name
 from fieldcam.types.scans import NextStep
+from fieldcam.worker.submission import AnalysisFailed, VerdictReady
 
 
 @dataclass(frozen=True, slots=True)

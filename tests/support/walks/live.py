@@ -11,7 +11,6 @@ from typing import Self, TypeVar
 
 from fieldcam.camera.gps import Source
 from fieldcam.camera.interface import StereoCamera
-from fieldcam.capturing.analysis import VerdictReady
 from fieldcam.capturing.calibration import LatestCalibration
 from fieldcam.commands.errors import DateChange
 from fieldcam.commands.state import WalkState
@@ -38,6 +37,7 @@ from fieldcam.types.aiming import PreviewResult, RingSource
 from fieldcam.types.results import PointPx, SpanPx
 from fieldcam.types.serialization import EncodedResult
 from fieldcam.types.state import AnalysisState, AnalysisStatus
+from fieldcam.worker.submission import VerdictReady
 from support.factories.cues import make_preview, seen
 from support.factories.results import encoded, made_fruitlet, make_analysis_result
 from support.requests import SHOOT, Request
